@@ -6,6 +6,7 @@ import { type Rows, RowTooLargeError } from '../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Outputs } from './outputs.ts'
+import { batchBytes } from './topic-limits.ts'
 
 /** The partition of the changelog to which a task's store is copied. */
 export interface Changelog {
@@ -16,9 +17,6 @@ export interface Changelog {
   /** A longer record is refused; undefined when that is not known. */
   readonly recordBytesMax: number | undefined
 }
-
-/** Bytes of a batch with one record, besides key, value and headers. */
-export const batchBytes = 90
 
 /**
  * Wraps rows so that the changelog gets each change. Ranges of old rows that are deleted disappear from the

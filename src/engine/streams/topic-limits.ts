@@ -2,7 +2,9 @@
 import { type BytesRecord, type OutputRecord } from '../../core/topology/record.ts'
 import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'
-import { batchBytes } from './logged-rows.ts'
+
+/** Bytes of a batch with one record, besides key, value and headers. */
+export const batchBytes = 90
 
 /** A record beyond them is refused by its topic. */
 export interface TopicLimits {
