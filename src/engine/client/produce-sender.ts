@@ -28,7 +28,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { type Delivery, resolveRun } from './deliveries.ts'
-import { packRun } from './pack-run.ts'
+import { FramePacker } from './frame-packer.ts'
 import { askProducerId } from './producer-id.ts'
 import {
   closed,
@@ -94,8 +94,7 @@ export class ProduceSender {
   #pressCount = 0
   #isPumpDue = false
   #isAskingId = false
-  /** Resolves when the newest frame for a broker is compressed. */
-  readonly #packing = new Map<NodeId, Promise<void>>()
+  readonly #packer: FramePacker
   #timer: { readonly atMs: number; readonly timer: Timer } | undefined
   #sweptAtMs = 0
   #lostCount = 0
@@ -110,6 +109,7 @@ export class ProduceSender {
     this.#options = options
     this.#lifecycle = lifecycle
     this.#confirm = confirm
+    this.#packer = new FramePacker(options.compression, cluster.ports.compressor)
     this.accumulator = new Accumulator({
       batchBytesMax: options.batchBytesMax,
       bufferBytesMax: options.bufferBytesMax,
@@ -280,7 +280,7 @@ export class ProduceSender {
     const partitions =
       this.#options.compression === 'none'
         ? frame.runs.map((run) => this.#entryOf(run, run.bytes))
-        : await this.#packInTurn(frame)
+        : await this.#packer.pack(frame, (run, records) => this.#entryOf(run, records))
     const timeoutMs = Math.min(this.#options.requestTimeoutMs, this.#options.deliveryTimeoutMs)
     const transactionalId = this.#writing?.transactionalId
     const request = {
@@ -297,35 +297,6 @@ export class ProduceSender {
     if (leader === undefined)
       throw new TransportFault('unresolved', `${topic} is not in the metadata`)
     return { topicId: leader.topicId, partition, records }
-  }
-
-  /** Compresses a frame beside others; it is ready after those that were taken before it. */
-  async #packInTurn(frame: Frame<Delivery>): Promise<readonly PartitionProduce[]> {
-    const { brokerId } = frame
-    const packing = this.#packAfter(this.#packing.get(brokerId), frame)
-    const over = packing.then(
-      () => undefined,
-      () => undefined,
-    )
-    this.#packing.set(brokerId, over)
-    try {
-      return await packing
-    } finally {
-      if (this.#packing.get(brokerId) === over) this.#packing.delete(brokerId)
-    }
-  }
-
-  async #packAfter(
-    before: Promise<void> | undefined,
-    frame: Frame<Delivery>,
-  ): Promise<readonly PartitionProduce[]> {
-    const { compression } = this.#options
-    const { compressor } = this.#cluster.ports
-    const packed = frame.runs.map(async (run) =>
-      this.#entryOf(run, await packRun(run, compression, compressor)),
-    )
-    const [entries] = await Promise.all([Promise.all(packed), before])
-    return entries
   }
 
   #hear(run: Run<Delivery>, answer: PartitionProduced | undefined): void {

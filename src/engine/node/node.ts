@@ -6,19 +6,14 @@
 import { present } from '../../base/assert.ts'
 import { type ClusterId, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
-import { loginMsMaxOf } from '../../core/config/listener-settings.ts'
-import { hasLogin } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Broker } from '../broker/broker.ts'
 import { ControllerRuntime } from '../controller/controller-runtime.ts'
-import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
-import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Listener } from '../ports/transport.ts'
 import { loadMetadata } from '../quorum/metadata-loader.ts'
 import { MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { SnapshotFiles } from '../quorum/snapshot-files.ts'
@@ -29,7 +24,6 @@ import { ElectionStore } from '../storage/election-store.ts'
 import { LogDirectory } from '../storage/log-directory.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
-import { authorized, topicNamesOf, topicsSeenBy } from './authorized-handler.ts'
 import { awaitQuorum, quorumSentence } from './await-quorum.ts'
 import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
 import {
@@ -40,22 +34,14 @@ import {
   withRoom,
   type NodeIdentity,
 } from './directories.ts'
-import {
-  advertise,
-  firstAdvertised,
-  planListeners,
-  type PlannedListener,
-  type Role,
-  rolesOf,
-} from './listener-plan.ts'
+import { planListeners, type Role, rolesOf } from './listener-plan.ts'
 import { CatchUp } from './catch-up.ts'
-import { ClientQuotas } from './client-quotas.ts'
-import { brokerService, controllerService, type AnsweringParts } from './node-handlers.ts'
 import { brokerMetrics, controllerMetrics, quorumMetrics } from './node-metrics.ts'
 import { NodeCounters } from './node-counters.ts'
 import { readFirstRecords } from './first-records.ts'
 import { NodeAudit } from './node-audit.ts'
-import { nodeSecurity, type NodeSecurity } from './node-security.ts'
+import { NodeListeners } from './node-listeners.ts'
+import { nodeSecurity } from './node-security.ts'
 import { StartFailure } from './start-failure.ts'
 
 export interface StartNode {
@@ -98,11 +84,6 @@ export interface NodeParts {
   readonly broker: () => Broker | undefined
 }
 
-interface OpenListener {
-  readonly planned: PlannedListener
-  readonly listener: Listener
-}
-
 /** How long requests in flight may take when the node stops in a controlled way. */
 const closeGraceMs = 500
 
@@ -113,7 +94,7 @@ export class Node {
   readonly #roles: readonly Role[]
   readonly #background: Lifecycle
   readonly #images = new MetadataPublisher()
-  readonly #listeners: OpenListener[] = []
+  readonly #listeners: NodeListeners
   #metadataDirectory: LogDirectory | undefined
   #election: ElectionStore | undefined
   #metadataLog: PartitionLog | undefined
@@ -125,34 +106,37 @@ export class Node {
   #hasFailed = false
   #wasPresent = false
   readonly #counters: NodeCounters
-  readonly #quotas: ClientQuotas
-  readonly #security: NodeSecurity
   readonly #catchUp: CatchUp
   readonly #audit: NodeAudit
 
   private constructor(options: StartNode, identity: NodeIdentity) {
     this.#counters = new NodeCounters(options.ports.clock)
     this.#catchUp = new CatchUp(options.ports.clock)
-    this.#security = nodeSecurity({
+    const security = nodeSecurity({
       settings: options.settings,
       ports: options.ports,
       images: this.#images,
       isPresent: () => this.#isPresent(),
     })
-    this.#audit = new NodeAudit(options.ports, identity.nodeId, this.#security.authority)
-    const { authority } = this.#security
-    this.#quotas = new ClientQuotas({
-      clock: options.ports.clock,
-      image: () => this.#images.current(),
-      viewer: { nodeId: identity.nodeId, settings: options.settings },
-      // Brokers are super users; with them counts nobody else who says that it is one.
-      isTrusted: ({ principal, peer }) =>
-        authority?.authorizer.accessOf(principal, peer) === undefined,
-    })
+    this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authority)
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
     this.#options = { ...options, ports: { ...options.ports, telemetry } }
     this.#identity = identity
     this.#roles = rolesOf(options.settings)
+    this.#listeners = new NodeListeners({
+      ports: options.ports,
+      settings: options.settings,
+      identity,
+      images: this.#images,
+      security,
+      audit: this.#audit,
+      counters: this.#counters,
+      answering: {
+        quorum: () => this.#quorum,
+        controller: () => this.#controller,
+        broker: () => this.#broker?.broker(),
+      },
+    })
     this.#background = new Lifecycle(options.ports.telemetry, (name, cause) => {
       this.#fail(name, cause)
     })
@@ -176,7 +160,7 @@ export class Node {
     const node = new Node(options, { nodeId, clusterId })
     try {
       await node.#openDirectories()
-      for (const listener of planned) await node.#listen(listener)
+      for (const listener of planned) await node.#listeners.open(listener)
       await node.#openParts()
       return node
     } catch (cause) {
@@ -232,7 +216,7 @@ export class Node {
 
   /** The addresses that others are told for the bound listeners, with real ports. */
   endpoints(): readonly Endpoint[] {
-    return this.#listeners.map(({ planned, listener }) => advertise(planned, listener.endpoint))
+    return this.#listeners.endpoints()
   }
 
   parts(): NodeParts {
@@ -300,7 +284,7 @@ export class Node {
   async #closeAll(graceMs: number): Promise<void> {
     const broker = this.#broker?.closeBroker()
     await this.#audit.close()
-    await Promise.all(this.#listeners.map(async ({ listener }) => listener.close({ graceMs })))
+    await this.#listeners.close(graceMs)
     await broker
     await this.#controller?.close()
     await this.#quorum?.close()
@@ -341,53 +325,6 @@ export class Node {
     })
   }
 
-  async #listen(planned: PlannedListener): Promise<void> {
-    const parts: AnsweringParts = {
-      quorum: () => this.#quorum,
-      controller: () => this.#controller,
-      broker: () => this.#broker?.broker(),
-    }
-    const service = planned.role === 'controller' ? controllerService(parts) : brokerService(parts)
-    const { endpoint, protocol } = planned
-    const { authority, logins } = this.#security
-    const allowed = this.#audit.watching(authorized(service.handler, authority), planned)
-    const counted = this.#counters.countingRequests(allowed)
-    const handler = planned.role === 'broker' ? this.#quotas.limiting(counted) : counted
-    try {
-      const { settings } = this.#options
-      const interBrokerListener = settings['inter.broker.listener.name']
-      const common = {
-        endpoint,
-        protocol,
-        ...this.#identity,
-        ...service,
-        handler,
-        interBrokerListener,
-        ...(hasLogin(protocol) && {
-          logins,
-          loginMsMax: (mechanism: string) => loginMsMaxOf(settings, endpoint.listener, mechanism),
-        }),
-        ...(authority && { guard: (other: RequestHandler) => authorized(other, authority) }),
-      }
-      const topics = topicNamesOf(this.#images)
-      const earlyMs = (address: string): number => this.#quotas.earlyMs(address)
-      const named = {
-        earlyMs,
-        topics,
-        ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority) }),
-      }
-      const options = planned.role === 'broker' ? { ...common, ...named } : common
-      const listener = await this.#options.ports.listeners.listen(options)
-      this.#listeners.push({ planned, listener })
-      this.#audit.listening(options)
-    } catch (cause) {
-      if (!(cause instanceof TransportFault)) throw cause
-      const where = `${endpoint.host}:${endpoint.port}`
-      const message = `Listener ${endpoint.listener} cannot be opened: ${where} is in use or not of this host.`
-      throw new StartFailure('PORT_IN_USE', message, { cause })
-    }
-  }
-
   async #openParts(): Promise<void> {
     const { ports, settings } = this.#options
     const directory = this.#metadataDirectory
@@ -418,9 +355,7 @@ export class Node {
       directory,
       election,
       settings,
-      controllerListener: isController
-        ? firstAdvertised(settings['controller.listener.names'], this.#listeners)
-        : undefined,
+      controllerListener: isController ? this.#listeners.controllerEndpoint() : undefined,
       onFailure: (cause) => {
         this.#fail('quorum', cause)
       },
@@ -450,9 +385,7 @@ export class Node {
     this.#broker?.start({
       quorum,
       metadata: this.#images,
-      endpoints: this.#listeners
-        .filter(({ planned }) => planned.role === 'broker')
-        .map(({ planned, listener }) => advertise(planned, listener.endpoint)),
+      endpoints: this.#listeners.endpoints('broker'),
     })
   }
 
@@ -488,7 +421,6 @@ export class Node {
     return this.#wasPresent
   }
 
-  /** Where the others reach this controller: as in Kafka, on the first of `controller.listener.names` that is open. */
   #quorumOpen(): Quorum {
     return present(this.#quorum, 'the quorum of a started node')
   }

@@ -1,0 +1,115 @@
+/**
+ * The open listeners of a node, and what a request passes on its way from one to the part that answers it: quotas,
+ * counters, the audit log and the caller's rights, in this order.
+ */
+import { type Endpoint } from '../../core/api/endpoint.ts'
+import { loginMsMaxOf } from '../../core/config/listener-settings.ts'
+import { hasLogin } from '../../core/config/security-protocol.ts'
+import { type Settings } from '../../core/config/settings.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type RequestHandler } from '../ports/request-handler.ts'
+import { type Listener } from '../ports/transport.ts'
+import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+import { authorized, topicNamesOf, topicsSeenBy } from './authorized-handler.ts'
+import { ClientQuotas } from './client-quotas.ts'
+import { type NodeIdentity } from './directories.ts'
+import { advertise, firstAdvertised, type PlannedListener, type Role } from './listener-plan.ts'
+import { type NodeAudit } from './node-audit.ts'
+import { type NodeCounters } from './node-counters.ts'
+import { type AnsweringParts, brokerService, controllerService } from './node-handlers.ts'
+import { type NodeSecurity } from './node-security.ts'
+import { StartFailure } from './start-failure.ts'
+
+export interface NodeListenersParts {
+  readonly ports: Ports
+  readonly settings: Settings
+  readonly identity: NodeIdentity
+  readonly images: MetadataPublisher
+  readonly security: NodeSecurity
+  readonly audit: NodeAudit
+  readonly counters: NodeCounters
+  readonly answering: AnsweringParts
+}
+
+interface OpenListener {
+  readonly planned: PlannedListener
+  readonly listener: Listener
+}
+
+/** All listeners of one node. */
+export class NodeListeners {
+  readonly #parts: NodeListenersParts
+  readonly #quotas: ClientQuotas
+  readonly #open: OpenListener[] = []
+
+  constructor(parts: NodeListenersParts) {
+    const { ports, settings, identity, images, security } = parts
+    this.#parts = parts
+    this.#quotas = new ClientQuotas({
+      clock: ports.clock,
+      image: () => images.current(),
+      viewer: { nodeId: identity.nodeId, settings },
+      // Brokers are super users; with them counts nobody else who says that it is one.
+      isTrusted: ({ principal, peer }) =>
+        security.authority?.authorizer.accessOf(principal, peer) === undefined,
+    })
+  }
+
+  /** Opens one more listener. Throws `StartFailure` when its address cannot be had. */
+  async open(planned: PlannedListener): Promise<void> {
+    const { ports, settings, identity, images, security, audit, counters, answering } = this.#parts
+    const isOfBroker = planned.role === 'broker'
+    const service = isOfBroker ? brokerService(answering) : controllerService(answering)
+    const { endpoint, protocol } = planned
+    const { authority, logins } = security
+    const allowed = audit.watching(authorized(service.handler, authority), planned)
+    const counted = counters.countingRequests(allowed)
+    const common = {
+      endpoint,
+      protocol,
+      ...identity,
+      ...service,
+      handler: isOfBroker ? this.#quotas.limiting(counted) : counted,
+      interBrokerListener: settings['inter.broker.listener.name'],
+      ...(hasLogin(protocol) && {
+        logins,
+        loginMsMax: (mechanism: string) => loginMsMaxOf(settings, endpoint.listener, mechanism),
+      }),
+      ...(authority && { guard: (other: RequestHandler) => authorized(other, authority) }),
+    }
+    const topics = topicNamesOf(images)
+    const named = {
+      earlyMs: (address: string): number => this.#quotas.earlyMs(address),
+      topics,
+      ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority) }),
+    }
+    const options = isOfBroker ? { ...common, ...named } : common
+    try {
+      this.#open.push({ planned, listener: await ports.listeners.listen(options) })
+    } catch (cause) {
+      if (!(cause instanceof TransportFault)) throw cause
+      const where = `${endpoint.host}:${endpoint.port}`
+      const message = `Listener ${endpoint.listener} cannot be opened: ${where} is in use or not of this host.`
+      throw new StartFailure('PORT_IN_USE', message, { cause })
+    }
+    audit.listening(options)
+  }
+
+  /** The addresses that others are told, with real ports: of all listeners, or of those of one role. */
+  endpoints(role?: Role): readonly Endpoint[] {
+    return this.#open
+      .filter(({ planned }) => planned.role === (role ?? planned.role))
+      .map(({ planned, listener }) => advertise(planned, listener.endpoint))
+  }
+
+  /** Where the others reach this controller: as in Kafka, on the first of `controller.listener.names` that is open. */
+  controllerEndpoint(): Endpoint | undefined {
+    return firstAdvertised(this.#parts.settings['controller.listener.names'], this.#open)
+  }
+
+  /** Closes all of them; requests in flight get `graceMs` to end. */
+  async close(graceMs: number): Promise<void> {
+    await Promise.all(this.#open.map(async ({ listener }) => listener.close({ graceMs })))
+  }
+}
