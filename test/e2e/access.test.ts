@@ -190,6 +190,10 @@ test('rights that are taken away end while a consumer reads, whichever controlle
   await expect.poll(() => values.length, { timeout: 60_000 }).toBeGreaterThan(0)
   const { leaderId } = await admin.admin.describeQuorum()
   await running.cluster.kill(leaderId)
+  // A change that meets the dying node ends as unknown, and rightly so: the next controller has to be there first.
+  await expect
+    .poll(async () => (await admin.admin.describeQuorum()).leaderId, { timeout: 60_000 })
+    .not.toBe(leaderId)
   await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
   expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
   await using producer = ann.producer()

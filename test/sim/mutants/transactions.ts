@@ -92,8 +92,8 @@ export const transactionMutants: readonly Mutant[] = [
     ...found,
     name: 'whoever takes a partition over does not wait for a transaction that has its offset',
     file: 'src/engine/client/group/stable-offsets.ts',
-    find: 'if (!isUnstable) return partitions',
-    replacement: 'if (isUnstable || !isUnstable) return partitions',
+    find: 'if (outcome.ok && refusals.length === 0) return',
+    replacement: 'if (outcome.ok) return',
   },
   {
     ...found,
