@@ -43,14 +43,14 @@ interface EndedTransaction {
 export class Transactions {
   /** In the order of their first offsets, since each is put in when it begins. */
   readonly #open = new Map<number, OpenTransaction>()
-  #ended: readonly EndedTransaction[] = []
+  #ended: EndedTransaction[] = []
   #aborted: AbortedRange[] = []
 
   /** Rebuilds the state from a snapshot. */
   static restore({ open, ended, aborted }: TransactionEntries): Transactions {
     const transactions = new Transactions()
     for (const each of open) transactions.#open.set(each.producerId, each)
-    transactions.#ended = ended
+    transactions.#ended = [...ended]
     transactions.#aborted = [...aborted]
     return transactions
   }
@@ -98,7 +98,7 @@ export class Transactions {
     const first = this.#open.get(producerId)?.first
     if (first === undefined) return
     this.#open.delete(producerId)
-    this.#ended = [...this.#ended, { first, last }]
+    this.#ended.push({ first, last })
     if (!isCommit) this.#aborted.push({ producerId, first, last })
   }
 

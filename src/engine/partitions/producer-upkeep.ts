@@ -53,6 +53,8 @@ export class ProducerUpkeep {
       await this.#parts.directoryChanged.wait({ signal, timeout })
       for (const hosted of this.#parts.hosted()) {
         if (turn % expireEvery === 0) hosted.producers.expire(this.#parts.expirationMs())
+        // Asking forgets the ended transactions that are committed: no reader asks a follower.
+        hosted.lastStableOffset()
         hosted.producers.saveIfWorth()
         this.load(hosted)
       }
