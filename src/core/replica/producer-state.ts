@@ -28,6 +28,7 @@ import {
   producerId,
   recordCount,
 } from '../record/batch-header.ts'
+import { isProducerReset } from '../record/producer-reset.ts'
 import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
 import { markerKind } from '../record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
@@ -222,7 +223,7 @@ export class ProducerState {
             })
           this.replay(batchAt(bytes, at), nowMs)
         }
-      }
+      } else if (isProducerReset(bytes, at)) this.#producers.clear()
       this.#endOffset = nextOffset(bytes, at)
     })
   }

@@ -1,11 +1,19 @@
 /**
- * Appends to the partitions that this broker leads: what producers send, and what the machines of internal
- * topics decide. The records have their offsets when the call returns; the disk has them later.
+ * Appends to the partitions that this broker leads: what producers send, what the machines of internal topics decide,
+ * and what is copied from the log of another cluster. The records have their offsets when the call returns; the disk has them later.
  */
+import { concatBytes } from '../../base/bytes.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { refuse, type Refusal } from '../../core/api/error-code.ts'
-import { forEachBatch, nextOffset, stampBatch } from '../../core/record/batch-header.ts'
+import {
+  baseOffset as offsetOf,
+  forEachBatch,
+  nextOffset,
+  stampBatch,
+} from '../../core/record/batch-header.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
+import { encodeProducerReset } from '../../core/record/producer-reset.ts'
+import { encodeMarker } from '../../core/record/transaction-marker.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { type KeyedRecord } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -35,6 +43,8 @@ export interface AppenderParts {
   readonly storage: StorageFailures
   readonly upkeep: ProducerUpkeep
   readonly standing: BrokerStanding
+  /** Why a partition takes nothing but copies. Absent: every partition takes records. */
+  readonly readOnly?: (hosted: HostedPartition) => Refusal | undefined
 }
 
 /** The offsets that appended batches were given. */
@@ -56,6 +66,16 @@ export class Appender {
    * it may.
    */
   refusal(hosted: HostedPartition): Refusal | undefined {
+    return this.copyRefusal(hosted) ?? this.readOnly(hosted)
+  }
+
+  /** Why a partition takes nothing but copies: any other batch would take an offset that belongs to one of them. */
+  readOnly(hosted: HostedPartition): Refusal | undefined {
+    return this.#parts.readOnly?.(hosted)
+  }
+
+  /** As `refusal`, for `appendCopy` and `takeOver`. */
+  copyRefusal(hosted: HostedPartition): Refusal | undefined {
     const isLed = hosted.state.leader() !== undefined && this.#parts.standing.isServing()
     const isReady = hosted.hasRoom() && !hosted.isHeld() && hosted.producers.isCurrent()
     return isLed && isReady ? undefined : this.#why(hosted, isLed)
@@ -77,6 +97,53 @@ export class Appender {
     const durable = hosted.lead(records, clock.nowMs())
     background.spawn('append', async () => this.#becomeDurable(hosted, durable))
     return { leaderEpoch, baseOffset, endOffset }
+  }
+
+  /**
+   * As `append`, for batches of another cluster's log that `checkCopied` has passed. They keep their offsets, with the gaps
+   * between them, and all that their CRC covers; only the leader epoch becomes this leader's.
+   */
+  appendCopy(hosted: HostedPartition, leader: Leader, batches: Uint8Array): Landed {
+    const { clock, background } = this.#parts
+    const { leaderEpoch } = leader.registration()
+    const baseOffset = hosted.log.endOffset()
+    forEachBatch(batches, (at) => {
+      stampBatch(batches, at, { baseOffset: offsetOf(batches, at), leaderEpoch })
+    })
+    const durable = hosted.lead(batches, clock.nowMs(), true)
+    background.spawn('append', async () => this.#becomeDurable(hosted, durable))
+    return { leaderEpoch, baseOffset, endOffset: hosted.log.endOffset() }
+  }
+
+  /**
+   * Ends a copy: aborts its open transactions, whose coordinators are in the other cluster, and appends the batch at which
+   * every replica forgets that cluster's producers. A second call does no harm. Needs `metadata.version` 4.
+   */
+  takeOver(hosted: HostedPartition, leader: Leader): Landed {
+    const timestampMs = this.#parts.clock.wallMs()
+    const aborts = hosted.producers
+      .openTransactions()
+      .map((open) => encodeMarker({ ...open, isCommit: false, coordinatorEpoch: 0 }, timestampMs))
+    return this.append(hosted, leader, concatBytes([...aborts, encodeProducerReset(timestampMs)]))
+  }
+
+  /** Resolves with true once an append is committed; with false at the deadline, or when this broker cannot know. */
+  async committed(
+    hosted: HostedPartition,
+    { leaderEpoch, endOffset }: Omit<Landed, 'baseOffset'>,
+    deadlineAtMs: number,
+  ): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#parts.purgatory.parkAppend(hosted, {
+        leaderEpoch,
+        endOffset,
+        until: 'committed',
+        deadlineAtMs,
+        settle: (end) => {
+          resolve(end === 'done')
+        },
+      })
+    })
   }
 
   /** The log of an internal partition for the machine that keeps its state there, while this broker leads it. */

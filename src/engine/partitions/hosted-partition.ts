@@ -186,12 +186,12 @@ export class HostedPartition {
   }
 
   /** Appends as leader of its epoch; the bytes are stamped. Resolves when the batch is durable. */
-  async lead(bytes: Uint8Array, nowMs: number): Promise<Offset> {
+  async lead(bytes: Uint8Array, nowMs: number, mayHaveGaps = false): Promise<Offset> {
     const leader = this.state.leader()
     assert(leader !== undefined && !this.#isBusy, 'an append without leadership')
     assert(this.producers.isCurrent(), 'an append by a leader that does not know the producers')
     const endBefore = this.log.endOffset()
-    const durable = this.log.append(bytes)
+    const durable = mayHaveGaps ? this.log.appendFetched(bytes) : this.log.append(bytes)
     this.producers.appended(bytes)
     this.counts.records += this.log.endOffset() - endBefore
     this.counts.bytes += bytes.length

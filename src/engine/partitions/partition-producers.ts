@@ -14,7 +14,11 @@ import {
   type ClaimVerdict,
   type ProducerClaim,
 } from '../../core/replica/producer-state.ts'
-import { type AbortedRange, type MarkerClaim } from '../../core/replica/transactions.ts'
+import {
+  type AbortedRange,
+  type MarkerClaim,
+  type OpenTransaction,
+} from '../../core/replica/transactions.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -70,6 +74,11 @@ export class PartitionProducers {
   /** Aborted transactions with records in a stretch of the log. */
   abortedIn(from: Offset, upTo: Offset): readonly AbortedRange[] {
     return this.#state?.transactions.abortedIn(from, upTo) ?? []
+  }
+
+  /** The transactions without a marker, oldest first; only while it is current. */
+  openTransactions(): readonly OpenTransaction[] {
+    return this.#state?.transactions.open() ?? []
   }
 
   /** Whether the transaction that a producer writes in this epoch has begun here. */

@@ -77,6 +77,8 @@ function refusalOf(
   const name = nameOf(hosted)
   const code = leaderRefusal(parts, hosted)
   if (code !== undefined) return failure(code, `${name} is not led here`)
+  const readOnly = parts.appender.readOnly(hosted)
+  if (readOnly !== undefined) return failure(readOnly.code, readOnly.message)
   if (hosted.config()['cleanup.policy'] === 'compact')
     return failure(
       'POLICY_VIOLATION',

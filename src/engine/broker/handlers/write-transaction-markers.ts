@@ -69,6 +69,8 @@ async function writeOne(
   const name = `${topic}-${partition}`
   if (hosted === undefined || leader === undefined)
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${name} is not led by this broker` }
+  // The partition refused the transaction's records, and an open transaction in it is another cluster's.
+  if (appender.readOnly(hosted) !== undefined) return undefined
   const refused = appender.refusal(hosted)
   if (refused !== undefined) return refused
   if (hosted.producers.isLate(marker)) return hasNext

@@ -8,6 +8,7 @@ import {
   recordCount,
   stampBatch,
 } from '../../../../src/core/record/batch-header.ts'
+import { encodeProducerReset } from '../../../../src/core/record/producer-reset.ts'
 import { encodeMarker, markerKind } from '../../../../src/core/record/transaction-marker.ts'
 import { hideAborted } from '../../../../src/core/replica/hide-aborted.ts'
 import { decodeProducers, encodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
@@ -122,4 +123,22 @@ test('a reader that knows nothing of transactions gets aborted batches without t
     })
   expect(seen).toEqual(['0: 0', '1: 1', '2: 0', '5: 1'])
   expect(hideAborted([log], [])).toEqual([log])
+})
+
+test('after the reset a producer with an id of the other cluster is new, and what was aborted stays so', () => {
+  const { state } = new Log().write(7, 0).mark(7, false).write(8, 0, 4).mark(8, true, 5)
+  const verdicts = (of: ProducerState | undefined): readonly unknown[] =>
+    [7, 8].map(
+      (producerId) =>
+        of?.check({ producerId, producerEpoch: 0, firstSequence: 0, recordCount: 1 }).type,
+    )
+  expect(verdicts(state)).toEqual(['duplicate', 'refuse'])
+  const reset = encodeProducerReset(1)
+  stampBatch(reset, 0, { baseOffset: state.endOffset(), leaderEpoch: epoch(1) })
+  state.replayRun(reset, 0)
+  const restored = decodeProducers(encodeProducers(state, 0), { endOffset: offset(5), nowMs: 0 })
+  expect([...verdicts(state), ...verdicts(restored)]).toEqual(Array(4).fill('accept'))
+  expect(restored?.transactions.abortedIn(offset(0), offset(5))).toEqual([
+    { producerId: 7, first: 0, last: 1 },
+  ])
 })
