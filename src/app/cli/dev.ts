@@ -124,13 +124,14 @@ async function startNode(dir: string, signal: AbortSignal): Promise<Node> {
   const isChosen = sourced.some(({ key, source }) => key === 'log.level' && source !== 'default')
   // On a terminal only warnings are shown, unless the user sets another level.
   const quiet = isChosen ? settings : { ...settings, 'log.level': 'warn' as const }
-  return startSystemNode(quiet, {
+  const started = await startSystemNode(quiet, {
     signal,
     onFailure: (cause) => {
       process.stderr.write(`sluice: a node failed: ${String(cause)}\n`)
       process.exit(exitStatus.failed)
     },
   })
+  return started.node
 }
 
 async function temporaryDir(): Promise<string> {

@@ -3,14 +3,13 @@
  * second signal at once. A defect is logged with the node's state and ends the process.
  */
 import { parseArgs } from 'node:util'
-import { protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Node, type NodeStatus } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
-import { type HealthServer, openHealthServer } from '../../edge/http/health-server.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { readConfig, type ReadConfig } from '../config/read-config.ts'
+import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
 
@@ -54,21 +53,23 @@ export async function serve(
   const running: RunningNode = { telemetry, isStopping: false }
   watchProcess(running)
   // First, since a start that reads large disks again takes longer than orchestrators wait for a sign of life.
-  running.health = await openHealth(settings, running)
+  running.http = await HttpPort.open(settings)
   try {
-    const node = await startSystemNode(settings, {
+    const started = await startSystemNode(settings, {
       telemetry,
       onFailure: (cause) => {
         leave(running, 'node-failed', cause)
       },
     })
+    const { node } = started
     running.node = node
+    running.http?.serve(started)
     await readyWithin(node, readyMsMax)
     // Collects garbage before the address is printed, so that no client waits for it.
     releaseStartMemory()
-    process.stdout.write(`${readyLine(settings, node, running.health)}\n`)
+    process.stdout.write(`${readyLine(settings, node, running.http)}\n`)
   } catch (cause) {
-    await running.health?.close()
+    await running.http?.close()
     await running.node?.close()
     throw cause
   }
@@ -95,50 +96,12 @@ async function readyWithin(node: Node, limitMs: number): Promise<void> {
 interface RunningNode {
   readonly telemetry: Telemetry
   node?: Node
-  health?: HealthServer | undefined
+  http?: HttpPort | undefined
   isStopping: boolean
 }
 
-async function openHealth(
-  settings: Settings,
-  running: RunningNode,
-): Promise<HealthServer | undefined> {
-  const listener = settings['http.listener']
-  if (listener === '') return undefined
-  const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(listener) ?? []
-  if (port === '' || host === '')
-    throw new StartFailure(
-      'INVALID_CONFIG',
-      `Setting http.listener is host:port, not '${listener}'.`,
-    )
-  try {
-    return await openHealthServer({
-      host,
-      port: Number(port),
-      isProtected: isProtected(settings),
-      whyNotReady: () =>
-        running.node === undefined
-          ? 'This node reads its directories.'
-          : running.node.whyNotServing(),
-      metrics: async () => running.node?.metrics() ?? Promise.reject(new Error('no node yet')),
-    })
-  } catch (cause) {
-    const message = `The HTTP port ${listener} is in use or not allowed: choose another http.listener, or free it.`
-    throw new StartFailure('PORT_IN_USE', message, { cause })
-  }
-}
-
-/** Whether the settings keep anybody out, or anything from being read on the way. */
-function isProtected(settings: Settings): boolean {
-  const names = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
-  return (
-    settings['authorizer.class.name'] !== '' ||
-    names.some((name) => protocolOf(settings, name) !== 'PLAINTEXT')
-  )
-}
-
 /** The line for which the program that started this process waits. */
-function readyLine(settings: Settings, node: Node, health: HealthServer | undefined): string {
+function readyLine(settings: Settings, node: Node, http: HttpPort | undefined): string {
   const controllers = settings['controller.listener.names']
   const print = (endpoint: Endpoint): string => {
     const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host
@@ -148,9 +111,7 @@ function readyLine(settings: Settings, node: Node, health: HealthServer | undefi
     `sluice ready node=${settings['node.id']}`,
     `roles=${settings['process.roles'].join(',')}`,
     ...node.endpoints().map(print),
-    ...(health === undefined
-      ? []
-      : [`http=${settings['http.listener'].replace(/:\d+$/, '')}:${health.port}`]),
+    ...(http === undefined ? [] : [`http=${http.address}`]),
   ]
   return words.join(' ')
 }
@@ -174,7 +135,7 @@ function watchProcess(running: RunningNode): void {
 }
 
 async function stop(running: RunningNode): Promise<void> {
-  await running.health?.close()
+  await running.http?.close()
   await running.node?.shutdown()
 }
 

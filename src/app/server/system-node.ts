@@ -11,7 +11,7 @@ import { Node } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
-import { systemPorts } from './system-ports.ts'
+import { type OpenedListener, systemPorts } from './system-ports.ts'
 
 /** The log of a node: JSON lines, or lines for people on a terminal. */
 export async function nodeTelemetry(settings: Settings): Promise<Telemetry> {
@@ -34,13 +34,21 @@ async function prettyOutput(): Promise<DestinationStream> {
   return pretty({ destination: 2, sync: true, ignore: 'pid,hostname', translateTime: 'HH:MM:ss.l' })
 }
 
-function portsOf(settings: Settings, telemetry: Telemetry): Ports {
+function portsOf(settings: Settings, telemetry: Telemetry, listeners: OpenedListener[]): Ports {
   try {
-    return systemPorts(settings, telemetry)
+    return systemPorts(settings, telemetry, (listener) => listeners.push(listener))
   } catch (cause) {
     if (!(cause instanceof CertificateProblem)) throw cause
     throw new StartFailure('INVALID_CONFIG', cause.message, { cause })
   }
+}
+
+/** A node that has started, with what its HTTP port needs to ask it. */
+export interface SystemNode {
+  readonly node: Node
+  readonly settings: Settings
+  readonly ports: Ports
+  readonly listeners: readonly OpenedListener[]
 }
 
 /** Throws `StartFailure`. */
@@ -52,14 +60,17 @@ export async function startSystemNode(
     readonly signal?: AbortSignal
     readonly onFailure: (cause: unknown) => void
   },
-): Promise<Node> {
+): Promise<SystemNode> {
   const { signal, onFailure } = options
   const telemetry = options.telemetry ?? (await nodeTelemetry(settings))
-  return Node.start({
-    ports: portsOf(settings, telemetry),
+  const listeners: OpenedListener[] = []
+  const ports = portsOf(settings, telemetry, listeners)
+  const node = await Node.start({
+    ports,
     settings,
     nodeId: nodeId(settings['node.id']),
     ...(signal && { signal }),
     onFailure,
   })
+  return { node, settings, ports, listeners }
 }

@@ -6,6 +6,7 @@ import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
 import { levelStores } from '../../edge/leveldb/level-stores.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
+import { type EntranceTls } from '../../edge/tls/entrance.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
 import { AccessTokens } from '../../edge/system/access-tokens.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
@@ -16,9 +17,20 @@ import { auditTopic } from '../../engine/client/audit-topic.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import { type ListenOptions } from '../../engine/ports/transport.ts'
 
-/** Throws `CertificateProblem` when an encrypted listener cannot work. */
-export function systemPorts(own: Settings, telemetry: Telemetry): Ports {
+/** A listener that a node has opened, with its encryption. */
+export interface OpenedListener {
+  readonly listen: ListenOptions
+  readonly tls: EntranceTls | undefined
+}
+
+/** Throws `CertificateProblem` when an encrypted listener cannot work. `opened` is told of each listener. */
+export function systemPorts(
+  own: Settings,
+  telemetry: Telemetry,
+  opened: (listener: OpenedListener) => void,
+): Ports {
   useNativeCrc32c()
   const heldBytesMax = own['socket.memory.max.bytes']
   // A topic may at any time allow larger messages than this node's own setting, so the bound of the setting's
@@ -38,6 +50,14 @@ export function systemPorts(own: Settings, telemetry: Telemetry): Ports {
   const openLeaders = partitionLeaders(inner)
   const auditLog = own['audit.log.topic']
   const plainDoor = { openLeaders, compressor }
+  const listeners = new SocketListeners({
+    clock,
+    telemetry,
+    messageBytesMax,
+    heldBytesMax,
+    plainDoor,
+    entranceTls: tls.entrance,
+  })
   return {
     clock,
     telemetry,
@@ -45,14 +65,13 @@ export function systemPorts(own: Settings, telemetry: Telemetry): Ports {
     files: systemFileStore(),
     stores: levelStores(),
     transport,
-    listeners: new SocketListeners({
-      clock,
-      telemetry,
-      messageBytesMax,
-      heldBytesMax,
-      plainDoor,
-      entranceTls: tls.entrance,
-    }),
+    listeners: {
+      listen: async (listen) => {
+        const listener = await listeners.listen(listen)
+        opened({ listen, tls: tls.entrance(listen.endpoint.listener) })
+        return listener
+      },
+    },
     compressor,
     passwords: systemPasswords,
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),

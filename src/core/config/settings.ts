@@ -4,6 +4,7 @@
  */
 import { accessSettings } from './access-settings.ts'
 import { boolean, choice, int, list, number, text, type ValuesOf } from './define.ts'
+import { httpSettings } from './http-settings.ts'
 import { securitySettings } from './security-settings.ts'
 import { throttleSettings } from './throttle-settings.ts'
 import { type SettingValue } from './value.ts'
@@ -55,11 +56,7 @@ export const settings = {
     ['127.0.0.1:7093'],
     'Addresses of quorum voters, host:port, where the quorum is found.',
   ),
-  'http.listener': text(
-    'static',
-    '127.0.0.1:7080',
-    'Address of /livez, /readyz, /metrics and /debug/, host:port; port 0 takes a free one, empty opens none.',
-  ),
+  ...httpSettings,
   'log.dirs': list(
     'static',
     ['.sluice/data'],

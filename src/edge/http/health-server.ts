@@ -1,10 +1,13 @@
 /**
- * Serves `/livez` and `/readyz` for orchestrators, which answer 200, or 503 with the reason, `/metrics` for
- * Prometheus, and profiles below `/debug/`. The program of a node opens it; it has no state of its own.
+ * Opens the HTTP port. Serves `/livez` and `/readyz` for orchestrators, which answer 200, or 503 with the reason, `/metrics` for
+ * Prometheus, and profiles below `/debug/`; every other path goes to the program's door. Callers with and without TLS share the port.
  */
-import type { ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { createServer as createPort, type Socket } from 'node:net'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
+import { lookAtHead } from '../listener/bind.ts'
+import { type EntranceTls, handshakeByte, peerOf, TlsEntrance } from '../tls/entrance.ts'
 import { answerDebug } from './debug.ts'
 import { processMetrics, prometheusText, prometheusType } from './prometheus.ts'
 
@@ -21,6 +24,10 @@ export interface HealthServerOptions {
   readonly whyNotReady: () => string | undefined
   /** The metrics for `/metrics`; rejects while there are none. */
   readonly metrics: () => Promise<readonly Metric[]>
+  /** Answers all other paths. Absent: there is nothing. */
+  readonly door?: (request: IncomingMessage, response: ServerResponse) => Promise<void>
+  /** How to take callers that encrypt; undefined while the node has no certificate. */
+  readonly tls?: () => EntranceTls | undefined
 }
 
 export interface HealthServer {
@@ -28,41 +35,128 @@ export interface HealthServer {
   readonly close: () => Promise<void>
 }
 
+/** Beyond this a new connection takes the place of the one that is idle the longest. The door keeps fewer than these busy. */
+const connectionCountMax = 512
+/** A connection on which nothing is asked, or no whole request arrives, ends after this time. */
+const idleMsMax = 10_000
+
 /** Opens the server. Rejects with `TransportFault('refused')` when the port is in use. */
 export async function openHealthServer(options: HealthServerOptions): Promise<HealthServer> {
+  const connections = new Connections()
   const server = createServer((request, response) => {
-    const path = (request.url ?? '').split('?')[0]
-    if (path === '/livez') answer(response, 200, 'live')
-    else if (path === '/metrics') answerMetrics(response, options.metrics)
-    else if (path?.startsWith('/debug/') === true) {
-      answerDebug(request, response, options).catch(() => response.destroy())
-    } else if (path !== '/readyz') answer(response, 404, 'not found')
-    else {
-      const why = options.whyNotReady()
-      if (why === undefined) answer(response, 200, 'ready')
-      else answer(response, 503, `not ready: ${why}`)
-    }
+    const { socket } = request
+    socket.setTimeout(0)
+    // A caller that has its answer is idle, also while it has not read it.
+    answerAny(request, response, options)
+      .catch(() => response.destroy())
+      .finally(connections.busy(socket))
+      .catch(() => undefined)
   })
-  server.requestTimeout = 10_000
-  server.maxConnections = 256
+  const accept = accepting(server, options)
+  const port = createPort({ noDelay: true }, (socket) => {
+    connections.add(socket)
+    accept(socket)
+  })
   await new Promise<void>((resolve, reject) => {
-    server.once('error', (cause) => {
+    port.on('error', (cause) => {
       const message = `cannot listen on ${options.host}:${options.port}: ${cause.message}`
       reject(new TransportFault('refused', message, { cause }))
     })
-    server.listen(options.port, options.host, resolve)
+    port.listen(options.port, options.host, resolve)
   })
-  const address = server.address()
+  const address = port.address()
   return {
     port: typeof address === 'object' && address !== null ? address.port : options.port,
     close: async () =>
       new Promise<void>((resolve) => {
-        server.close(() => {
+        port.close(() => {
           resolve()
         })
-        server.closeAllConnections()
+        connections.endAll()
       }),
   }
+}
+
+/** The open connections by their peer, which a connection keeps when it begins to encrypt. The longest idle one is first. */
+class Connections {
+  readonly #open = new Map<string, { readonly socket: Socket; requestCount: number }>()
+
+  add(socket: Socket): void {
+    const peer = peerOf(socket)
+    if (this.#open.size >= connectionCountMax) {
+      const all = [...this.#open]
+      const [idlePeer = '', idle] = all.find(([, each]) => each.requestCount === 0) ?? all[0] ?? []
+      idle?.socket.destroy()
+      this.#open.delete(idlePeer)
+    }
+    this.#open.set(peer, { socket, requestCount: 0 })
+    socket.once('close', () => {
+      if (this.#open.get(peer)?.socket === socket) this.#open.delete(peer)
+    })
+  }
+
+  /** A request begins; the result is called when it is answered. */
+  busy(socket: Socket): () => void {
+    const peer = peerOf(socket)
+    const connection = this.#open.get(peer)
+    if (connection === undefined) return () => undefined
+    connection.requestCount += 1
+    return () => {
+      connection.requestCount -= 1
+      if (this.#open.get(peer) !== connection) return
+      this.#open.delete(peer)
+      this.#open.set(peer, connection)
+    }
+  }
+
+  endAll(): void {
+    for (const { socket } of this.#open.values()) socket.destroy()
+  }
+}
+
+/** Hands connections to the server, after a handshake if they begin with one. */
+function accepting(server: Server, options: HealthServerOptions): (socket: Socket) => void {
+  let entrance: TlsEntrance | undefined
+  const taken = (socket: Socket): void => {
+    server.emit('connection', socket)
+    socket.setTimeout(idleMsMax)
+  }
+  return (socket) => {
+    const tls = options.tls?.()
+    if (tls === undefined) {
+      taken(socket)
+      return
+    }
+    lookAtHead(socket, (head) => {
+      const refused = (): void => undefined // the caller's program says why
+      entrance ??= new TlsEntrance({
+        ...tls,
+        handshakeMsMax: idleMsMax,
+        protocol: 'http/1.1',
+        taken,
+        refused,
+      })
+      if (head[0] === handshakeByte) entrance.accept(socket, head)
+      else taken(socket)
+    })
+  }
+}
+
+async function answerAny(
+  request: IncomingMessage,
+  response: ServerResponse,
+  options: HealthServerOptions,
+): Promise<void> {
+  const [path = ''] = (request.url ?? '').split('?')
+  if (path === '/livez') answer(response, 200, 'live')
+  else if (path === '/metrics') answerMetrics(response, options.metrics)
+  else if (path.startsWith('/debug/')) await answerDebug(request, response, options)
+  else if (path === '/readyz') {
+    const why = options.whyNotReady()
+    if (why === undefined) answer(response, 200, 'ready')
+    else answer(response, 503, `not ready: ${why}`)
+  } else if (options.door === undefined) answer(response, 404, 'not found')
+  else await options.door(request, response)
 }
 
 function answerMetrics(response: ServerResponse, metrics: HealthServerOptions['metrics']): void {

@@ -134,7 +134,7 @@ function recognise(socket: Socket, { grpc, kafka, refused }: Takers): void {
 }
 
 /** Waits for the first four bytes, and puts them back. */
-function lookAtHead(socket: Socket, seen: (head: Buffer) => void): void {
+export function lookAtHead(socket: Socket, seen: (head: Buffer) => void): void {
   socket.on('error', () => undefined) // a connection that breaks is closed, and its owner hears that
   const late = (): void => {
     socket.destroy()

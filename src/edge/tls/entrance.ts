@@ -20,6 +20,8 @@ export interface EntranceTls {
 
 export interface EntranceOptions extends EntranceTls {
   readonly handshakeMsMax: number
+  /** The protocol that is agreed on with callers that name some. Default: h2. */
+  readonly protocol?: 'h2' | 'http/1.1'
   /** Takes over a connection after its handshake. */
   readonly taken: (socket: TLSSocket) => void
   /** Told of a caller that did not get in, with a phrase that says why. */
@@ -27,7 +29,7 @@ export interface EntranceOptions extends EntranceTls {
 }
 
 /** The first byte of a TLS handshake. */
-const handshakeByte = 0x16
+export const handshakeByte = 0x16
 /** `PRI `, with which HTTP/2 begins. */
 const http2Start = 0x50524920
 const failedPrecondition = '9'
@@ -44,7 +46,7 @@ export class TlsEntrance {
     this.#loaded = certificates.newest()
     this.#server = createServer({
       ...this.#loaded.pem,
-      ALPNProtocols: ['h2'],
+      ALPNProtocols: [options.protocol ?? 'h2'],
       handshakeTimeout: handshakeMsMax,
       requestCert: clientAuth !== 'none',
       rejectUnauthorized: clientAuth === 'required',

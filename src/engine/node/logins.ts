@@ -88,7 +88,14 @@ export class NodeLogins implements Logins {
 
   begin(mechanism: string): Login | undefined {
     const login = this.#loginBy(mechanism)
-    if (login === undefined) return undefined
+    return login && this.#bounded(login, mechanism)
+  }
+
+  beginByPassword(): Login {
+    return this.#bounded({ answer: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
+  }
+
+  #bounded(login: Login, mechanism: string): Login {
     return {
       answer: async (bytes) =>
         bytes.length > (mechanism === 'OAUTHBEARER' ? tokenBytesMax : messageBytesMax)

@@ -23,4 +23,6 @@ export interface Logins {
   readonly mechanisms: readonly string[]
   /** Begins a login; undefined for a mechanism that is not allowed. */
   readonly begin: (mechanism: string) => Login | undefined
+  /** Begins a login by PLAIN also where the settings allow only SCRAM, which HTTP does not have. */
+  readonly beginByPassword?: () => Login
 }

@@ -1,0 +1,104 @@
+/**
+ * The HTTP port of a node on this host. It opens before the node does, for health alone, and gets the node once that has started.
+ * The door and its routes (`app/web`) are loaded by the first request that needs them.
+ */
+import { randomBytes, timingSafeEqual } from 'node:crypto'
+import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { protocolOf } from '../../core/config/security-protocol.ts'
+import { type Settings } from '../../core/config/settings.ts'
+import { type HealthServer, openHealthServer } from '../../edge/http/health-server.ts'
+import { StartFailure } from '../../engine/node/start-failure.ts'
+import { type Web } from '../web/web.ts'
+import { httpProtection } from './http-protection.ts'
+import { type SystemNode } from './system-node.ts'
+
+const starting = 'This node reads its directories.'
+
+export class HttpPort {
+  readonly #host: string
+  #server: HealthServer | undefined
+  #started: SystemNode | undefined
+  #web: Promise<Web> | undefined
+  #key = newKey()
+
+  private constructor(host: string) {
+    this.#host = host
+  }
+
+  /** Undefined when the settings ask for none. Throws `StartFailure`. */
+  static async open(settings: Settings): Promise<HttpPort | undefined> {
+    const listener = settings['http.listener']
+    if (listener === '') return undefined
+    const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(listener) ?? []
+    if (port === '' || host === '')
+      throw new StartFailure(
+        'INVALID_CONFIG',
+        `Setting http.listener is host:port, not '${listener}'.`,
+      )
+    const http = new HttpPort(listener.replace(/:\d+$/, ''))
+    try {
+      http.#server = await openHealthServer({
+        host,
+        port: Number(port),
+        isProtected: isProtected(settings),
+        whyNotReady: () =>
+          http.#started === undefined ? starting : http.#started.node.whyNotServing(),
+        metrics: async () => http.#started?.node.metrics() ?? Promise.reject(new Error(starting)),
+        door: async (request, response) => http.#answer(request, response),
+        tls: () => http.#started && httpProtection(http.#started).tls,
+      })
+      return http
+    } catch (cause) {
+      const message = `The HTTP port ${listener} is in use or not allowed: choose another http.listener, or free it.`
+      throw new StartFailure('PORT_IN_USE', message, { cause })
+    }
+  }
+
+  /** The bound address, `host:port`. */
+  get address(): string {
+    return `${this.#host}:${this.#server?.port ?? 0}`
+  }
+
+  /** From now on the port answers for this node. */
+  serve(started: SystemNode): void {
+    this.#started = started
+  }
+
+  async close(): Promise<void> {
+    await this.#server?.close()
+    await (await this.#web)?.close()
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const started = this.#started
+    if (started === undefined) {
+      response.writeHead(503, { 'content-type': 'text/plain; charset=utf-8', 'retry-after': '1' })
+      response.end(`not ready: ${starting}\n`)
+      return
+    }
+    this.#web ??= import('../web/web.ts').then(({ openWeb }) =>
+      openWeb(started, { takeKey: (key) => this.#takeKey(key) }),
+    )
+    await (await this.#web).answer(request, response)
+  }
+
+  #takeKey(key: string): boolean {
+    const [given, own] = [Buffer.from(key), Buffer.from(this.#key)]
+    if (given.length !== own.length || !timingSafeEqual(given, own)) return false
+    this.#key = newKey()
+    return true
+  }
+}
+
+function newKey(): string {
+  return randomBytes(18).toString('base64url')
+}
+
+/** Whether the settings keep anybody out, or anything from being read on the way. */
+function isProtected(settings: Settings): boolean {
+  const names = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
+  return (
+    settings['authorizer.class.name'] !== '' ||
+    names.some((name) => protocolOf(settings, name) !== 'PLAINTEXT')
+  )
+}

@@ -1,0 +1,44 @@
+/**
+ * Says how the HTTP port of a node is protected: as the strictest of the listeners at which it serves clients. So HTTP is no way around a
+ * login or a certificate that any of them asks for. A node that is only a controller goes by its controller listeners.
+ */
+import { hostname } from 'node:os'
+import { type DoorRules } from '../../core/web/admission.ts'
+import { type EntranceTls } from '../../edge/tls/entrance.ts'
+import { type Logins } from '../../engine/ports/logins.ts'
+import { type SystemNode } from './system-node.ts'
+
+export interface HttpProtection {
+  readonly rules: DoorRules
+  readonly logins: Logins | undefined
+  readonly tls: EntranceTls | undefined
+}
+
+export function httpProtection({ node, settings, listeners }: SystemNode): HttpProtection {
+  const forClients = listeners.filter(({ listen }) => listen.topics !== undefined)
+  const own = forClients.length > 0 ? forClients : listeners
+  // Of two that ask for the same, the one that encrypts.
+  const sorted = own.toSorted((one, other) => Number(!!other.tls) - Number(!!one.tls))
+  const model =
+    sorted.find(({ listen }) => listen.logins !== undefined) ??
+    sorted.find(({ tls }) => tls?.clientAuth === 'required') ??
+    sorted[0]
+  const other = listeners.find(({ tls }) => tls !== undefined)?.tls
+  const tls = model?.tls ?? (other && { ...other, clientAuth: 'none' as const })
+  const logins = model?.listen.logins
+  const names = [...settings['http.host.names'], ...node.endpoints().map(({ host }) => host)]
+  return {
+    logins,
+    tls,
+    rules: {
+      needsLogin: logins !== undefined,
+      needsCertificate: tls?.clientAuth === 'required',
+      hasTls: tls !== undefined,
+      opensToOthers: settings['http.remote.access.enable'],
+      takesPlainLogins: settings['http.plaintext.login.enable'],
+      hostNames: [...names, hostname(), settings['http.listener'].replace(/:\d+$/, '')].map(
+        (name) => name.toLowerCase(),
+      ),
+    },
+  }
+}

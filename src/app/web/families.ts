@@ -1,0 +1,20 @@
+/** The table of what the HTTP port serves: a row for each family of routes, which is loaded by the first request for one of its paths. */
+import { type RouteFamily } from '../../edge/http/routes.ts'
+import { type Reach } from './reach.ts'
+
+interface FamilyRow {
+  /** The first parts of its paths, without slashes. */
+  readonly roots: readonly string[]
+  readonly load: () => Promise<RouteFamily<Reach>>
+}
+
+const families: readonly FamilyRow[] = [
+  { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
+]
+
+/** A path that no family has gets the API's 404. */
+export async function familyOf(path: string): Promise<RouteFamily<Reach>> {
+  const root = path.split('/')[1] ?? ''
+  const row = families.find(({ roots }) => roots.includes(root))
+  return row === undefined ? (await import('./api/api.ts')).api : row.load()
+}

@@ -1,0 +1,55 @@
+/** Puts the door of `edge/http` before the families of routes, for one node, and says which status an error of the SDK is. */
+import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { type WebRefusal } from '../../core/web/admission.ts'
+import { WebDoor } from '../../edge/http/web-door.ts'
+import { WebLogins } from '../../edge/http/web-logins.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { httpProtection } from '../server/http-protection.ts'
+import { type SystemNode } from '../server/system-node.ts'
+import { familyOf } from './families.ts'
+import { NodeReach, Reach } from './reach.ts'
+
+export interface Web {
+  readonly answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+export function openWeb(
+  started: SystemNode,
+  { takeKey }: { readonly takeKey: (key: string) => boolean },
+): Web {
+  const { clock, telemetry } = started.ports
+  const protection = httpProtection(started)
+  const logins = new WebLogins({ clock, logins: protection.logins, takeKey })
+  const shared = new NodeReach(started)
+  const door = new WebDoor({
+    rules: protection.rules,
+    logins,
+    telemetry,
+    familyOf,
+    reachOf: (request) => new Reach(shared, request),
+    refusalOf,
+  })
+  return {
+    answer: async (request, response) => door.answer(request, response),
+    close: async () => shared.close(),
+  }
+}
+
+/** Statuses by the code of an error; the first that matches counts. */
+const statuses: readonly (readonly [RegExp, number])[] = [
+  [/AUTHORIZATION_FAILED$|^POLICY_VIOLATION$|^TOPIC_DELETION_DISABLED$/, 403],
+  [/^UNKNOWN_TOPIC|NOT_FOUND$|NOT_REGISTERED$/, 404],
+  [/ALREADY_EXISTS$|^NON_EMPTY_GROUP$|^GROUP_SUBSCRIBED|^SECURITY_DISABLED$/, 409],
+  [/TOO_LARGE$/, 413],
+  [/^THROTTL/, 429],
+  [/^UNKNOWN_SERVER_ERROR$/, 500],
+  [/TIMED_OUT$/, 504],
+]
+
+function refusalOf(cause: unknown): WebRefusal | undefined {
+  if (!(cause instanceof SluiceError)) return undefined
+  const { code, message, isRetriable } = cause
+  const status = statuses.find(([codes]) => codes.test(code))?.[1] ?? (isRetriable ? 503 : 400)
+  return { status, code, message }
+}

@@ -1,0 +1,106 @@
+/**
+ * Decides who is let in at the HTTP port, from where a request comes and what its headers say of the page that sent it.
+ * `edge/http` asks before it looks at a login or reads a body. Health and metrics do not pass here.
+ */
+
+/** An answer that is no success. `code` is for programs, `message` for people. */
+export interface WebRefusal {
+  readonly status: number
+  readonly code: string
+  readonly message: string
+}
+
+/** The rules of one node, from its settings. */
+export interface DoorRules {
+  /** Callers show a password or an access token. */
+  readonly needsLogin: boolean
+  /** Callers show a certificate. */
+  readonly needsCertificate: boolean
+  /** The node has a certificate, so its port speaks TLS too. */
+  readonly hasTls: boolean
+  /** `http.remote.access.enable`. */
+  readonly opensToOthers: boolean
+  /** `http.plaintext.login.enable`. */
+  readonly takesPlainLogins: boolean
+  /** Names of this node, in small letters; `*` stands for any. */
+  readonly hostNames: readonly string[]
+}
+
+/** The facts of one request. Headers that it lacks are ''. */
+export interface Visit {
+  readonly host: string
+  readonly origin: string
+  /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`, which browsers set and pages cannot. */
+  readonly fetchSite: string
+  readonly fetchDest: string
+  /** It comes from this machine, and not through a proxy there. */
+  readonly isNear: boolean
+  readonly isEncrypted: boolean
+  readonly hasCertificate: boolean
+}
+
+/** Nobody on the internet can own a name that ends so, nor one without a dot. */
+const privateName = /^[^.]+$|\.(?:localhost|internal|svc|cluster\.local)$/
+const address = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:.]+\])$/
+
+/**
+ * Refuses what a browser asks for somebody else's page. With `isPage`, a link from elsewhere may open it in a window of its own: the
+ * linking page sees nothing of that.
+ */
+export function refusalOfPage(
+  rules: DoorRules,
+  visit: Visit,
+  isPage: boolean,
+): WebRefusal | undefined {
+  const host = visit.host.toLowerCase()
+  const name = host.replace(/\.?(?::\d+)?$/, '')
+  // A stranger's name that points here (DNS rebinding) has no certificate that this node could show.
+  const isOwnName =
+    visit.isEncrypted ||
+    address.test(name) ||
+    privateName.test(name) ||
+    rules.hostNames.some((own) => own === '*' || own === name)
+  if (!isOwnName)
+    return forbidden(
+      'UNKNOWN_HOST',
+      `This node does not go by the name ${JSON.stringify(name.slice(0, 100))}: ask its address, or add the name to http.host.names.`,
+    )
+  if (isPage && visit.fetchDest === 'document') return undefined
+  const isFramed = ['iframe', 'frame', 'embed', 'object'].includes(visit.fetchDest)
+  // A proxy may write another Host, so the browser's own word counts first.
+  const isOwnPage =
+    visit.fetchSite === ''
+      ? visit.origin === '' || visit.origin.toLowerCase().replace(/^https?:\/\//, '') === host
+      : visit.fetchSite === 'same-origin' || visit.fetchSite === 'none'
+  if (isOwnPage && !isFramed) return undefined
+  return forbidden('FOREIGN_PAGE', 'Pages of other origins and frames get no answer here.')
+}
+
+/** Refuses a caller whom no password would help. `isInvited`: it has the printed key, or asks for what is open to all machines. */
+export function refusalOfCaller(
+  rules: DoorRules,
+  visit: Visit,
+  isInvited: boolean,
+): WebRefusal | undefined {
+  if (rules.needsCertificate && !visit.hasCertificate)
+    return forbidden(
+      'CERTIFICATE_REQUIRED',
+      'This cluster knows its callers by their certificates: use https, and show one.',
+    )
+  if (rules.needsLogin) {
+    if (visit.isNear || visit.isEncrypted || rules.takesPlainLogins) return undefined
+    const next = rules.hasTls
+      ? 'use https, at the same port'
+      : 'give a listener the protocol SASL_SSL, or put a proxy that encrypts before this port and set http.plaintext.login.enable=true'
+    return forbidden('TLS_REQUIRED', `Other machines log in over TLS only: ${next}.`)
+  }
+  if (visit.isNear || visit.hasCertificate || isInvited || rules.opensToOthers) return undefined
+  return forbidden(
+    'KEY_REQUIRED',
+    'This cluster asks for no login, so it answers only its own machine: open the link that the node printed at its start, or set http.remote.access.enable=true.',
+  )
+}
+
+function forbidden(code: string, message: string): WebRefusal {
+  return { status: 403, code, message }
+}

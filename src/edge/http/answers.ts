@@ -1,0 +1,92 @@
+/** Reads the body of a request within bounds, and writes answers: JSON, bytes, or server-sent events as fast as the caller takes them. */
+import { once } from 'node:events'
+import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
+import { HttpRefusal, type WebAnswer, type WebEvent } from './routes.ts'
+
+/** A caller has so long to send its body, and to take a part of an answer. */
+const stallMsMax = 30_000
+/** Larger answers are compressed for callers that take it. */
+const plainBytesMax = 16 * 1024
+
+/** No answer may be framed, embedded, taken for another type or kept; a page runs only its own files. */
+const guardHeaders = {
+  'content-security-policy':
+    "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  'x-frame-options': 'DENY',
+  'x-content-type-options': 'nosniff',
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'no-referrer',
+  'cache-control': 'no-store',
+}
+
+/** Throws `HttpRefusal` for a body beyond the bound, before it is read if it says its length. */
+export async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array> {
+  const message = `The body is larger than ${bytesMax} bytes: send less at once.`
+  if (Number(request.headers['content-length'] ?? 0) > bytesMax)
+    throw new HttpRefusal(413, 'BODY_TOO_LARGE', message)
+  const chunks: Buffer[] = []
+  let bytes = 0
+  const late = setTimeout(() => request.destroy(), stallMsMax)
+  try {
+    for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+      chunks.push(chunk as Buffer)
+      bytes += (chunk as Buffer).length
+      if (bytes > bytesMax) throw new HttpRefusal(413, 'BODY_TOO_LARGE', message)
+    }
+  } finally {
+    clearTimeout(late)
+  }
+  return Buffer.concat(chunks)
+}
+
+/** Undefined for an empty body. A byte order mark is skipped. */
+export function jsonOf(body: Uint8Array): unknown {
+  if (body.length === 0) return undefined
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body))
+  } catch {
+    // The parser's message would repeat a part of the body, which may be a password.
+    throw new HttpRefusal(400, 'INVALID_JSON', 'The body is not JSON in UTF-8.')
+  }
+}
+
+/** Writes an answer that has an end. */
+export async function writeWhole(
+  response: ServerResponse,
+  answer: Exclude<WebAnswer, { readonly events: unknown }>,
+  contentType: string,
+): Promise<void> {
+  const plain = 'json' in answer ? `${JSON.stringify(answer.json ?? null)}\n` : answer.bytes
+  const isPacked =
+    plain.length > plainBytesMax && /\bgzip\b/.test(response.req.headers['accept-encoding'] ?? '')
+  const bytes = isPacked ? await promisify(gzip)(plain, { level: 4 }) : plain
+  response.writeHead(answer.status ?? 200, {
+    ...guardHeaders,
+    'content-type': ('type' in answer ? answer.type : undefined) ?? contentType,
+    'content-length': Buffer.byteLength(bytes),
+    vary: 'accept-encoding',
+    ...(isPacked && { 'content-encoding': 'gzip' }),
+    ...answer.headers,
+  })
+  response.setTimeout(stallMsMax)
+  response.end(bytes)
+}
+
+/** Begins a stream of events, and returns what sends one. A caller that takes nothing for `stallMsMax` loses its connection. */
+export function beginEvents(
+  response: ServerResponse,
+  signal: AbortSignal,
+): (event: WebEvent) => Promise<void> {
+  // nginx holds an answer back until it has ended, unless it is told so.
+  const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
+  response.writeHead(200, { ...guardHeaders, ...headers }).flushHeaders()
+  return async ({ event, json, id }) => {
+    const text = `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: ${JSON.stringify(json)}\n\n`
+    if (signal.aborted || response.write(text)) return
+    const late = setTimeout(() => response.destroy(), stallMsMax)
+    await once(response, 'drain', { signal }).catch(() => undefined)
+    clearTimeout(late)
+  }
+}

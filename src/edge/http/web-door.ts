@@ -1,0 +1,214 @@
+/**
+ * Takes a request of the HTTP port to its route: checks the page that sent it, the place that it comes from and its login, in that order,
+ * and only then reads its body. So many requests and streams are under way at most, which leaves connections for health and metrics.
+ */
+import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { TLSSocket } from 'node:tls'
+import {
+  type DoorRules,
+  refusalOfCaller,
+  refusalOfPage,
+  type Visit,
+  type WebRefusal,
+} from '../../core/web/admission.ts'
+import { matchPath } from '../../core/web/path-pattern.ts'
+import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import { peerOf, principalOf } from '../tls/entrance.ts'
+import { beginEvents, jsonOf, readBody, writeWhole } from './answers.ts'
+import {
+  HttpRefusal,
+  type Route,
+  type RouteFamily,
+  type WebAnswer,
+  type WebRequest,
+} from './routes.ts'
+import { type WebLogins } from './web-logins.ts'
+
+export interface WebDoorOptions<Reach> {
+  readonly rules: DoorRules
+  readonly logins: WebLogins
+  readonly telemetry: Telemetry
+  /** The family that serves a path. */
+  readonly familyOf: (path: string) => Promise<RouteFamily<Reach>>
+  /** Makes what a route works with; it ends with the request's signal. */
+  readonly reachOf: (request: WebRequest) => Reach
+  /** The answer to an error of the program's own; undefined for a defect. */
+  readonly refusalOf: (cause: unknown) => WebRefusal | undefined
+}
+
+const requestCountMax = 128
+const streamCountMax = 64
+const bodyBytesMax = 1024 * 1024
+/** A stream's login is checked again after this time, and a comment keeps proxies from ending it. */
+const recheckMs = 10_000
+const proxyHeaders = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
+
+/** A request on its way through the door. */
+interface Passage<Reach> {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly family: RouteFamily<Reach>
+  readonly abort: AbortController
+}
+
+export class WebDoor<Reach> {
+  readonly #options: WebDoorOptions<Reach>
+  #requestCount = 0
+  #streamCount = 0
+
+  constructor(options: WebDoorOptions<Reach>) {
+    this.#options = options
+  }
+
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const abort = new AbortController()
+    response.once('close', () => {
+      abort.abort()
+    })
+    const [path = ''] = (request.url ?? '').split('?')
+    const family = await this.#options.familyOf(path)
+    const passage = { request, response, family, abort }
+    try {
+      const answer = await this.#counted(async () => this.#call(passage, path))
+      if ('events' in answer) await this.#stream(passage, answer.events)
+      else await writeWhole(response, answer, family.contentType)
+    } catch (cause) {
+      if (!abort.signal.aborted) await this.#refuse(passage, this.#refusalOf(cause, path))
+    }
+  }
+
+  async #counted(work: () => Promise<WebAnswer>): Promise<WebAnswer> {
+    if (this.#requestCount >= requestCountMax) throw busy(`${requestCountMax} requests`)
+    this.#requestCount += 1
+    try {
+      return await work()
+    } finally {
+      this.#requestCount -= 1
+    }
+  }
+
+  async #call(passage: Passage<Reach>, path: string): Promise<WebAnswer> {
+    const { request, response, family, abort } = passage
+    const principal = await this.#admit(request, family)
+    const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
+    const body = await readBody(request, route.bodyBytesMax ?? bodyBytesMax)
+    abort.signal.throwIfAborted()
+    const asked: WebRequest = {
+      params,
+      query: new URLSearchParams((request.url ?? '').slice(path.length)),
+      header: (name) => headerOf(request, name),
+      body,
+      json: () => jsonOf(body),
+      caller: { principal, clientId: 'http', peer: peerOf(request.socket) },
+      signal: abort.signal,
+    }
+    return route.answer(asked, this.#options.reachOf(asked))
+  }
+
+  /** The caller's principal. Throws `HttpRefusal`. */
+  async #admit(request: IncomingMessage, { audience }: RouteFamily<Reach>): Promise<string> {
+    const { rules, logins } = this.#options
+    const visit = visitOf(request)
+    throwIf(refusalOfPage(rules, visit, audience === 'page'))
+    if (audience === 'page') return ''
+    const authorization = headerOf(request, 'authorization')
+    throwIf(refusalOfCaller(rules, visit, audience === 'all' || logins.isInvited(authorization)))
+    const principal = await logins.identify(authorization)
+    return rules.needsLogin ? principal : (principalOf(request.socket) ?? principal)
+  }
+
+  async #stream(
+    { request, response, family, abort }: Passage<Reach>,
+    events: Extract<WebAnswer, { readonly events: unknown }>['events'],
+  ): Promise<void> {
+    if (this.#streamCount >= streamCountMax) throw busy(`${streamCountMax} streams`)
+    this.#streamCount += 1
+    const send = beginEvents(response, abort.signal)
+    const end = (cause: unknown): void => {
+      if (abort.signal.aborted) return
+      const json = JSON.stringify(family.errorBody(this.#refusalOf(cause, 'a stream')))
+      response.write(`event: error\ndata: ${json}\n\n`)
+      abort.abort()
+    }
+    const timer = setInterval(() => {
+      response.write(':\n\n')
+      this.#admit(request, family).catch(end)
+    }, recheckMs)
+    await events(send).catch(end)
+    clearInterval(timer)
+    abort.abort()
+    this.#streamCount -= 1
+    response.end()
+  }
+
+  async #refuse({ request, response, family }: Passage<Reach>, refusal: WebRefusal): Promise<void> {
+    const { status } = refusal
+    // The browser would put its own dialog over the page's form.
+    const isChallenge = status === 401 && headerOf(request, 'x-requested-with') === ''
+    const headers = {
+      ...(isChallenge && { 'www-authenticate': 'Basic realm="sluice", charset="UTF-8"' }),
+      ...((status === 429 || status === 503) && { 'retry-after': '1' }),
+    }
+    // The rest of a body is dropped as it comes: a caller whose connection ends while it writes may never read the answer.
+    request.resume()
+    const answer = { status, headers, json: family.errorBody(refusal) }
+    await writeWhole(response, answer, family.contentType)
+  }
+
+  #refusalOf(cause: unknown, path: string): WebRefusal {
+    const known = cause instanceof HttpRefusal ? cause : this.#options.refusalOf(cause)
+    if (known !== undefined)
+      return { status: known.status, code: known.code, message: known.message }
+    this.#options.telemetry.log('error', 'http-request-failed', { path, cause })
+    const message = 'The node failed to answer: its log has the reason (http-request-failed).'
+    return { status: 500, code: 'UNKNOWN_SERVER_ERROR', message }
+  }
+}
+
+function routeOf<Reach>(
+  routes: readonly Route<Reach>[],
+  method: string,
+  path: string,
+  response: ServerResponse,
+): { readonly route: Route<Reach>; readonly params: WebRequest['params'] } {
+  const methods = new Set<string>()
+  for (const route of routes) {
+    const params = matchPath(route.path, path)
+    if (params === undefined) continue
+    if (route.method === method) return { route, params }
+    methods.add(route.method)
+  }
+  const shown = path.slice(0, 200)
+  if (methods.size === 0) throw new HttpRefusal(404, 'NOT_FOUND', `There is nothing at ${shown}.`)
+  const allowed = [...methods].join(', ')
+  response.setHeader('allow', allowed)
+  throw new HttpRefusal(405, 'METHOD_NOT_ALLOWED', `${shown} takes ${allowed}, not ${method}.`)
+}
+
+function visitOf(request: IncomingMessage): Visit {
+  const { socket } = request
+  const { remoteAddress = '', localAddress } = socket
+  const isOwnMachine =
+    /^(127\.|::1$|::ffff:127\.)/.test(remoteAddress) || remoteAddress === localAddress
+  return {
+    host: headerOf(request, 'host'),
+    origin: headerOf(request, 'origin'),
+    fetchSite: headerOf(request, 'sec-fetch-site'),
+    fetchDest: headerOf(request, 'sec-fetch-dest'),
+    isNear: isOwnMachine && proxyHeaders.every((name) => request.headers[name] === undefined),
+    isEncrypted: socket instanceof TLSSocket,
+    hasCertificate: principalOf(socket) !== undefined,
+  }
+}
+
+function headerOf({ headers }: IncomingMessage, name: string): string {
+  return String(headers[name] ?? '')
+}
+
+function throwIf(refusal: WebRefusal | undefined): void {
+  if (refusal !== undefined) throw new HttpRefusal(refusal.status, refusal.code, refusal.message)
+}
+
+function busy(what: string): HttpRefusal {
+  return new HttpRefusal(429, 'THROTTLED', `This node serves ${what} already: try again.`)
+}

@@ -1,0 +1,247 @@
+/** The door of the HTTP port on a real socket, before routes that say what they were given. A proxy's header stands for another machine. */
+import { once } from 'node:events'
+import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
+import { request as secureRequest } from 'node:https'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { expect, test } from 'vitest'
+import { refuse } from '../../../../src/core/api/error-code.ts'
+import { readPlain } from '../../../../src/core/security/plain.ts'
+import { type DoorRules } from '../../../../src/core/web/admission.ts'
+import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
+import { type RouteFamily } from '../../../../src/edge/http/routes.ts'
+import { WebDoor } from '../../../../src/edge/http/web-door.ts'
+import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
+import { systemClock } from '../../../../src/edge/system/system-clock.ts'
+import { Certificates } from '../../../../src/edge/tls/certificates.ts'
+import { type EntranceTls } from '../../../../src/edge/tls/entrance.ts'
+import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { Authority } from '../../../processes/certificates.ts'
+
+interface Asked {
+  readonly method?: string
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: string
+  /** The authority to trust; with it the request is encrypted. */
+  readonly ca?: string
+}
+
+interface Answered {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly text: string
+}
+
+interface Served extends AsyncDisposable {
+  readonly port: number
+  readonly passwords: Map<string, string>
+  readonly logins: WebLogins
+  readonly open: (path: string, asked?: Asked) => Promise<IncomingMessage>
+  readonly ask: (path: string, asked?: Asked) => Promise<Answered>
+}
+
+const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
+const elsewhere = { 'x-forwarded-for': '192.0.2.1' }
+const basic = (login: string): string => `Basic ${Buffer.from(login).toString('base64')}`
+
+function family(audience: RouteFamily<unknown>['audience']): RouteFamily<unknown> {
+  return {
+    audience,
+    contentType: `application/${audience}+json`,
+    errorBody: ({ code }) => ({ [audience]: code }),
+    routes: [
+      {
+        method: 'POST',
+        path: `/${audience}/{name}`,
+        bodyBytesMax: 100,
+        answer: async ({ params, json }) => Promise.resolve({ json: [params['name'], json()] }),
+      },
+      {
+        method: 'GET',
+        path: `/${audience}`,
+        answer: async ({ caller }) => Promise.resolve({ json: caller.principal }),
+      },
+      {
+        method: 'GET',
+        path: `/${audience}/long/events`,
+        answer: async ({ signal }) =>
+          Promise.resolve({
+            events: async (send) => {
+              await send({ event: 'first', json: 'a\nb', id: '7' })
+              if (!signal.aborted) await once(signal, 'abort')
+            },
+          }),
+      },
+    ],
+  }
+}
+
+async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<Served> {
+  const rules = {
+    needsLogin: false,
+    needsCertificate: false,
+    hasTls: tls !== undefined,
+    opensToOthers: false,
+    takesPlainLogins: false,
+    hostNames: ['sluice.example.com'],
+    ...own,
+  }
+  const passwords = new Map([['ann', 'a:b']])
+  const users: Logins = {
+    mechanisms: [],
+    begin: () => undefined,
+    beginByPassword: () => ({
+      answer: async (bytes) => {
+        const { username = '', password } = readPlain(bytes) ?? {}
+        return Promise.resolve(
+          password !== undefined && passwords.get(username) === password
+            ? { ok: true, value: { bytes, principal: `User:${username}` } }
+            : refuse('SASL_AUTHENTICATION_FAILED', 'wrong'),
+        )
+      },
+    }),
+  }
+  const keys = new Set(['the-key'])
+  const logins = new WebLogins({
+    clock: surroundings.clock,
+    logins: rules.needsLogin ? users : undefined,
+    takeKey: (key) => keys.delete(key),
+  })
+  const door = new WebDoor({
+    rules,
+    logins,
+    telemetry: surroundings.telemetry,
+    familyOf: async (path) =>
+      Promise.resolve(family(path.startsWith('/all') ? 'all' : path === '/page' ? 'page' : 'near')),
+    reachOf: () => undefined,
+    refusalOf: () => undefined,
+  })
+  const { port, close } = await openHealthServer({
+    host: '127.0.0.1',
+    port: 0,
+    isProtected: false,
+    whyNotReady: () => undefined,
+    metrics: async () => Promise.resolve([]),
+    door: async (asked, response) => door.answer(asked, response),
+    tls: () => tls,
+  })
+  const open: Served['open'] = async (path, { body, ...options } = {}) =>
+    new Promise((resolve, reject) => {
+      const send = options.ca === undefined ? request : secureRequest
+      send({ host: '127.0.0.1', port, path, agent: false, ...options }, resolve)
+        .on('error', reject)
+        .end(body)
+    })
+  const ask: Served['ask'] = async (path, asked) => {
+    const response = await open(path, asked)
+    const { statusCode: status = 0, headers } = response
+    return { status, headers, text: (await text(response)).trim() }
+  }
+  return { port, passwords, logins, open, ask, [Symbol.asyncDispose]: close }
+}
+
+test('a route gets the decoded names of its path and its body, and errors have the form of their family', async () => {
+  await using door = await serve()
+  const post = async (path: string, body: string, headers = {}): Promise<string> => {
+    const answer = await door.ask(path, { method: 'POST', body, headers })
+    return `${answer.status} ${answer.headers['content-type']} ${answer.text}`
+  }
+  expect(await post('/near/a%2Fb%20c', '\uFEFF{"n":1}')).toBe(
+    '200 application/near+json ["a/b c",{"n":1}]',
+  )
+  expect(await post('/all/a', '{')).toBe('400 application/all+json {"all":"INVALID_JSON"}')
+  expect(await post('/near/%zz', '')).toContain('404')
+  expect(await post('/near', '')).toContain('405')
+  expect(await post('/near/a', ' '.repeat(101))).toContain('413')
+  expect(await post('/near/a', ' '.repeat(101), { 'transfer-encoding': 'chunked' })).toContain(
+    '413',
+  )
+})
+
+test.each([
+  ['/near', {}, 200],
+  ['/near', { host: 'localhost:1' }, 200],
+  ['/near', { host: '[::1]:1' }, 200],
+  ['/near', { host: 'Sluice.Example.com.' }, 200],
+  ['/near', { host: 'sluice-0.sluice.default.svc:7080' }, 200],
+  ['/near', { host: 'rebound.example.com' }, 403],
+  ['/page', { host: 'rebound.example.com', 'sec-fetch-dest': 'document' }, 403],
+  ['/all', { host: '127.0.0.1.example.com' }, 403],
+  ['/near', { host: 'localhost:1', origin: 'http://localhost:1' }, 200],
+  ['/near', { host: 'localhost:1', origin: 'http://localhost:2' }, 403],
+  ['/all', { origin: 'null' }, 403],
+  ['/near', { 'sec-fetch-site': 'same-site' }, 403],
+  ['/near', { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }, 403],
+  ['/page', { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }, 200],
+  ['/page', { 'sec-fetch-site': 'same-origin', 'sec-fetch-dest': 'iframe' }, 403],
+  ['/near', { origin: 'https://proxy.example.com', 'sec-fetch-site': 'same-origin' }, 200],
+  ['/near', elsewhere, 403],
+  ['/near', { ...elsewhere, authorization: 'Session made-up' }, 403],
+  ['/near', { ...elsewhere, authorization: 'Key made-up' }, 403],
+  ['/all', elsewhere, 200],
+  ['/metrics', elsewhere, 200],
+])('without logins %s with %j is answered with %d', async (path, headers, status) => {
+  await using door = await serve()
+  expect((await door.ask(path, { headers })).status).toBe(status)
+})
+
+test('the printed key opens once, and the session that it begins goes on', async () => {
+  await using door = await serve()
+  const statusWith = async (authorization: string): Promise<number> =>
+    (await door.ask('/near', { headers: { ...elsewhere, authorization } })).status
+  expect(await statusWith('Key the-key')).toBe(200)
+  expect(await statusWith('Key the-key')).toBe(403)
+  const session = `Session ${door.logins.begin('Key the-key')}`
+  expect(await statusWith(session)).toBe(200)
+  door.logins.end(session)
+  expect(await statusWith(session)).toBe(403)
+})
+
+test('with logins every family asks for one, other machines need TLS, and a session ends with its password', async () => {
+  using authority = new Authority()
+  const own = [{ path: authority.issue('node', { subject: '/CN=node' }), password: '' }]
+  const certificates = new Certificates({ own }, surroundings)
+  const tls = { certificates, clientAuth: 'none', nameOf: (name: string) => name } as const
+  await using door = await serve({ needsLogin: true }, tls)
+  const ann = { authorization: basic('ann:a:b') }
+
+  const stranger = await door.ask('/all')
+  expect(stranger).toMatchObject({ status: 401, text: '{"all":"LOGIN_REQUIRED"}' })
+  expect(stranger.headers['www-authenticate']).toMatch(/^Basic/)
+  expect((await door.ask('/near', { headers: { authorization: basic('ann:a') } })).status).toBe(401)
+  expect((await door.ask('/near', { headers: { authorization: 'Key the-key' } })).status).toBe(401)
+  expect((await door.ask('/near', { headers: ann })).text).toBe('"User:ann"')
+  const headers = { ...ann, ...elsewhere }
+  expect((await door.ask('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
+  expect((await door.ask('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
+
+  const session = { authorization: `Session ${door.logins.begin(ann.authorization)}` }
+  expect((await door.ask('/near', { headers: session })).text).toBe('"User:ann"')
+  door.passwords.set('ann', 'another')
+  expect((await door.ask('/near', { headers: session })).status).toBe(401)
+})
+
+test('where the cluster asks for certificates, its own machine is no exception', async () => {
+  await using door = await serve({ needsCertificate: true })
+  expect((await door.ask('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
+  expect((await door.ask('/livez')).status).toBe(200)
+})
+
+test('/livez answers however many streams and idle connections there are, and streams stay', async () => {
+  await using door = await serve()
+  const streams: IncomingMessage[] = []
+  for (let count = 0; count < 70; count++) streams.push(await door.open('/near/long/events'))
+  expect(streams.filter(({ statusCode }) => statusCode === 429)).toHaveLength(6)
+  const idle = []
+  for (let count = 0; count < 600; count++) {
+    const socket = connect(door.port, '127.0.0.1').on('error', () => undefined)
+    idle.push(socket)
+    await once(socket, 'connect')
+  }
+
+  expect((await door.ask('/livez')).text).toBe('live')
+  expect((await door.ask('/near')).status).toBe(200)
+  expect(String(streams[0]?.read())).toBe('event: first\nid: 7\ndata: "a\\nb"\n\n')
+  expect(streams[0]?.destroyed).toBe(false)
+  for (const each of [...idle, ...streams]) each.destroy()
+})
