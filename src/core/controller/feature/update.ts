@@ -6,17 +6,15 @@ import {
   describeFeatures,
   firstLevel,
   metadataVersionFeature,
-  securityLevel,
   snapshotsLevel,
   supportedFeatures,
 } from '../../metadata/features.ts'
-import { isMoving } from '../../metadata/image/move.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { partitionsWhere } from '../replication/partitions.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 import { findHindrance } from './hindrance.ts'
+import { findUseAbove } from './uses.ts'
 
 export function decideUpdateFeatures(
   view: ClusterView,
@@ -43,14 +41,8 @@ export function decideUpdateFeatures(
     if (level < present && !mayLower)
       return refused(`${name} is at level ${present}: only a downgrade can lower it to ${level}.`)
     const isLowered = name === metadataVersionFeature && level < present
-    if (isLowered && partitionsWhere(image, isMoving).length > 0)
-      return refused(
-        'Partitions are moving, which older nodes do not know: wait or cancel it first.',
-      )
-    if (isLowered && level < securityLevel && image.acls.size + image.users.size > 0)
-      return refused(
-        'There are users or access control lists, which older nodes do not know: remove them first.',
-      )
+    const use = isLowered ? findUseAbove(image, level) : undefined
+    if (use !== undefined) return refused(use)
     if (level !== present) records.push({ type: 'feature-level', name, level })
   }
   return decided(validateOnly ? [] : records, { changedCount: records.length })

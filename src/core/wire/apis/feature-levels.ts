@@ -4,7 +4,7 @@
  */
 
 /** The newest `metadata.version` is told as that of Kafka 4.3, whose protocol Sluice speaks, and each one below it as the one before. */
-const metadataVersion = { name: 'metadata.version', ahead: 27 } // level 3 here is 30 there, 4.3-IV0
+const metadataVersion = { name: 'metadata.version', ahead: 26 } // level 4 here is 30 there, 4.3-IV0
 
 /** Features of Kafka 4.3 that are always at one level here. At 0 a feature is missing. */
 const fixedLevels: Readonly<Record<string, number>> = {

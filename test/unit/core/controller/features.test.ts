@@ -3,7 +3,12 @@ import { directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type UpdateFeaturesRequest } from '../../../../src/core/api/features.ts'
 import { refusalOfCutLog } from '../../../../src/core/controller/feature/update.ts'
 import { type FollowingController } from '../../../../src/core/controller/soft-facts.ts'
-import { describeFeatures, supportedFeatures } from '../../../../src/core/metadata/features.ts'
+import {
+  describeFeatures,
+  knowsExtensions,
+  refuseExtension,
+  supportedFeatures,
+} from '../../../../src/core/metadata/features.ts'
 import { type FeatureLevels } from '../../../../src/core/metadata/image/image.ts'
 import { Clerk, idOf } from '../../../golden/controller/clerk.ts'
 
@@ -38,7 +43,7 @@ test('a level that not every broker supports, and an unknown feature, are refuse
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(update(clerk, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
-  expect(update(clerk, 'metadata.version', 4)).toMatch(/at levels 1 to 3, not at 4/)
+  expect(update(clerk, 'metadata.version', 5)).toMatch(/at levels 1 to 4, not at 5/)
   expect(update(clerk, 'nonsense', 1)).toMatch(/no feature "nonsense": there are metadata.version/)
 })
 
@@ -133,6 +138,20 @@ test('partitions move only where all nodes know how, and the level stays while o
   update(clerk, 'metadata.version', 3)
   expect(clerk.move('t', 0, [2])).toMatchObject({ ok: true })
   expect(update(clerk, 'metadata.version', 1, true)).toMatch(/^Partitions are moving/)
+})
+
+test('a new cluster may use the extensions; one at level 3 is told how to get them', () => {
+  const clerk = new Clerk()
+  clerk.bringUp(1)
+  expect(refuseExtension(clerk.image(), 'A share group')).toBeUndefined()
+  update(clerk, 'metadata.version', 3, true)
+  expect(knowsExtensions(clerk.image())).toBe(false)
+  expect(refuseExtension(clerk.image(), 'A share group')).toEqual({
+    ok: false,
+    code: 'UNSUPPORTED_VERSION',
+    message:
+      'A share group needs metadata.version 4. Once all nodes run this version, run: sluice features upgrade',
+  })
 })
 
 test('metadata.version stays at 3 or above once the metadata log was cut', () => {

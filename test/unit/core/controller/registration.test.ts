@@ -10,7 +10,7 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
     clusterId: clusterId(idOf('cluster')),
     incarnationId: incarnationId(idOf('life')),
     endpoints: [{ listener: 'CLIENT', host: 'h', port: 1 }],
-    features: [{ name: 'metadata.version', min: 1, max: 3 }],
+    features: [{ name: 'metadata.version', min: 1, max: 4 }],
     directories: [
       {
         directoryId: idOf('dir') as never,
@@ -42,7 +42,7 @@ test('a broker of another cluster, without directories or of another time is ref
   expect(codeOf({ clusterId: clusterId(idOf('other')) })).toBe('INCONSISTENT_CLUSTER_ID')
   expect(codeOf({ directories: [] })).toBe('INVALID_REQUEST')
   expect(codeOf({ endpoints: [] })).toBe('INVALID_REQUEST')
-  expect(codeOf({ features: [{ name: 'metadata.version', min: 4, max: 5 }] })).toBe(
+  expect(codeOf({ features: [{ name: 'metadata.version', min: 5, max: 6 }] })).toBe(
     'UNSUPPORTED_VERSION',
   )
 })

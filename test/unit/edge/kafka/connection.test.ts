@@ -84,7 +84,7 @@ test('ApiVersions tells what is served, and answers in version 0 when asked in o
 
 test('ApiVersions tells the levels of features as Kafka names them', async () => {
   const features = [
-    { name: 'metadata.version', level: 2, min: 1, max: 3 },
+    { name: 'metadata.version', level: 3, min: 1, max: 4 },
     { name: 'transaction.version', level: 2, min: 1, max: 2 },
   ]
   const value = { metadataOffset: offset(9), features }
@@ -94,7 +94,7 @@ test('ApiVersions tells the levels of features as Kafka names them', async () =>
   peer.send(apiVersionsApi, 4, 1, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
   expect(await peer.read(apiVersionsApi, 4)).toMatchObject({
     supportedFeatures: [
-      { name: 'metadata.version', minVersion: 28, maxVersion: 30 },
+      { name: 'metadata.version', minVersion: 27, maxVersion: 30 },
       { name: 'transaction.version', minVersion: 1, maxVersion: 2 },
       { name: 'kraft.version', minVersion: 1, maxVersion: 1 },
       { name: 'group.version', minVersion: 1, maxVersion: 1 },

@@ -27,7 +27,7 @@ test('a node that is not the active controller refuses, and names who is', async
 test('the first active controller writes the level of the metadata, a later one nothing', async () => {
   const stage = new Stage({ 'min.insync.replicas': 2 })
   await stage.play(async () => {
-    expect(stage.metadata.current().features.get('metadata.version')).toBe(3)
+    expect(stage.metadata.current().features.get('metadata.version')).toBe(4)
     expect(stage.metadata.current().configs.get('cluster/')).toEqual({ 'min.insync.replicas': '2' })
     stage.log.lose()
     stage.log.lead()

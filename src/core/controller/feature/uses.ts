@@ -1,0 +1,32 @@
+/** What a cluster has that nodes of a lower `metadata.version` do not know. While it has any of it, the level is not lowered. */
+import { movesLevel, securityLevel } from '../../metadata/features.ts'
+import { type MetadataImage } from '../../metadata/image/image.ts'
+import { isMoving } from '../../metadata/image/move.ts'
+import { partitionsWhere } from '../replication/partitions.ts'
+
+interface Use {
+  /** The lowest level that knows it. */
+  readonly level: number
+  readonly isIn: (image: MetadataImage) => boolean
+  /** Says what the cluster has, and how to get rid of it. */
+  readonly message: string
+}
+
+const uses: readonly Use[] = [
+  {
+    level: movesLevel,
+    isIn: (image) => partitionsWhere(image, isMoving).length > 0,
+    message: 'Partitions are moving, which older nodes do not know: wait or cancel it first.',
+  },
+  {
+    level: securityLevel,
+    isIn: ({ acls, users }) => acls.size + users.size > 0,
+    message:
+      'There are users or access control lists, which older nodes do not know: remove them first.',
+  },
+]
+
+/** Why the cluster cannot go down to `level`; undefined when it has nothing that came later. */
+export function findUseAbove(image: MetadataImage, level: number): string | undefined {
+  return uses.find((use) => use.level > level && use.isIn(image))?.message
+}
