@@ -73,6 +73,11 @@ export function isQuotaEntity(resource: { readonly type: string }): resource is 
   return resource.type === 'client' || resource.type === 'user' || resource.type === 'ip'
 }
 
+/** Whether nodes below level 4 of `metadata.version` pass over a quota: they know the byte rates of client ids, and no other. */
+export function isLaterQuota(resource: string, key: string): boolean {
+  return !resource.startsWith('client/') || !key.endsWith('_byte_rate')
+}
+
 /** The metadata on which quotas depend: the values of each entity, by `quotaResource`. */
 export interface QuotaLayer {
   readonly quotas: {

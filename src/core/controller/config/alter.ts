@@ -10,8 +10,14 @@ import {
   type ConfigResource,
 } from '../../api/cluster-admin.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { isQuotaEntity, quotaResource, type QuotaEntity } from '../../config/client-quotas.ts'
+import {
+  isLaterQuota,
+  isQuotaEntity,
+  quotaResource,
+  type QuotaEntity,
+} from '../../config/client-quotas.ts'
 import { brokerResource, clusterResource, topicResource } from '../../config/effective-config.ts'
+import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { plainAddress } from '../../security/address.ts'
@@ -59,6 +65,9 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
         : checkConfig(resource, change.key, change.value)
     if (!checked.ok) return checked
     const value = 'value' in checked ? checked.value : undefined
+    const isLater = value !== undefined && isQuotaEntity(resource) && isLaterQuota(key, change.key)
+    const early = isLater ? refuseExtension(image, `This quota (${change.key})`) : undefined
+    if (early !== undefined) return early
     after[change.key] = value
     if (value === present[change.key]) continue
     records.push({

@@ -1,5 +1,6 @@
 /** What a cluster has that nodes of a lower `metadata.version` do not know. While it has any of it, the level is not lowered. */
-import { movesLevel, securityLevel } from '../../metadata/features.ts'
+import { isLaterQuota } from '../../config/client-quotas.ts'
+import { extensionsLevel, movesLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isMoving } from '../../metadata/image/move.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
@@ -23,6 +24,15 @@ const uses: readonly Use[] = [
     isIn: ({ acls, users }) => acls.size + users.size > 0,
     message:
       'There are users or access control lists, which older nodes do not know: remove them first.',
+  },
+  {
+    level: extensionsLevel,
+    isIn: ({ quotas }) =>
+      [...quotas.entries()].some(([resource, values]) =>
+        Object.keys(values).some((key) => isLaterQuota(resource, key)),
+      ),
+    message:
+      'There are quotas that older nodes would pass over: remove all but the byte rates of client ids first.',
   },
 ]
 

@@ -154,6 +154,24 @@ test('a new cluster may use the extensions; one at level 3 is told how to get th
   })
 })
 
+test('a quota that older nodes would pass over waits for level 4, and keeps the cluster there', () => {
+  const clerk = new Clerk()
+  clerk.bringUp(1)
+  const set = (type: 'user' | 'client', key: string, value?: string): string | undefined => {
+    const changes = [{ key, ...(value !== undefined && { value }) }]
+    const resources = [{ resource: { type, name: 'ann' }, changes }]
+    const outcome = clerk.ask('alter-configs', { resources, validateOnly: false })
+    return outcome.ok ? outcome.value.resources[0]?.error?.code : outcome.code
+  }
+  expect(set('user', 'producer_byte_rate', '10')).toBeUndefined()
+  expect(update(clerk, 'metadata.version', 3, true)).toMatch(/^There are quotas/)
+  set('user', 'producer_byte_rate')
+  expect(set('client', 'producer_byte_rate', '10')).toBeUndefined()
+  expect(update(clerk, 'metadata.version', 3, true)).toBe('ok')
+  expect(set('user', 'producer_byte_rate', '10')).toBe('UNSUPPORTED_VERSION')
+  expect(set('client', 'request_percentage', '10')).toBe('UNSUPPORTED_VERSION')
+})
+
 test('metadata.version stays at 3 or above once the metadata log was cut', () => {
   const to = (level: number): UpdateFeaturesRequest => ({
     updates: [{ name: 'metadata.version', level, mayLower: true }],
