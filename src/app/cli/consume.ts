@@ -2,53 +2,40 @@
 import { once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
 import { type Command } from 'commander'
-import { type Isolation } from '../../core/api/fetch.ts'
 import { type Client } from '../sdk/client.ts'
 import { type RecordBatch } from '../../engine/client/consumed-record.ts'
 import { withClient } from './connect.ts'
 import { consumeAsMember } from './consume-group.ts'
+import {
+  type ConsumePlan,
+  planConsume,
+  type RangeOptions,
+  type WantedRange,
+  wantedRange,
+} from './consume-plan.ts'
 import { CommandError } from './failure.ts'
 import { type RecordPrinter, recordPrinter } from './record-format.ts'
-import { leaderlessError, partitionsToRead, watchLeaders, withLeaders } from './leaders.ts'
-import { offsetsOf, type StartPosition, positionOf, remarkOnPosition } from './positions.ts'
+import { leaderlessError, watchLeaders } from './leaders.ts'
 import { Shell, wholeNumber } from './shell.ts'
-import { batchesFrom, type Start, startsOf } from './starts.ts'
 import { requireTopic } from './topic-rules.ts'
 import { visibleBytes } from './visible.ts'
 
-interface ConsumeOptions {
-  readonly from?: string
-  readonly until?: string
-  readonly max?: string
-  readonly partition?: string
-  readonly follow?: boolean
+interface ConsumeOptions extends RangeOptions {
   readonly format?: string
   readonly raw?: boolean
-  readonly isolation: string
   readonly group?: string
 }
 
-/** The records to read, once the options are understood. */
-interface Reading {
+/** The records to read, and how they are printed. */
+interface Reading extends ConsumePlan, Pick<WantedRange, 'isolation' | 'isFollowed'> {
   readonly topic: string
-  readonly from: Start
-  /** The partitions in which there are records to read, each with the offset before which reading ends. */
-  readonly ends: Map<number, number>
-  /** Whether reading goes on with records that come later. */
-  readonly isFollowed: boolean
-  /** Whether only the partition that was named is read, not those that are added later. */
-  readonly isPartial: boolean
   readonly countMax: number
-  readonly isolation: Isolation
   readonly print: RecordPrinter
   /** Aborted by Ctrl-C, and when the time of --timeout is over. */
   readonly signal: AbortSignal
 }
 
 type BytesBatch = RecordBatch<Uint8Array, Uint8Array | undefined>
-
-/** How long a partition may take to find a leader before the others are read without it. */
-const patienceMsMax = 5000
 
 const lineFeed = Uint8Array.of(0x0a)
 
@@ -104,29 +91,13 @@ export function addCommand(program: Command): void {
 /** Pause between two looks whether only ends of transactions are left to read. */
 const lookMs = 50
 
-/** A reading whose start and ends are still to be looked up. */
-interface ToRead extends Omit<Reading, 'from' | 'ends'> {
-  readonly position: StartPosition
-  readonly options: ConsumeOptions
-}
-
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
   const plain = recordPrinter(options.format ?? (shell.options.json ? 'json' : 'value'))
   const isQuoted = process.stdout.isTTY && options.raw !== true
   const print: RecordPrinter = isQuoted ? (record) => visibleBytes(plain(record)) : plain
   const countMax =
     options.max === undefined ? Infinity : wholeNumber(options.max, { what: '--max', min: 0 })
-  const position = positionOf(
-    options.from ?? (options.follow === true ? 'latest' : 'earliest'),
-    '--from',
-  )
-  remarkOnPosition(shell, position, '--from')
-  const { isolation } = options
-  if (isolation !== 'committed' && isolation !== 'uncommitted')
-    throw new CommandError(
-      'USAGE',
-      `--isolation takes committed or uncommitted, not '${isolation}'.`,
-    )
+  const range = wantedRange(options, shell)
   shell.catchInterrupt()
   const { timeoutMs = Infinity } = shell.options
   const late = timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)
@@ -136,21 +107,14 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
     count += 1
     return print(record)
   }
-  const reading: Omit<ToRead, 'options'> = {
-    topic,
-    countMax,
-    isolation,
-    print: counted,
-    signal,
-    position,
-    isFollowed: isFollowing(options, position),
-    isPartial: options.partition !== undefined,
-  }
-  if (reading.isFollowed || isOffset(options.until)) shell.endWithReader()
+  if (range.mayWait) shell.endWithReader()
   try {
     await withClient(shell, async (client) => {
       await requireTopic(client, topic)
-      await readTopic(client, shell, { ...reading, options })
+      const plan = await planConsume(client, shell, { ...range, topic, signal })
+      await read(client, shell, { ...range, ...plan, topic, countMax, print: counted, signal })
+      if (plan.missing.length > 0)
+        throw leaderlessError(topic, plan.missing, 'so its records are missing here')
     })
   } catch (cause) {
     if (late?.aborted === true)
@@ -163,66 +127,8 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   }
 }
 
-async function readTopic(
-  client: Client,
-  shell: Shell,
-  { options, position, ...reading }: ToRead,
-): Promise<void> {
-  const { topic, signal, isFollowed, isolation } = reading
-  // With --follow the other partitions are read at once; with a short --timeout, while half of it is left.
-  const limitMs = isFollowed ? 0 : (shell.options.timeoutMs ?? Infinity) / 2
-  const wanted = { text: options.partition, patienceMs: Math.min(patienceMsMax, limitMs), signal }
-  const remarks = new Set<string>()
-  const { starts, ends, leaderless } = await withLeaders(async () => {
-    const { led, leaderless } = await partitionsToRead(client, topic, wanted)
-    const within = { partitions: led, signal }
-    const tell = (text: string): void => void remarks.add(text) // each only once
-    const starts = await startsOf(client, topic, { position, within, isFollowed, tell })
-    const stops = isFollowed
-      ? undefined
-      : await stopsOf(client, topic, { options, isolation, within, tell })
-    return { starts, ends: endsOf(starts, stops), leaderless }
-  })
-  for (const remark of remarks) shell.note(remark)
-  if (ends.size === 0 && position !== 'earliest' && leaderless.length === 0)
-    shell.note(
-      `There is nothing between --from ${options.from ?? 'latest'} and ${options.until ?? 'the end'}.`,
-    )
-  if (isOffset(options.until)) await noteWaiting(client, shell, { topic, ends, signal, isolation })
-  if (isFollowed) for (const partition of leaderless) ends.set(partition, Infinity)
-  await read(client, shell, { ...reading, from: startFor(position, starts), ends })
-  if (leaderless.length > 0 && !isFollowed)
-    throw leaderlessError(topic, leaderless, 'so its records are missing here')
-}
-
-/**
- * Where to begin. One position for all partitions is better where it is possible: partitions that have no leader
- * yet start there, too.
- */
-function startFor(position: StartPosition, starts: ReadonlyMap<number, number>): Start {
-  const isEach = typeof position === 'object' && 'beforeEnd' in position
-  if (isEach) return starts
-  if (typeof position !== 'number') return position
-  return [...starts.values()].every((offset) => offset === position) ? position : starts
-}
-
-/** Says that the command waits for an offset that does not exist yet, so that it does not look as if it hung. */
-async function noteWaiting(
-  client: Client,
-  shell: Shell,
-  { topic, ends, signal, isolation }: Pick<Reading, 'topic' | 'ends' | 'signal' | 'isolation'>,
-): Promise<void> {
-  const within = { partitions: [...ends.keys()], signal }
-  const present = await offsetsOf(client, topic, { position: 'latest', within, isolation })
-  for (const [partition, end] of ends) {
-    const last = present.get(partition) ?? 0
-    if (last < end)
-      shell.note(`${topic}-${partition} ends at ${last}: this waits for it to reach ${end}.`)
-  }
-}
-
 async function read(client: Client, shell: Shell, reading: Reading): Promise<void> {
-  const { topic, from, ends, countMax, isolation, signal, isFollowed, isPartial } = reading
+  const { topic, subscribe, ends, countMax, isolation, signal } = reading
   if (ends.size === 0 || countMax === 0) return
   await using consumer = client.consumer({ isolation, outOfRange: 'fail', from: 'earliest' })
   let count = 0
@@ -239,9 +145,8 @@ async function read(client: Client, shell: Shell, reading: Reading): Promise<voi
   const progress = { isPrinting: false }
   const looking = stopBehindRecords(consumer, { ends, progress, over })
   try {
-    const partitions = isFollowed && !isPartial ? undefined : [...ends.keys()]
-    const where = { from, partitions, signal: AbortSignal.any([signal, over.signal]) }
-    for await (const batch of await batchesFrom(consumer, topic, where)) {
+    const where = { ...subscribe, signal: AbortSignal.any([signal, over.signal]) }
+    for await (const batch of consumer.batches(topic, where)) {
       progress.isPrinting = true
       heardAtMs = performance.now()
       count += await printBatch(batch, reading, countMax - count)
@@ -311,62 +216,4 @@ async function write(pieces: readonly Uint8Array[]): Promise<void> {
 /** The offset before which reading ends. A partition that was added while the topic is followed has none. */
 function endIn({ ends, isFollowed }: Reading, { partition }: BytesBatch): number {
   return ends.get(partition) ?? (isFollowed ? Infinity : 0)
-}
-
-function isOffset(until: string | undefined): boolean {
-  return /^\d+$/.test(until ?? '')
-}
-
-/** Whether reading goes on with records that come later. */
-function isFollowing({ follow, until, max }: ConsumeOptions, from: StartPosition): boolean {
-  return until === undefined && (follow === true || max !== undefined || from === 'latest')
-}
-
-/**
- * The offset before which reading of each partition ends. Unless it is an offset that was asked for, that is
- * not behind an open transaction: the command would wait for its end.
- */
-async function stopsOf(
-  client: Client,
-  topic: string,
-  of: {
-    readonly options: ConsumeOptions
-    readonly isolation: Isolation
-    readonly within: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
-    readonly tell: (text: string) => void
-  },
-): Promise<ReadonlyMap<number, number>> {
-  const { options, isolation, within, tell } = of
-  const position = options.until === undefined ? 'latest' : positionOf(options.until, '--until')
-  const stops = await offsetsOf(client, topic, { position, within })
-  if (isolation === 'uncommitted' || typeof position === 'number') return stops
-  const readable = await offsetsOf(client, topic, { position: 'latest', within, isolation })
-  return new Map(
-    Array.from(stops, ([partition, stop]) => {
-      const end = readable.get(partition) ?? stop
-      if (end < stop)
-        tell(
-          `${topic}-${partition} is read up to offset ${end}, where a transaction is open: --isolation uncommitted reads on.`,
-        )
-      return [partition, Math.min(stop, end)]
-    }),
-  )
-}
-
-/**
- * The partitions in which there are records to read, with the offset before which reading ends; Infinity when
- * they are followed.
- */
-function endsOf(
-  starts: ReadonlyMap<number, number>,
-  stops: ReadonlyMap<number, number> | undefined,
-): Map<number, number> {
-  const ends = Array.from(starts, ([partition, start]) => ({
-    partition,
-    start,
-    end: stops === undefined ? Infinity : (stops.get(partition) ?? 0),
-  }))
-  return new Map(
-    ends.filter(({ start, end }) => start < end).map(({ partition, end }) => [partition, end]),
-  )
 }

@@ -55,8 +55,11 @@ export interface ConsumerOptions {
 export interface SubscribeOptions {
   /** Default: all partitions, those added later too. */
   readonly partitions?: readonly number[]
-  /** Default: where the consumer is in the partition, else its option `from`. */
-  readonly from?: StartFrom
+  /**
+   * One start for all partitions, or a function that tells the start of each. Default: where the consumer is in the
+   * partition, else its option `from`. Partitions that are added later are read from their beginning.
+   */
+  readonly from?: StartFrom | ((place: TopicPartition) => StartFrom)
   /** Ends the iteration with `CANCELLED`. */
   readonly signal?: AbortSignal
   /** `end`: the iteration ends when it has read what was there when it began. Default: it waits for more. */
@@ -246,12 +249,13 @@ export class Consumer {
     const ending = eitherOf(this.#lifecycle.signal, options.signal)
     const isNew = !this.#subscriptions.has(name)
     if (isNew) this.#cluster.use(name)
-    let count: number
+    let starts: ReadonlyMap<number, StartQuestion>
     try {
       const deadline = { atMs: Infinity, signal: ending.signal }
       const topic = await awaitTopic(this.#cluster, name, deadline)
-      count = topic.partitions.length
-      checkPartitions(name, options.partitions, count)
+      checkPartitions(name, options.partitions, topic.partitions.length)
+      const wanted = options.partitions ?? [...topic.partitions.keys()]
+      starts = startsOf(name, wanted, options.from ?? this.#options.from)
     } catch (cause) {
       if (isNew) this.#cluster.release(name)
       throw cause
@@ -259,17 +263,15 @@ export class Consumer {
       ending.release()
     }
     const readers = this.#subscriptions.get(name)?.readers ?? new Map<number, PartitionReader>()
-    const wanted = new Set(options.partitions ?? Array.from({ length: count }, (_, index) => index))
     for (const [partition, reader] of readers) {
-      if (wanted.has(partition)) continue
+      if (starts.has(partition)) continue
       this.#reading.fetcher.remove(reader)
       readers.delete(partition)
     }
-    for (const partition of wanted) {
+    for (const [partition, start] of starts) {
       const reader = readers.get(partition)
-      const from = options.from ?? this.#options.from
-      if (reader === undefined) this.#addReader(readers, name, partition, questionOf(from))
-      else if (options.from !== undefined) this.#reading.fetcher.start(reader, questionOf(from))
+      if (reader === undefined) this.#addReader(readers, name, partition, start)
+      else if (options.from !== undefined) this.#reading.fetcher.start(reader, start)
     }
     this.#subscriptions.set(name, { partitions: options.partitions, readers })
     this.#arrangeTurns()
@@ -357,11 +359,24 @@ function checkPartitions(
   }
 }
 
+/** The start of each of these partitions, as a question. */
+function startsOf(
+  topic: string,
+  partitions: readonly number[],
+  from: NonNullable<SubscribeOptions['from']>,
+): ReadonlyMap<number, StartQuestion> {
+  const startOf = typeof from === 'function' ? from : (): StartFrom => from
+  return new Map(
+    partitions.map((partition) => [partition, questionOf(startOf({ topic, partition }))]),
+  )
+}
+
 /** The place to begin as a question; `INVALID_ARGUMENT` for one that makes no sense. */
 export function questionOf(from: StartFrom): StartQuestion {
   if (from === 'beginning' || from === 'earliest') return { type: 'earliest' }
   if (from === 'end' || from === 'latest') return { type: 'latest' }
-  const value: unknown = typeof from === 'number' ? from : from.timestampMs
+  // Plain JavaScript may hand over anything.
+  const value: unknown = typeof from === 'number' ? from : Reflect.get(Object(from), 'timestampMs')
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
     throw new SluiceError('INVALID_ARGUMENT', `not a place to begin: ${JSON.stringify(from)}`)
   }

@@ -47,6 +47,30 @@ test('a consumer begins at the beginning, at an offset or at a time', async () =
   expect(await take(consumer, 'starts', 2, { from: { timestampMs: 4500 } })).toEqual([4, 5])
 })
 
+test('each partition begins where a function says, and a wrong answer leaves the consumer usable', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('each', { partitions: 3 })
+  const records = [0, 0, 0, 1, 1, 1, 2].map((partition) => ({ partition, value: utf8('x') }))
+  const producer = client.producer()
+  await producer.sendMany('each', records)
+  await producer.close()
+  const consumer = client.consumer()
+  const wrong = take(consumer, 'each', 1, { from: () => undefined as never })
+  expect(await codeOf(wrong)).toBe('INVALID_ARGUMENT')
+  const saved = new Map([
+    [0, 2],
+    [1, 1],
+  ])
+  const read: string[] = []
+  for await (const { partition, offset } of consumer.subscribe('each', {
+    from: (place) => saved.get(place.partition) ?? 'earliest',
+    until: 'end',
+  }))
+    read.push(`${partition}:${offset}`)
+  expect(read.sort()).toEqual(['0:2', '1:1', '1:2', '2:0'])
+})
+
 test('a consumer at the end hears only what comes later', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
