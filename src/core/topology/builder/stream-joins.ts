@@ -1,94 +1,87 @@
 /** Joins of a stream with another stream, a table or a global table. */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type GraphNode } from '../graph.ts'
+import { checkName, type GraphNode, storeNameOf } from '../graph.ts'
 import { joinStore, joinStreams, type JoinWindow } from '../operators/stream-join.ts'
 import { joinStreamTable, recordBuffer } from '../operators/stream-table-join.ts'
 import { pass } from '../operators/stateless.ts'
 import { atOnce, TopologyError } from '../topology-error.ts'
-import { checkName, storeNameOf } from '../graph.ts'
+import { type ChosenKey, type MadeValue, type TableLookup } from './faces.ts'
 import {
-  type ChosenKey,
-  type Faces,
-  type GlobalKTable,
-  type JoinWithin,
-  type KStream,
-  type KTable,
-  type MadeValue,
-  type Named,
-  type Stored,
-  type TableLookup,
-} from './faces.ts'
-import { checkPartner, needSerde, throughTopic, type StreamPlan, type TableFace } from './plans.ts'
+  checkPartner,
+  type GlobalPlan,
+  needSerde,
+  throughTopic,
+  type StreamPlan,
+  type TableFace,
+} from './plans.ts'
 
 type Kind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
 type Plan = StreamPlan<unknown, unknown>
 
-type GlobalLookup = Named & ChosenKey<unknown, unknown, unknown>
-
-interface Join {
-  readonly other:
-    | KStream<unknown, unknown>
-    | KTable<unknown, unknown>
-    | GlobalKTable<unknown, unknown>
-  readonly joiner: Joiner
-  readonly options: unknown
+/** The options of all sorts of joins. Plain JavaScript may leave out any, so each sort checks those that it needs. */
+interface JoinOptions
+  extends TableLookup, MadeValue<unknown>, Partial<ChosenKey<unknown, unknown, unknown>> {
+  readonly withinMs?: number
+  readonly beforeMs?: number
+  readonly afterMs?: number
 }
 
-/** Passes values on without looking at their types, which the overloads of `KStream` have checked. */
-export function joinStream<K, V>(
-  faces: Faces,
+interface Join {
+  readonly joiner: Joiner
+  readonly options: JoinOptions
+}
+
+/** Joins with whatever `other` is. The overloads of `KStream` have checked the types of keys and values. */
+export function joinStream(
   kind: Kind,
-  stream: StreamPlan<K, V>,
+  stream: Plan,
+  other: { readonly plan: Plan | TableFace<unknown, unknown> | GlobalPlan<unknown, unknown> },
   join: Join,
-): KStream<K, unknown> {
-  const plan = stream as unknown as Plan
-  checkPartner(plan.graph, join.other, kind)
-  const other = join.other.plan
-  const joined = (): StreamPlan<unknown, unknown> => {
-    switch (other.type) {
-      case 'stream':
-        return withStream(kind, plan, other, {
-          joiner: join.joiner,
-          options: (join.options ?? {}) as Partial<Stored> & JoinWithin,
-        })
-      case 'table':
-        return withTable(kind, plan, other, {
-          joiner: join.joiner,
-          options: join.options ?? {},
-        })
-      case 'global-table': {
-        const { name: given, key: keyOf } = (join.options ?? {}) as GlobalLookup
-        const name = plan.graph.nameFor(kind, given)
-        if (typeof keyOf !== 'function') {
-          throw new TopologyError(
-            `${name} looks rows up in a global table: say by which key, with { key: (value, key) => … }`,
-          )
-        }
-        const { view } = other
-        const isLeft = kind === 'leftJoin'
-        const ownKeyOf = (value: unknown, key: unknown): unknown =>
-          atOnce(keyOf(copyOf(value), copyOf(key)))
-        const lookup = { view, keyOf: ownKeyOf, joiner: join.joiner, isLeft }
-        const operator = joinStreamTable(lookup)
-        const functions = [join.joiner, keyOf]
-        const node = plan.graph.add(operator, { name, parents: [plan.node], functions })
-        return { ...plan, node, value: undefined }
-      }
-    }
+): Plan {
+  checkPartner(stream.graph, other, kind)
+  const { plan } = other
+  const { value } = join.options
+  switch (plan.type) {
+    case 'stream':
+      return { ...withStream(kind, stream, plan, join), value }
+    case 'table':
+      return { ...withTable(kind, stream, plan, join), value }
+    case 'global-table':
+      return { ...withGlobalTable(kind, stream, plan, join), value }
   }
-  const { value } = (join.options ?? {}) as MadeValue<unknown>
-  return faces.stream({ ...joined(), value } as unknown as StreamPlan<K, unknown>)
+}
+
+function withGlobalTable(
+  kind: Kind,
+  stream: Plan,
+  { view }: GlobalPlan<unknown, unknown>,
+  { joiner, options }: Join,
+): Plan {
+  const name = stream.graph.nameFor(kind, options.name)
+  const keyOf = options.key
+  if (typeof keyOf !== 'function') {
+    throw new TopologyError(
+      `${name} looks rows up in a global table: say by which key, with { key: (value, key) => … }`,
+    )
+  }
+  const ownKeyOf = (value: unknown, key: unknown): unknown =>
+    atOnce(keyOf(copyOf(value), copyOf(key)))
+  const operator = joinStreamTable({ view, keyOf: ownKeyOf, joiner, isLeft: kind === 'leftJoin' })
+  const functions = [joiner, keyOf]
+  return {
+    ...stream,
+    node: stream.graph.add(operator, { name, parents: [stream.node], functions }),
+  }
 }
 
 function withTable(
   kind: Kind,
   stream: Plan,
   table: TableFace<unknown, unknown>,
-  join: { readonly joiner: Joiner; readonly options: TableLookup },
+  { joiner, options }: Join,
 ): Plan {
-  const { joiner, options } = join
   const { graph } = stream
   const name = graph.nameFor(kind, options.name ?? options.store)
   const isLeft = kind === 'leftJoin'
@@ -112,7 +105,7 @@ function withTable(
   const operator = joinStreamTable(lookup, buffer)
   const node = graph.add(operator, { name, parents: [plan.node], stores, functions: [joiner] })
   graph.coPartitions.push({ operator: name, topics: [...plan.topics, ...table.topics] })
-  return { ...plan, node, value: undefined }
+  return { ...plan, node }
 }
 
 function bufferOf(
@@ -135,13 +128,7 @@ function bufferOf(
   return { store: recordBuffer(checkName(store, 'a store'), key, value), graceMs }
 }
 
-function withStream(
-  kind: Kind,
-  left: Plan,
-  right: Plan,
-  join: { readonly joiner: Joiner; readonly options: Partial<Stored> & JoinWithin },
-): Plan {
-  const { joiner, options } = join
+function withStream(kind: Kind, left: Plan, right: Plan, { joiner, options }: Join): Plan {
   const { graph } = left
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
@@ -185,17 +172,16 @@ function withStream(
   return { type: 'stream', graph, node, key, value: undefined, isRekeyed: false, topics }
 }
 
-function windowOf(name: string, options: JoinWithin): JoinWindow {
-  const { graceMs } = options
-  const { beforeMs, afterMs } =
-    options.withinMs === undefined
-      ? options
-      : { beforeMs: options.withinMs, afterMs: options.withinMs }
-  for (const [field, value] of Object.entries({ beforeMs, afterMs, graceMs })) {
-    if (Number.isSafeInteger(value) && value >= 0) continue
+function windowOf(name: string, options: JoinOptions): JoinWindow {
+  const checked = (field: keyof JoinWindow, value: number | undefined): number => {
+    if (value !== undefined && Number.isSafeInteger(value) && value >= 0) return value
     throw new TopologyError(
       `${name} has ${field} ${String(value)}: say in whole milliseconds how far apart records may lie (withinMs) and how late they may come (graceMs)`,
     )
   }
-  return { beforeMs, afterMs, graceMs }
+  return {
+    beforeMs: checked('beforeMs', options.withinMs ?? options.beforeMs),
+    afterMs: checked('afterMs', options.withinMs ?? options.afterMs),
+    graceMs: checked('graceMs', options.graceMs),
+  }
 }

@@ -273,8 +273,8 @@ export class Stream<K, V> implements KStream<K, V> {
   }
 
   #joinAs(kind: 'join' | 'leftJoin' | 'outerJoin'): never {
-    const join = (other: never, joiner: never, options: never): unknown =>
-      joinStream(this.#faces, kind, this.#plan, { other, joiner, options })
+    const join = (other: never, joiner: never, options?: object): unknown =>
+      this.#faces.stream(joinStream(kind, this.plan, other, { joiner, options: options ?? {} }))
     return join as never
   }
 

@@ -63,18 +63,45 @@ const tasks: TaskSets = {
   warmup: [],
 }
 
-test('a process that answers queries hears where the stores of all partitions are', () => {
-  const heartbeat = asked(
-    streamsGroupHeartbeat.plan(joining as never, {} as never),
-    'streams-group-heartbeat',
-  )
-  const request: StreamsGroupHeartbeatRequest = heartbeat.request
-  const [part] = request.topology?.subtopologies ?? []
-  expect(part?.copartitionGroups).toEqual([
-    { topics: ['users', 'words-repartition'], patterns: [] },
-  ])
-  expect(request.owned).toEqual({ active: [], standby: [], warmup: [] })
+const member: DescribedMember = {
+  memberId: 'm',
+  clientId: 'c',
+  host: 'h',
+  memberEpoch: 4,
+  isClassic: false,
+  topicNames: [],
+  assignment: [],
+  target: [],
+  streams: {
+    processId: 'p',
+    topologyEpoch: 0,
+    endpoint: { host: 'a', port: 80 },
+    clientTags: {},
+    tasks,
+    targetTasks: tasks,
+    taskOffsets: [],
+    taskEndOffsets: [],
+  },
+}
+const group: DescribedGroup = {
+  groupId: 'words',
+  type: 'streams',
+  state: 'Stable',
+  protocolType: 'streams',
+  epoch: 4,
+  assignmentEpoch: 4,
+  assignor: 'sticky',
+  members: [member],
+}
 
+/** The first step of a process that joins. */
+function join(): Asks<unknown>['streams-group-heartbeat'] {
+  return asked(streamsGroupHeartbeat.plan(joining as never, {} as never), 'streams-group-heartbeat')
+}
+
+/** What the process hears when the coordinator gives it `tasks`, in a group of which it is the only member. */
+function answerToJoin(): Step<unknown> {
+  const heartbeat = join()
   const describing = asked(
     heartbeat.next({
       ok: true,
@@ -89,56 +116,46 @@ test('a process that answers queries hears where the stores of all partitions ar
     }),
     'describe-groups',
   )
-  const member: DescribedMember = {
-    memberId: 'm',
-    clientId: 'c',
-    host: 'h',
-    memberEpoch: 4,
-    isClassic: false,
-    topicNames: [],
-    assignment: [],
-    target: [],
-    streams: {
-      processId: 'p',
-      topologyEpoch: 0,
-      endpoint: { host: 'a', port: 80 },
-      clientTags: {},
-      tasks,
-      targetTasks: tasks,
-      taskOffsets: [],
-      taskEndOffsets: [],
-    },
-  }
-  const group: DescribedGroup = {
-    groupId: 'words',
-    type: 'streams',
-    state: 'Stable',
-    protocolType: 'streams',
-    epoch: 4,
-    assignmentEpoch: 4,
-    assignor: 'sticky',
-    members: [member],
-  }
-  const { topology } = request
-  const groups = [{ ...group, ...(topology && { topology }) }]
-  const answered = describing.next({ ok: true, value: { groups } })
-  expect(answered).toMatchObject({
+  const { topology } = heartbeat.request
+  return describing.next({
+    ok: true,
+    value: { groups: [{ ...group, ...(topology && { topology }) }] },
+  })
+}
+
+test('topics that belong together are named, and an index that points at none is left out', () => {
+  const request: StreamsGroupHeartbeatRequest = join().request
+  const [part] = request.topology?.subtopologies ?? []
+  expect(part?.copartitionGroups).toEqual([
+    { topics: ['users', 'words-repartition'], patterns: [] },
+  ])
+})
+
+test('a process that joins has no tasks', () => {
+  expect(join().request.owned).toEqual({ active: [], standby: [], warmup: [] })
+})
+
+test('a process hears its tasks, and what its application waits for', () => {
+  expect(answerToJoin()).toMatchObject({
     response: {
       errorCode: 0,
       memberEpoch: 4,
       acceptableRecoveryLag: 10,
-      endpointInformationEpoch: 4,
       status: [{ statusCode: 3, statusDetail: 'words-log' }],
       activeTasks: [{ subtopologyId: '1', partitions: [2] }],
-      partitionsByUserEndpoint: [
-        {
-          userEndpoint: { host: 'a', port: 80 },
-          activePartitions: [
-            { topic: 'users', partitions: [2] },
-            { topic: 'words-repartition', partitions: [2] },
-          ],
-        },
-      ],
+    },
+  })
+})
+
+test('a process that answers queries hears where the stores of all partitions are', () => {
+  const activePartitions = [
+    { topic: 'users', partitions: [2] },
+    { topic: 'words-repartition', partitions: [2] },
+  ]
+  expect(answerToJoin()).toMatchObject({
+    response: {
+      endpointInformationEpoch: 4,
+      partitionsByUserEndpoint: [{ userEndpoint: { host: 'a', port: 80 }, activePartitions }],
     },
   })
 })
