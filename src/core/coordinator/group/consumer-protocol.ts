@@ -2,7 +2,7 @@
  * Reads and writes the bytes by which members of classic consumer groups tell each other their subscriptions
  * and assignments. The coordinator needs them where such members are in a consumer group.
  */
-import { MalformedBytesError } from '../../../base/bytes.ts'
+import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
 import { type ClassicProtocol } from '../../api/classic-groups.ts'
 import { consumerAssignment, consumerSubscription } from '../../wire/schemas/consumer-protocol.ts'
 import { decodeVersioned, encodeVersioned } from '../../wire/versioned.ts'
@@ -30,6 +30,15 @@ export function readSubscription(
   if (read === undefined) return undefined
   const owned = byId(read.ownedPartitions, topics)
   return { topicNames: read.topics, rackId: read.rackId ?? undefined, owned }
+}
+
+/**
+ * Reads only the topics of a subscription, which stand first in every version. Some clients name a later version and
+ * leave out its fields, so the bytes are read as version 0, as Kafka does.
+ */
+export function readSubscribedTopics(metadata: Uint8Array): readonly string[] | undefined {
+  const asFirst = concatBytes([new Uint8Array(2), metadata.subarray(2)])
+  return unlessMalformed(() => decodeVersioned(consumerSubscription, asFirst))?.topics
 }
 
 /** Reads an assignment that a leader made. Bytes that are not an assignment count as an empty one. */

@@ -19,7 +19,7 @@ import {
 import { decided } from '../../term/machine.ts'
 import { type ConsumerGroup, ownerOf } from './consumer-group.ts'
 import { type StreamsGroup } from '../streams/streams-group.ts'
-import { consumerProtocolType, readSubscription } from './consumer-protocol.ts'
+import { consumerProtocolType, readSubscribedTopics } from './consumer-protocol.ts'
 import { refuseStranger, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { type GroupRecord, type StoredOffset } from './records.ts'
@@ -335,9 +335,9 @@ function topicsRead(view: GroupsView, groupId: string): ReadonlySet<string> | un
   if (classic?.protocolType !== consumerProtocolType) return undefined
   const read = new Set<string>()
   for (const { metadata } of classic.members) {
-    const subscription = readSubscription({ name: '', metadata }, view.topics)
-    if (subscription === undefined) return undefined
-    for (const name of subscription.topicNames) read.add(view.topics.byName(name)?.id ?? '')
+    const names = readSubscribedTopics(metadata)
+    if (names === undefined) return undefined
+    for (const name of names) read.add(view.topics.byName(name)?.id ?? '')
   }
   return read
 }

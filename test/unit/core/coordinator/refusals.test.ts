@@ -144,6 +144,8 @@ test('offsets are deleted of all topics but those that members read', () => {
   const isRead = 'GROUP_SUBSCRIBED_TO_TOPIC'
   expect(deleted(twoMembers().clerk)).toEqual([isRead, undefined])
   expect(deleted(classicGroup('stable', reader))).toEqual([isRead, undefined])
+  // As @platformatic/kafka subscribes: it says version 1, and has the fields of version 0.
+  expect(deleted(classicGroup('stable', reader.with(1, 1)))).toEqual([isRead, undefined])
   expect(deleted(classicGroup('stable'))).toEqual(['NON_EMPTY_GROUP'])
 })
 
