@@ -39,7 +39,9 @@ function responseOf(
   filter: Filter,
 ): Written<typeof describeClientQuotasApi.response> {
   if (!outcome.ok) return { ...errorFields(outcome), entries: null }
-  const wanted = outcome.value.resources.filter(({ resource }) => isWanted(resource, filter))
+  const wanted = outcome.value.resources
+    .filter(({ resource }) => isWanted(resource, filter))
+    .toSorted((left, right) => componentsOf(left.resource).size - componentsOf(right.resource).size)
   return { ...errorFields(undefined), entries: wanted.map(entryOf) }
 }
 
@@ -48,14 +50,25 @@ function entryOf({ resource, entries }: Described): {
   readonly values: readonly { readonly key: string; readonly value: number }[]
 } {
   return {
-    entity: [...componentsOf(resource)].map(([entityType, name]) => ({
-      entityType,
-      entityName: name === '' ? null : name,
-    })),
+    entity: inOrder(
+      [...componentsOf(resource)].map(([entityType, name]) => ({
+        entityType,
+        entityName: name === '' ? null : name,
+      })),
+    ),
     values: entries
       .filter(({ source }) => source === resource.type)
-      .map(({ key, value }) => ({ key, value: Number(value) })),
+      .map(({ key, value }) => ({ key, value: Number(value) }))
+      .toSorted((left, right) => keyOrder.indexOf(left.key) - keyOrder.indexOf(right.key)),
   }
+}
+
+/** Kafka's answers have quotas in this order. It promises none, but programs compare whole answers. */
+const keyOrder = ['consumer_byte_rate', 'request_percentage', 'producer_byte_rate']
+
+/** The client id stands before the user, as in Kafka's answers. */
+function inOrder(entity: Entity): Entity {
+  return entity.toSorted((left, right) => (left.entityType < right.entityType ? -1 : 1))
 }
 
 function componentsOf({
@@ -123,7 +136,10 @@ export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
           entries: asked.spread(
             outcome,
             ({ resources }) => resources,
-            ({ entity }, error) => ({ ...errorFields(error && asKafka(error)), entity }),
+            ({ entity }, error) => ({
+              ...errorFields(error && asKafka(error)),
+              entity: inOrder(entity),
+            }),
           ),
         },
       }),

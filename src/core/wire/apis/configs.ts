@@ -78,6 +78,7 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
               configs: (described?.entries ?? [])
                 .map((entry) => entryFields(described?.resource.type ?? 'broker', entry))
                 .filter(({ name }) => isAsked(configurationKeys, name))
+                .toSorted(byName)
                 .map(({ synonyms, documentation, ...entry }) => ({
                   ...entry,
                   synonyms: includeSynonyms ? synonyms : [],
@@ -90,6 +91,11 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
     }
   },
 })
+
+/** The order of settings in answers. */
+export function byName(left: { readonly name: string }, right: { readonly name: string }): number {
+  return left.name < right.name ? -1 : 1
+}
 
 /** Clients ask for all settings by no list, and by an empty one. */
 function isAsked(keys: readonly string[] | null, name: string): boolean {

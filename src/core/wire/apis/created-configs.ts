@@ -13,7 +13,7 @@ import { clusterResource, minInsyncReplicas, topicResource } from '../../config/
 import { topicSettingKeys, topicSettings } from '../../config/topic-settings.ts'
 import { type Written } from '../schema.ts'
 import { type createTopicsApi } from '../schemas/topics.ts'
-import { entryFields } from './configs.ts'
+import { byName, entryFields } from './configs.ts'
 import { errorNumber } from './step.ts'
 
 type CreatedTopic = CreateTopicsResponse['topics'][number]
@@ -47,5 +47,5 @@ export function createdConfigs(
     const count = minInsyncReplicas({ configs: layers }, { name, replicaCount: replicationFactor })
     return entryFields('topic', { ...entry, value: String(count) })
   })
-  return { configs }
+  return { configs: configs.toSorted(byName) }
 }

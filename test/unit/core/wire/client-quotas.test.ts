@@ -84,7 +84,7 @@ function selected(
 }
 
 test('a filter selects by type and name; a strict one only entities that have no other type', () => {
-  expect(selected([])).toEqual([0, 1, 2, 3, 4])
+  expect(selected([])).toEqual([0, 1, 3, 4, 2])
   expect(selected([], true)).toEqual([])
   expect(selected([['user', all]])).toEqual([0, 1, 2])
   expect(selected([['user', all]], true)).toEqual([0, 1])
@@ -98,6 +98,17 @@ test('a filter selects by type and name; a strict one only entities that have no
     ]),
   ).toEqual([2])
   expect(selected([['ip', 1]])).toEqual([4])
+})
+
+test('an answer has the components of an entity and its quotas in Kafka’s order', () => {
+  const keys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage']
+  const entries = keys.map((key) => ({ key, value: '1', source: 'user' }))
+  const answer = { ok: true, value: { resources: [{ resource: owners[2], entries }] } } as const
+  const entity = [named('client-id', 'c'), named('user', 'ann')]
+  const values = [1, 2, 0].map((index) => ({ key: keys[index] }))
+  expect(planned(describeClientQuotas, { components: [], strict: false }, answer)[1]).toMatchObject(
+    { response: { entries: [{ entity, values }] } },
+  )
 })
 
 test('a filter that makes no sense is refused with Kafka’s number', () => {
