@@ -145,7 +145,8 @@ const neverOfCoordinators = [2, 5, 6, 7, 8, 19, 20, 41, 55, 56, 74, 75, 95, 98]
 
 function unknownNumbers({ schema: { name }, needs }: KafkaApi, version: number): readonly number[] {
   const isOfCoordinator = needs.some((api) => {
-    const { service } = operationOf(api)
+    const { service, answeredBy } = operationOf(api)
+    if (answeredBy === 'partition-leader') return false
     return service === 'Groups' || service === 'Transactions' || api === 'init-producer-id'
   })
   return [

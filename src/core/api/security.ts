@@ -2,7 +2,18 @@
  * Users and access control lists, kept by the controller, and what a caller may do by them. Sources: Kafka DescribeAcls,
  * CreateAcls, DeleteAcls, DescribeUserScramCredentials, AlterUserScramCredentials; KIP-430.
  */
-import { count, error, list, optional, ownBytes, shape, text, type Value, word } from './shape.ts'
+import {
+  count,
+  error,
+  list,
+  mark,
+  optional,
+  ownBytes,
+  shape,
+  text,
+  type Value,
+  word,
+} from './shape.ts'
 import {
   askedOperations,
   operationNames,
@@ -66,7 +77,11 @@ export type CheckRightsResponse = Value<typeof checkRights.response>
 
 export const createAcls = {
   /** Adds entries. One that is there already stays. */
-  request: shape({ acls: list(acl) }),
+  request: shape({
+    acls: list(acl),
+    /** Takes a right that nobody asks for on its type of resource, too: `write` on a group. */
+    takesAnyOperation: optional(mark),
+  }),
   /** In the request's order. */
   response: shape({ results: list(shape({ error: optional(error) })) }),
 }

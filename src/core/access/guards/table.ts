@@ -42,7 +42,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-transactions': transactions.describeTransactions,
   'list-transactions': transactions.listTransactions,
   'abort-transaction': needsTransaction,
-  'write-transaction-markers': isNode,
+  'write-transaction-markers': transactions.writeMarkers,
 
   'replica-fetch': isNode,
 

@@ -1,7 +1,7 @@
 /** Guards of the operations on transactions. */
 import { type Refusal } from '../../api/error-code.ts'
 import { type Access } from '../authorizer.ts'
-import { type Guard, maySee, needsGroup, needsTransaction, sortOut } from './guard.ts'
+import { type Guard, maySee, needsCluster, needsGroup, needsTransaction, sortOut } from './guard.ts'
 
 const readGroup = needsGroup('read')
 
@@ -13,6 +13,16 @@ export const addPartitions: Guard<'add-partitions-to-transaction'> = (access, re
 
 export const addOffsets: Guard<'add-offsets-to-transaction'> = (access, request) =>
   needsTransaction(access, request) ?? readGroup(access, request)
+
+const isNode = needsCluster('cluster-action')
+const altersCluster = needsCluster('alter')
+
+/** Operators abort with the right to alter the cluster, as in Kafka. Only nodes commit. */
+export const writeMarkers: Guard<'write-transaction-markers'> = (access, { markers }) => {
+  const refusal = isNode(access)
+  if (refusal === undefined || markers.some(({ isCommit }) => isCommit)) return refusal
+  return altersCluster(access)
+}
 
 export const describeTransactions: Guard<'describe-transactions'> = (
   access,

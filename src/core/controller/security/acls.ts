@@ -28,13 +28,13 @@ export function decideDescribeAcls(
 /** Adds each entry by itself. One that is there already stays, and counts as done. */
 export function decideCreateAcls(
   view: ClusterView,
-  { acls }: CreateAclsRequest,
+  { acls, takesAnyOperation }: CreateAclsRequest,
 ): Decision<CreateAclsResponse> {
   const refusal = refuseDisabled(view) ?? refuseOld(view)
   if (refusal !== undefined) return refusal
   const draft = new Draft(view)
   const results = acls.map((acl) => {
-    const wrong = refuseEntry(acl)
+    const wrong = refuseEntry(takesAnyOperation ? { ...acl, operation: 'all' } : acl)
     if (wrong !== undefined) return { error: { code: wrong.code, message: wrong.message } }
     const isNew = !draft.view().image.acls.has(aclKey(acl))
     if (isNew) draft.add([{ type: 'access-control-entry', ...acl }])

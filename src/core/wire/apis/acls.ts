@@ -117,7 +117,8 @@ export const createAcls = kafkaApi(createAclsApi, {
     const asked = byItem(creations, aclOf)
     return {
       operation: 'create-acls',
-      request: { acls: asked.entries },
+      // Kafka's brokers take these, so lists that programs keep for them have some. Its command refuses them itself.
+      request: { acls: asked.entries, takesAnyOperation: true },
       next: (outcome) => ({
         response: {
           results: asked.spread(

@@ -31,7 +31,12 @@ import {
 import { saslAuthenticate, saslHandshake } from './sasl.ts'
 import { type KafkaApi } from './step.ts'
 import { streamsGroupDescribe, streamsGroupHeartbeat } from './streams-groups.ts'
-import { describeProducers, describeTransactions, listTransactions } from './transaction-admin.ts'
+import {
+  describeProducers,
+  describeTransactions,
+  listTransactions,
+  writeTxnMarkers,
+} from './transaction-admin.ts'
 import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from './transactions.ts'
 import { alterUserScramCredentials, describeUserScramCredentials } from './users.ts'
 import { createPartitions, createTopics, deleteTopics, electLeaders } from './topics.ts'
@@ -69,6 +74,7 @@ export const kafkaApis: readonly KafkaApi[] = [
   listTransactions,
   describeTransactions,
   describeProducers,
+  writeTxnMarkers,
   describeConfigs,
   alterConfigs,
   alterReplicaLogDirs,

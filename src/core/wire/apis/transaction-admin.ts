@@ -1,16 +1,18 @@
 /**
- * ListTransactions, DescribeTransactions and DescribeProducers, which `kafka-transactions.sh` asks of every broker, of a
- * coordinator, and of the replicas of partitions.
+ * ListTransactions, DescribeTransactions, DescribeProducers and WriteTxnMarkers, which `kafka-transactions.sh` asks of every
+ * broker, of a coordinator, of the replicas of partitions, and of their leaders.
  */
 import { type TransactionState, transactionStates } from '../../api/transactions.ts'
+import { type Read } from '../schema.ts'
 import {
   describeProducersApi,
   describeTransactionsApi,
   listTransactionsApi,
+  writeTxnMarkersApi,
 } from '../schemas/transactions.ts'
 import { byPartition } from './by-partition.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { errorFields, kafkaApi, noTopicId } from './step.ts'
+import { errorFields, errorNumber, kafkaApi, noTopicId, possiblePartition } from './step.ts'
 
 /** `prepare-commit` is Kafka's `PrepareCommit`. */
 function nameOf(state: TransactionState): string {
@@ -111,3 +113,54 @@ export const describeProducers = kafkaApi(describeProducersApi, {
     }
   },
 })
+
+export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
+  needs: ['write-transaction-markers'],
+  plan: ({ markers }) => ({
+    operation: 'write-transaction-markers',
+    request: {
+      markers: markers
+        .filter(isPossible)
+        .map(({ producerId, producerEpoch, transactionResult, coordinatorEpoch, topics }) => ({
+          producerId,
+          producerEpoch,
+          isCommit: transactionResult,
+          coordinatorEpoch: Math.max(0, coordinatorEpoch),
+          topics: topics.map(({ name, partitionIndexes }) => ({
+            topic: name,
+            partitions: partitionIndexes.flatMap((index) => possiblePartition(index) ?? []),
+          })),
+        })),
+    },
+    next: (outcome) => {
+      const failed = new Map(
+        (outcome.ok ? outcome.value.failed : []).map(({ producerId, topic, partition, error }) => [
+          `${producerId} ${partition} ${topic}`,
+          error.code,
+        ]),
+      )
+      const errorOf = (marker: AskedMarker, topic: string, partition: number): number => {
+        if (!outcome.ok) return errorNumber(outcome.code)
+        if (!isPossible(marker) || partition < 0) return errorNumber('INVALID_REQUEST')
+        return errorNumber(failed.get(`${marker.producerId} ${partition} ${topic}`))
+      }
+      const answers = markers.map((marker) => ({
+        producerId: marker.producerId,
+        topics: marker.topics.map(({ name, partitionIndexes }) => ({
+          name,
+          partitions: partitionIndexes.map((partitionIndex) => ({
+            partitionIndex,
+            errorCode: errorOf(marker, name, partitionIndex),
+          })),
+        })),
+      }))
+      return { response: { markers: answers } }
+    },
+  }),
+})
+
+type AskedMarker = Read<typeof writeTxnMarkersApi.request>['markers'][number]
+
+function isPossible({ producerId, producerEpoch }: AskedMarker): boolean {
+  return producerId >= 0 && producerEpoch >= 0
+}

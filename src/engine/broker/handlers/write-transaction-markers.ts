@@ -1,8 +1,8 @@
 /**
  * Ends transactions in partitions led here: appends their markers and answers when those are committed. A
  * group's coordinator ends the transaction for the group's offsets. Transaction coordinators send this until
- * it succeeds; a marker for a partition without the transaction changes nothing. Source: Kafka
- * WriteTxnMarkers.
+ * it succeeds; a marker for a partition without the transaction changes nothing. Operators may ask for an
+ * abort (`abort-by-operator.ts`). Source: Kafka WriteTxnMarkers.
  */
 import { type PartitionIndex } from '../../../base/id.ts'
 import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
@@ -15,6 +15,7 @@ import {
 import { encodeMarker } from '../../../core/record/transaction-marker.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type BrokerParts } from '../broker-parts.ts'
+import { abortByOperator } from './abort-by-operator.ts'
 
 /** The parts that write markers. */
 export interface MarkingParts extends BrokerParts {
@@ -32,12 +33,16 @@ export async function writeTransactionMarkers(
   { markers }: WriteTransactionMarkersRequest,
   { deadlineAtMs, broker }: RequestContext,
 ): Promise<Outcome<WriteTransactionMarkersResponse>> {
-  if (broker === undefined)
-    return refuse('CLUSTER_AUTHORIZATION_FAILED', 'only brokers end transactions in partitions')
+  if (broker === undefined && markers.some(({ isCommit }) => isCommit))
+    return refuse('CLUSTER_AUTHORIZATION_FAILED', 'only brokers commit transactions in partitions')
   const written = markers.flatMap((marker) =>
     marker.topics.flatMap(({ topic, partitions }) =>
       partitions.map(async (partition) => {
-        const error = await writeOne(parts, { marker, topic, partition, deadlineAtMs })
+        const what = { marker, topic, partition, deadlineAtMs }
+        const error =
+          broker === undefined
+            ? await abortByOperator(parts, what, async () => writeOne(parts, what))
+            : await writeOne(parts, what)
         const { producerId } = marker
         return error === undefined ? [] : [{ producerId, topic, partition, error }]
       }),

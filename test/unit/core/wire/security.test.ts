@@ -45,7 +45,7 @@ test('entries about what does not exist here are refused, the others are made', 
   const token = { ...creation, resourceType: 6 }
   const answer = { ok: true, value: { results: [{}] } } as const
   const [asked, response] = planned(createAcls, { creations: [token, creation] }, answer)
-  expect(asked).toEqual({ acls: [acl] })
+  expect(asked).toEqual({ acls: [acl], takesAnyOperation: true })
   expect(response).toMatchObject({ response: { results: [{ errorCode: 42 }, { errorCode: 0 }] } })
   const deleted = { ok: true, value: { results: [{ deleted: [acl] }] } } as const
   expect(planned(deleteAcls, { filters: [every] }, deleted)[1]).toMatchObject({

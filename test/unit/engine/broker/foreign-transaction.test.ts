@@ -102,3 +102,65 @@ test('a partition names the producer whose open transaction holds readers back',
     })
   })
 })
+
+/** Asks as `kafka-transactions.sh abort` does, and gives the code of the refusal. */
+async function abortAt(
+  stage: BrokerStage,
+  topic: string,
+  producer: { readonly id: number; readonly epoch: number },
+  isCommit = false,
+): Promise<string | undefined> {
+  const { id: producerId, epoch: producerEpoch } = producer
+  const topics = [{ topic, partitions: [partitionIndex(0)] }]
+  const markers = [{ producerId, producerEpoch, isCommit, coordinatorEpoch: 0, topics }]
+  const outcome = await stage.ask(1, 'write-transaction-markers', { markers })
+  return outcome.ok ? outcome.value.failed[0]?.error.code : outcome.code
+}
+
+test('an operator who aborts a transaction in one partition aborts all of it', async () => {
+  await onBrokers(1, async (stage) => {
+    const topicIds = [await stage.topic('t', [1]), await stage.topic('u', [1])]
+    const producer = await begin(stage)
+    const partitions = topicIds.map((topicId) => {
+      return { topicId, partition: partitionIndex(0), records: batchOf(producer, 0) }
+    })
+    await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions })
+    expect(await abortAt(stage, 't', producer, true)).toBe('CLUSTER_AUTHORIZATION_FAILED')
+    expect(await abortAt(stage, 't', { ...producer, epoch: 9 })).toBe('INVALID_PRODUCER_EPOCH')
+    expect(await abortAt(stage, 't', { ...producer, id: 99 })).toBe('INVALID_TXN_STATE')
+    expect(await abortAt(stage, 't', producer)).toBeUndefined()
+    await stage.sleep(500)
+    for (const topicId of topicIds)
+      expect(await stage.fetch(1, topicId)).toMatchObject({ lastStableOffset: 2 })
+    const of = { transactionalId, producerId: producer.id, producerEpoch: producer.epoch }
+    const commit = await stage.ask(1, 'end-transaction', {
+      ...of,
+      isCommit: true,
+      raisesEpoch: false,
+    })
+    expect(commit).toMatchObject({ ok: false, code: 'PRODUCER_FENCED' })
+  })
+})
+
+test('a transaction that no coordinator knows is aborted in its partition, once all coordinators have answered', async () => {
+  const settings = { 'transaction.state.log.replication.factor': '1' }
+  await onBrokers(
+    3,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1])
+      await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+      const stray = { id: 777, epoch: 0 }
+      await present(stage.replica(1, 't'), 'the leader').lead(batchOf(stray, 0), stage.nowMs())
+      await stage.produce(1, topicId)
+      stage.cluster.stop(stage.node(3), 'kill')
+      await stage.sleep(5000)
+      expect(await abortAt(stage, 't', stray)).toBe('COORDINATOR_NOT_AVAILABLE')
+      expect(await stage.fetch(1, topicId)).toMatchObject({ highWatermark: 2, lastStableOffset: 0 })
+      stage.cluster.start(stage.node(3))
+      await stage.sleep(8000)
+      expect(await abortAt(stage, 't', stray)).toBeUndefined()
+      expect(await stage.fetch(1, topicId)).toMatchObject({ lastStableOffset: 3 })
+    },
+    { ...settings, 'transaction.state.log.num.partitions': '3' },
+  )
+})

@@ -1,0 +1,112 @@
+/**
+ * Aborts the transaction that holds readers of one partition back, on an operator's word: `kafka-transactions.sh abort`
+ * (KIP-664). A marker in this partition alone would tear a transaction apart whose producer commits it later. So all
+ * coordinators are asked first: one that has it open aborts all of it, and only a transaction that none of them knows
+ * gets its marker here.
+ */
+import { type NodeId, type PartitionIndex } from '../../../base/id.ts'
+import { type ActiveProducer } from '../../../core/api/describe-producers.ts'
+import { type ItemError, type Outcome, type Refusal, refuse } from '../../../core/api/error-code.ts'
+import { transactionsTopic } from '../../../core/api/internal-topics.ts'
+import { type ProducerIdentity } from '../../../core/api/producer-ids.ts'
+import { type ListTransactionsResponse } from '../../../core/api/transactions.ts'
+import { type RequestOptions } from '../../ports/transport.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+
+interface AskedAbort {
+  readonly marker: ProducerIdentity
+  readonly topic: string
+  readonly partition: PartitionIndex
+  readonly deadlineAtMs: number
+}
+
+type Coordinated = ListTransactionsResponse['transactions'][number] & { readonly at: NodeId }
+
+/** Returns why the transaction is not aborted. `mark` appends the marker to this partition. */
+export async function abortByOperator(
+  parts: BrokerParts,
+  asked: AskedAbort,
+  mark: () => Promise<ItemError | undefined>,
+): Promise<ItemError | undefined> {
+  const before = openTransaction(parts, asked)
+  if (!before.ok) return before
+  const timeoutMs = Math.max(1, asked.deadlineAtMs - parts.ports.clock.nowMs())
+  const options = { timeoutMs, signal: parts.background.signal }
+  const found = await findAtCoordinators(parts, asked.marker.producerId, options)
+  if (!found.ok) return found
+  const now = openTransaction(parts, asked)
+  if (!now.ok) return now
+  const { transactionStart, lastSequence } = before.value
+  if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
+    return refuse('INVALID_TXN_STATE', 'The producer has written more just now: it does not hang.')
+  if (found.value?.state === 'ongoing') {
+    const { at, transactionalId } = found.value
+    const call = { api: 'abort-transaction', request: { transactionalId } } as const
+    const aborted = (await parts.peerLinks.request(at, call, options)) ?? silence(at)
+    if (!aborted.ok) return aborted
+    return aborted.value.wasOpen ? undefined : isEnding
+  }
+  if (found.value?.state.startsWith('prepare') === true) return isEnding
+  const marked = mark()
+  parts.announcer.flush()
+  return marked
+}
+
+const isEnding = refuse('INVALID_TXN_STATE', 'The coordinator of the transaction is ending it.')
+
+/** The producer, if it has a transaction of this epoch open in the partition, which is led here. */
+function openTransaction(
+  { metadata, partitions }: BrokerParts,
+  { marker: { producerId, producerEpoch }, topic, partition }: AskedAbort,
+): Outcome<ActiveProducer> {
+  const name = `${topic}-${partition}`
+  const topicId = metadata.current().topicIds.get(topic)
+  if (topicId === undefined)
+    return refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
+  const hosted = partitions.find({ topicId, partition })
+  const producers = hosted?.state.leader() && hosted.producers.describe()
+  if (producers === undefined)
+    return refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
+  const producer = producers.find((one) => one.producerId === producerId)
+  if (producer?.transactionStart === undefined)
+    return refuse('INVALID_TXN_STATE', `Producer ${producerId} has no open transaction in ${name}.`)
+  if (producer.producerEpoch === producerEpoch) return { ok: true, value: producer }
+  const message = `Producer ${producerId} has epoch ${producer.producerEpoch} in ${name}, not ${producerEpoch}.`
+  return refuse('INVALID_PRODUCER_EPOCH', message)
+}
+
+/** The producer's transaction as its coordinator has it. Refused unless every coordinator has answered. */
+async function findAtCoordinators(
+  parts: BrokerParts,
+  producerId: number,
+  options: RequestOptions,
+): Promise<Outcome<Coordinated | undefined>> {
+  const coordinatorsOf = (): readonly (NodeId | undefined)[] => {
+    const { topicIds, topics } = parts.metadata.current()
+    const id = topicIds.get(transactionsTopic)
+    const partitions = id === undefined ? [] : (topics.get(id)?.partitions ?? [])
+    return partitions.map(({ leader }) => leader)
+  }
+  const leaders = coordinatorsOf()
+  const call = { api: 'list-transactions', request: { producerIds: [producerId] } } as const
+  let found: Coordinated | undefined
+  for (const at of new Set(leaders)) {
+    if (at === undefined) return noCoordinator
+    const listed = (await parts.peerLinks.request(at, call, options)) ?? silence(at)
+    if (!listed.ok) return listed
+    const [transaction] = listed.value.transactions
+    found ??= transaction && { ...transaction, at }
+  }
+  // A broker that has handed its partitions on meanwhile has not listed their transactions.
+  return coordinatorsOf().join() === leaders.join() ? { ok: true, value: found } : noCoordinator
+}
+
+const noCoordinator = refuse(
+  'COORDINATOR_NOT_AVAILABLE',
+  'Some transactions have no coordinator at the moment, and this may be one of them.',
+)
+
+function silence(id: NodeId): Refusal {
+  const message = `Broker ${id} gives no answer, and it may coordinate the transaction.`
+  return refuse('COORDINATOR_NOT_AVAILABLE', message)
+}
