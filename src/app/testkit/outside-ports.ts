@@ -2,6 +2,7 @@
  * The ports of a client outside of a test cluster. Its code runs in the program, and the time of the cluster
  * passes while the program waits for it.
  */
+import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { type ClientPorts } from '../../engine/client/cluster-view.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
@@ -39,6 +40,7 @@ export function outsidePorts(
   return {
     clock: { ...clock, after: holdingAfter(clock, time), background: clock },
     entropy: simEntropy(random.fork('entropy')),
+    passwords: systemPasswords,
     transport: holdingTransport(network.portsOf(name, process).transport, time),
     compressor,
     stores: simKeyValueStores(new SimDisk(random.fork('disk')), processOn(holdingTimeline(time))),

@@ -44,7 +44,10 @@ export interface Operation<A extends ApiName = ApiName> {
   readonly viaBrokers?: true
   /** The operation changes nothing, so a caller without an answer may ask again. */
   readonly isRead?: true
-  /** A caller without an answer may ask again: the same request changes nothing the second time, and gets the same answer. */
+  /**
+   * A caller without an answer may ask again: the same request changes nothing the second time, though it may be refused
+   * then. Deletions of topics, records and rights are not: a second one could take what was made since the first.
+   */
   readonly isRepeatable?: true
 }
 
@@ -97,27 +100,52 @@ const operations = {
   'describe-configs': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
   'describe-features': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
   'describe-log-dirs': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'alter-replica-log-dirs': { service: 'Cluster', answeredBy: 'any-broker' },
+  'alter-replica-log-dirs': { service: 'Cluster', answeredBy: 'any-broker', isRepeatable: true },
   explain: { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
   'check-rights': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'create-topics': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'create-topics': {
+    service: 'Cluster',
+    answeredBy: 'active-controller',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
   'delete-topics': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
-  'create-partitions': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'create-partitions': {
+    service: 'Cluster',
+    answeredBy: 'active-controller',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
   'alter-configs': {
     service: 'Cluster',
     answeredBy: 'active-controller',
     viaBrokers: true,
     isRepeatable: true,
   },
-  'elect-leaders': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
-  'alter-reassignments': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'elect-leaders': {
+    service: 'Cluster',
+    answeredBy: 'active-controller',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
+  'alter-reassignments': {
+    service: 'Cluster',
+    answeredBy: 'active-controller',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
   'list-reassignments': {
     service: 'Cluster',
     answeredBy: 'active-controller',
     viaBrokers: true,
     isRead: true,
   },
-  'unregister-broker': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'unregister-broker': {
+    service: 'Cluster',
+    answeredBy: 'active-controller',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
   'update-features': {
     service: 'Cluster',
     answeredBy: 'active-controller',
@@ -143,7 +171,12 @@ const operations = {
     viaBrokers: true,
     isRead: true,
   },
-  'alter-users': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'alter-users': {
+    service: 'Cluster',
+    answeredBy: 'active-controller',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
 
   vote: { service: 'Quorum', answeredBy: 'voter' },
   'begin-quorum-epoch': { service: 'Quorum', answeredBy: 'voter' },
@@ -156,8 +189,18 @@ const operations = {
     viaBrokers: true,
     isRead: true,
   },
-  'add-voter': { service: 'Quorum', answeredBy: 'quorum-leader', viaBrokers: true },
-  'remove-voter': { service: 'Quorum', answeredBy: 'quorum-leader', viaBrokers: true },
+  'add-voter': {
+    service: 'Quorum',
+    answeredBy: 'quorum-leader',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
+  'remove-voter': {
+    service: 'Quorum',
+    answeredBy: 'quorum-leader',
+    viaBrokers: true,
+    isRepeatable: true,
+  },
 
   'register-broker': { service: 'Controller', answeredBy: 'active-controller' },
   'broker-heartbeat': { service: 'Controller', answeredBy: 'active-controller' },

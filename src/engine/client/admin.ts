@@ -1,12 +1,12 @@
 /**
  * Administration: topics, configs, offsets, the cluster and its quorum. A request may go to any
  * broker, which forwards it to the active controller. What was refused for a passing reason is tried
- * again until the call's time is over; what may have happened is not, and says so (`outcome`).
+ * again until the call's time is over. So is a change whose answer was lost, but for deletions (`outcome`).
  */
 import { partitionIndex, type Offset } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type ConfigEntry, type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { type ItemError, type Outcome, outcomeOf } from '../../core/api/error-code.ts'
+import { type Outcome, outcomeOf } from '../../core/api/error-code.ts'
 import { type ExplainRequest, type PastEvent } from '../../core/api/explain.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type OffsetQuestion } from '../../core/api/list-offsets.ts'
@@ -35,12 +35,13 @@ import { errorOfRefusal, SluiceError } from './errors.ts'
 import { askDeletions, type Deletion } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminParts } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
+import { throwItem, unlessDoneBefore } from './lost-answer.ts'
 import { refuseForeign } from './option-names.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from './records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
-import { type NamedTopic, nameOf } from './topic-handle.ts'
+import { type NamedPlace, type NamedTopic, nameOf, placeOf } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { voterRequest } from './voter-request.ts'
@@ -233,16 +234,17 @@ export class Admin {
    * `INVALID_REQUEST` while it is in service or still has replicas.
    */
   async unregisterBroker(broker: number, options: CallOptions = {}): Promise<void> {
-    await this.#ask('unregister-broker', { brokerId: checkedNodeId(broker) }, options)
+    const asked = this.#ask('unregister-broker', { brokerId: checkedNodeId(broker) }, options)
+    await asked.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
   }
 
   /** Log directories of a broker, with the logs in them. */
   async describeLogDirs(
     broker: number,
-    options: CallOptions & { readonly topics?: readonly string[] } = {},
+    options: CallOptions & { readonly topics?: readonly NamedTopic[] } = {},
   ): Promise<readonly DescribedLogDir[]> {
     const { topics } = options
-    const request = topics === undefined ? {} : { topics }
+    const request = topics === undefined ? {} : { topics: topics.map(nameOf) }
     return (await this.#ask('describe-log-dirs', request, options, broker)).directories
   }
 
@@ -251,17 +253,11 @@ export class Admin {
    * up. `INVALID_REQUEST`, `UNKNOWN_TOPIC_OR_PARTITION`, `KAFKA_STORAGE_ERROR`.
    */
   async moveReplica(
-    move: {
-      readonly broker: number
-      readonly topic: string
-      readonly partition: number
-      readonly path: string
-    },
+    move: NamedPlace & { readonly broker: number; readonly path: string },
     options: CallOptions = {},
   ): Promise<void> {
-    const { broker, topic, path } = move
-    const moves = [{ topic, partition: partitionIndex(move.partition), path }]
-    const value = await this.#ask('alter-replica-log-dirs', { moves }, options, broker)
+    const moves = [{ ...placeOf(move), path: move.path }]
+    const value = await this.#ask('alter-replica-log-dirs', { moves }, options, move.broker)
     throwItem(value.moves[0]?.error)
   }
 
@@ -406,14 +402,10 @@ export class Admin {
 
   /** Moves leadership to the preferred replicas of some partitions (default: of all). */
   async electLeaders(
-    partitions?: readonly { readonly topic: string; readonly partition: number }[],
+    partitions?: readonly NamedPlace[],
     options: CallOptions = {},
   ): Promise<readonly ElectedPartition[]> {
-    const places = partitions?.map(({ topic, partition }) => ({
-      topic,
-      partition: partitionIndex(partition),
-    }))
-    const request = places === undefined ? {} : { partitions: places }
+    const request = partitions === undefined ? {} : { partitions: partitions.map(placeOf) }
     return (await this.#ask('elect-leaders', request, options)).partitions
   }
 
@@ -492,8 +484,4 @@ export class Admin {
 function noneWithoutRight(cause: unknown): readonly ConfigEntry[] {
   if (cause instanceof SluiceError && cause.code === 'TOPIC_AUTHORIZATION_FAILED') return []
   throw cause
-}
-
-function throwItem(error: ItemError | undefined): void {
-  if (error !== undefined) throw new SluiceError(error.code, error.message)
 }

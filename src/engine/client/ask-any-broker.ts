@@ -1,7 +1,7 @@
 /**
  * Asks the cluster what any broker answers or passes on, or what one certain broker answers, such as a
- * coordinator. What was refused for a passing reason is asked again until the deadline. What may have happened is only
- * where that changes nothing (`isRepeatable`); else the error says so (`outcome`).
+ * coordinator. What was refused for a passing reason is asked again until the deadline. So is a change whose answer
+ * was lost, where a second try does no harm (`isRepeatable`); else the error says that it may have happened (`outcome`).
  */
 import { type Apis } from '../../core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../core/api/error-code.ts'
@@ -13,6 +13,7 @@ import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
+import { unsureAnswer, unsureError } from './lost-answer.ts'
 import { checkDeadline, leftMs, timedOut, type Deadline } from './waiting.ts'
 
 /** A read that is not answered for so long is asked of another broker. */
@@ -33,8 +34,27 @@ export async function askAnyBroker<A extends AnyBrokerApi>(
   cluster: ClusterView,
   api: A,
   request: Apis[A]['request'],
+  options: AskOptions,
+): Promise<Apis[A]['response']> {
+  const tries = { wasAnswerLost: false }
+  try {
+    const answer = await askInTurn(cluster, { api, request, tries }, options)
+    return tries.wasAnswerLost ? unsureAnswer(answer) : answer
+  } catch (cause) {
+    throw tries.wasAnswerLost && cause instanceof SluiceError ? unsureError(cause) : cause
+  }
+}
+
+async function askInTurn<A extends AnyBrokerApi>(
+  cluster: ClusterView,
+  call: {
+    readonly api: A
+    readonly request: Apis[A]['request']
+    readonly tries: { wasAnswerLost: boolean }
+  },
   { deadline, to }: AskOptions,
 ): Promise<Apis[A]['response']> {
+  const { api, request, tries } = call
   const { clock, entropy } = cluster.ports
   const backoff = new Backoff(retryPauses, entropy)
   const what = `the request ${api}`
@@ -52,8 +72,10 @@ export async function askAnyBroker<A extends AnyBrokerApi>(
       const outcome = await askOne(cluster, address, { api, request, deadline })
       if (outcome.ok) return outcome.value
       const { error } = outcome
-      const mayRepeat = error.code === 'UNKNOWN_OUTCOME' && operationOf(api).isRepeatable === true
-      if (!mayRepeat && (error.outcome === 'unknown' || !error.isRetriable)) throw error
+      const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
+      if (isLost && error.outcome === 'unknown' && operationOf(api).isRepeatable === true)
+        tries.wasAnswerLost = true
+      else if (error.outcome === 'unknown' || !error.isRetriable) throw error
       // A broker's own error says more than that another is away, and that more than an answer that did not come.
       const isSilence = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'
       if (last === undefined || !isSilence) last = error

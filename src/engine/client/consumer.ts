@@ -18,7 +18,13 @@ import { askOffsets } from './list-offsets.ts'
 import { refuseForeign } from './option-names.ts'
 import { type Ends, Reading } from './reading.ts'
 import { RecordIteration } from './record-iteration.ts'
-import { handlesOf, type Handles, type TopicHandle } from './topic-handle.ts'
+import {
+  handlesOf,
+  type Handles,
+  type TopicHandle,
+  type NamedPlace,
+  placeOf,
+} from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { eitherOf, type EitherSignal } from './waiting.ts'
 
@@ -177,35 +183,35 @@ export class Consumer {
    * Hands over nothing of these partitions until `resume`. Without partitions it pauses the consumer: nothing is
    * handed over, whatever it reads now or later.
    */
-  pause(partitions?: readonly TopicPartition[]): void {
+  pause(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, true)
   }
 
   /** Undoes `pause`: for these partitions, or for all. */
-  resume(partitions?: readonly TopicPartition[]): void {
+  resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
     this.#reading.fetcher.reconsider()
     this.#reading.fetcher.arrived.ring()
   }
 
-  #setPaused(partitions: readonly TopicPartition[] | undefined, isPaused: boolean): void {
+  #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#isPaused = isPaused
     const readers = partitions?.map((place) => this.#reader(place)) ?? this.#reading.readers
     for (const reader of readers) reader.isPaused = isPaused
   }
 
   /** Goes on elsewhere in a partition that is read. */
-  seek(place: TopicPartition, to: StartFrom): void {
+  seek(place: NamedPlace, to: StartFrom): void {
     this.#reading.fetcher.start(this.#reader(place), questionOf(to))
   }
 
   /** The offset after the last record handed over; undefined while the beginning is being looked up. */
-  position(place: TopicPartition): Offset | undefined {
+  position(place: NamedPlace): Offset | undefined {
     return this.#reader(place).position
   }
 
   /** Records between the position and the end of the partition as last heard; undefined before the first answer. */
-  lag(place: TopicPartition): number | undefined {
+  lag(place: NamedPlace): number | undefined {
     const { highWatermark, position } = this.#reader(place)
     if (highWatermark === undefined || position === undefined) return undefined
     return Math.max(0, highWatermark - position)
@@ -339,7 +345,8 @@ export class Consumer {
     }
   }
 
-  #reader(place: TopicPartition): PartitionReader {
+  #reader(given: NamedPlace): PartitionReader {
+    const place = placeOf(given)
     const reader = this.#subscriptions.get(place.topic)?.readers.get(place.partition)
     if (reader !== undefined) return reader
     const message = `${place.topic}-${place.partition} is not being read by this consumer`

@@ -4,6 +4,7 @@ import { type QuotaEntity, type QuotaKey } from '../../core/config/client-quotas
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
+import { throwItem } from './lost-answer.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
 
@@ -67,8 +68,7 @@ export class QuotaAdmin {
     }))
     const request = { resources: [{ resource: entityOf(owner), changes }], validateOnly: false }
     const answer = await askAnyBroker(this.#cluster, 'alter-configs', request, { deadline })
-    const error = answer.resources[0]?.error
-    if (error !== undefined) throw new SluiceError(error.code, error.message)
+    throwItem(answer.resources[0]?.error)
   }
 
   /** What `Admin.describeClientQuotas` answers. */

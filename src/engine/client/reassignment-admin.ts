@@ -1,11 +1,12 @@
 /** The calls of operators that move partitions to other brokers. Moves go on in the cluster, without the client. */
-import { nodeId, type NodeId, type PartitionIndex, partitionIndex } from '../../base/id.ts'
+import { nodeId, type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type AlterReassignmentsRequest } from '../../core/api/reassignments.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { type CallOptions } from './records.ts'
+import { type NamedPlace, placeOf } from './topic-handle.ts'
 import { deadlineOf } from './waiting.ts'
 
 /** A move that is under way. */
@@ -55,27 +56,22 @@ export class ReassignmentAdmin {
    * await client.admin.reassignments.start([{ topic: 'orders', partition: 0, replicas: [4, 2, 3] }])
    */
   async start(
-    moves: readonly PartitionMove[],
+    moves: readonly (NamedPlace & Pick<PartitionMove, 'replicas'>)[],
     options: CallOptions = {},
   ): Promise<readonly MovedPartition[]> {
-    const partitions = moves.map(({ topic, partition, replicas }) => ({
-      topic,
-      partition: partitionIndex(partition),
-      replicas: replicas.map(checkedNodeId),
+    const partitions = moves.map((move) => ({
+      ...placeOf(move),
+      replicas: move.replicas.map(checkedNodeId),
     }))
     return this.#alter(partitions, options)
   }
 
   /** Sends partitions back to where they came from. `error` of each: `NO_REASSIGNMENT_IN_PROGRESS`. */
   async cancel(
-    partitions: readonly { readonly topic: string; readonly partition: number }[],
+    partitions: readonly NamedPlace[],
     options: CallOptions = {},
   ): Promise<readonly MovedPartition[]> {
-    const cancelled = partitions.map(({ topic, partition }) => ({
-      topic,
-      partition: partitionIndex(partition),
-    }))
-    return this.#alter(cancelled, options)
+    return this.#alter(partitions.map(placeOf), options)
   }
 
   /** The partitions that are on their way to other brokers. */

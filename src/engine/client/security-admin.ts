@@ -12,6 +12,7 @@ import { type Passwords } from '../ports/passwords.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
+import { throwItem, unlessDoneBefore } from './lost-answer.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
 
@@ -123,7 +124,11 @@ export class UserAdmin {
     const changes = users.flatMap(({ mechanisms }) =>
       mechanisms.map(({ mechanism }) => ({ name, mechanism })),
     )
-    throwFirst((await askAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })).users)
+    await askAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })
+      .then((answer) => {
+        throwFirst(answer.users)
+      })
+      .catch(unlessDoneBefore('RESOURCE_NOT_FOUND'))
   }
 }
 
@@ -139,6 +144,5 @@ export async function newCredential(
 }
 
 function throwFirst(results: readonly { readonly error?: ItemError }[]): void {
-  const error = results.find((result) => result.error !== undefined)?.error
-  if (error !== undefined) throw new SluiceError(error.code, error.message)
+  for (const { error } of results) throwItem(error)
 }

@@ -1,5 +1,6 @@
 /** A topic by name with the types of its keys and values: what producers and consumers are given. */
 import { utf8 } from '../../base/bytes.ts'
+import { type PartitionIndex, partitionIndex } from '../../base/id.ts'
 import { type Serde } from '../../base/serde.ts'
 import { SluiceError } from './errors.ts'
 import { serde } from './serde.ts'
@@ -72,6 +73,22 @@ export type NamedTopic = string | { readonly name: string }
 /** The name of a topic that is given by handle or by name. */
 export function nameOf(topic: NamedTopic): string {
   return handleOf(topic as TopicHandle<unknown, unknown> | string).name
+}
+
+/** A partition of a topic that is given by handle or by name. */
+export interface NamedPlace {
+  readonly topic: NamedTopic
+  readonly partition: number
+}
+
+/** A partition as requests name it. Throws `INVALID_ARGUMENT` for an index that no partition can have. */
+export function placeOf({ topic: given, partition }: NamedPlace): {
+  readonly topic: string
+  readonly partition: PartitionIndex
+} {
+  if (Number.isInteger(partition) && partition >= 0 && partition <= 0x7fffffff)
+    return { topic: nameOf(given), partition: partitionIndex(partition) }
+  throw new SluiceError('INVALID_ARGUMENT', `not the index of a partition: ${partition}`)
 }
 
 /** Handles by topic name. */

@@ -1,4 +1,5 @@
 /** Runs an application's tasks in this thread. */
+import { nameOf } from '../client/topic-handle.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -97,7 +98,7 @@ export class AppTasks implements AppRunner {
     const folder = await this.#claimFolder()
     try {
       const { applicationId, onError } = options
-      const deadLetter = typeof onError === 'object' ? onError.deadLetter : undefined
+      const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
       const parts = { cluster, admin: client.admin, applicationId, deadline, deadLetter }
       this.#plan = await planTasks(topology, parts)
     } catch (cause) {

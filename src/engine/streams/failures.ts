@@ -26,8 +26,7 @@ export function judgeFailure(
   const { applicationId, onError, telemetry, outputs, clock } = by
   const letter = record && copyOf(bytesRecordOf(record)) // the application may change the record that it is shown
   const failure = { phase, operator, error: cause, record }
-  const answer = typeof onError === 'function' ? onError(failure) : onError
-  checkAnswer(answer)
+  const answer = checkedAnswer(typeof onError === 'function' ? onError(failure) : onError)
   if (answer === 'fail') throw error
   const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
@@ -42,11 +41,17 @@ export function judgeFailure(
   outputs.addLetter({ ...letter, timestampMs, headers, topic: answer.deadLetter }, shortHeaders)
 }
 
-/** Refuses an answer that is none, such as a promise or a misspelt word: plain JavaScript may give it. */
-export function checkAnswer(answer: unknown): void {
-  if (answer === 'fail' || answer === 'skip') return
-  const { deadLetter } = (answer ?? {}) as { readonly deadLetter?: unknown }
-  if (typeof deadLetter === 'string' && deadLetter !== '') return
+/**
+ * The answer with its topic by name. Refuses one that is none, such as a promise or a misspelt word: plain JavaScript
+ * may give it.
+ */
+export function checkedAnswer(answer: unknown): 'fail' | 'skip' | { readonly deadLetter: string } {
+  if (answer === 'fail' || answer === 'skip') return answer
+  const { deadLetter: given } = (answer ?? {}) as {
+    readonly deadLetter?: { readonly name?: unknown }
+  }
+  const deadLetter: unknown = given?.name ?? given
+  if (typeof deadLetter === 'string' && deadLetter !== '') return { deadLetter }
   const shown = answer instanceof Promise ? 'a promise' : JSON.stringify(answer)
   const message = `onError gave ${shown}: the answer is 'fail', 'skip' or { deadLetter: 'topic' }, at once`
   throw new SluiceError('INVALID_ARGUMENT', message)

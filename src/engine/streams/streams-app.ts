@@ -11,7 +11,7 @@ import { SluiceError } from '../client/errors.ts'
 import { type AppRunner } from './app-runner.ts'
 import { AppTasks } from './app-tasks.ts'
 import { AppThreads } from './app-threads.ts'
-import { checkAnswer } from './failures.ts'
+import { checkedAnswer } from './failures.ts'
 import { type StoreView } from './store-view.ts'
 import {
   type ProcessStreamsOptions,
@@ -53,7 +53,7 @@ export class StreamsApp {
   constructor(client: StreamsClient, topology: Topology | ModuleUrl, options: StreamsOptions) {
     checkName((options as StreamsOptions | undefined)?.applicationId, 'the application')
     const full = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
-    if (typeof full.onError !== 'function') checkAnswer(full.onError)
+    if (typeof full.onError !== 'function') checkedAnswer(full.onError)
     this.#runner = runnerOf(client, topology, full)
     const ending: Resolvers = { resolve: () => undefined, reject: () => undefined }
     this.#ending = ending
@@ -169,7 +169,11 @@ function runnerOf(
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   const processId = client.connection().ports.entropy.uuid()
-  const sent = { ...others, processId, ...(typeof onError !== 'function' && { onError }) }
+  const sent = {
+    ...others,
+    processId,
+    ...(typeof onError !== 'function' && { onError: checkedAnswer(onError) }),
+  }
   return new AppThreads({
     threads,
     module: topology.href,

@@ -1,4 +1,5 @@
 /** The options of an application, and what it tells about records that fail. */
+import { type NamedTopic } from '../client/topic-handle.ts'
 import { type Admin } from '../client/admin.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { type Producer } from '../client/producer.ts'
@@ -31,7 +32,7 @@ export interface StreamsFailure {
  * start; `skip` goes on with the next record; a dead-letter topic gets the record as it was read, with
  * headers that say why: `dead-letter-reason`, `-operator`, `-topic`, `-partition`, `-offset`, `-group`.
  */
-export type FailureAnswer = 'fail' | 'skip' | { readonly deadLetter: string }
+export type FailureAnswer = 'fail' | 'skip' | { readonly deadLetter: NamedTopic }
 
 /** Tasks moved: `taken` run in this process from now on, `given` run elsewhere. */
 export interface StreamsEvent {

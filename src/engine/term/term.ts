@@ -294,6 +294,6 @@ export class Term<R> {
 function unknownOutcome(): Refusal {
   return refuse(
     'UNKNOWN_OUTCOME',
-    'This node lost its role before the change was committed: it may have happened; look before you try again.',
+    'This node lost its role before the change was committed: it may have happened.',
   )
 }

@@ -16,7 +16,9 @@ import { askEveryBroker, type ListOptions } from '../ask-every-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
+import { throwItem } from '../lost-answer.ts'
 import { type CallOptions } from '../records.ts'
+import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
 
@@ -72,7 +74,7 @@ export type GroupOffsetTarget =
 /** How offsets are set. */
 export interface ResetOffsetsOptions extends CallOptions {
   /** Default: every topic that the group has committed offsets of. */
-  readonly topic?: string
+  readonly topic?: NamedTopic
   /** Default: all. */
   readonly partitions?: readonly number[]
   /** Only says what would be done. */
@@ -187,13 +189,16 @@ export class GroupAdmin {
 
   /** Forgets a group without members, with its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
-    const request = { groupIds: [group] }
-    const answer = await this.#ask(group, 'delete-groups', request, this.#deadline(options))
-    throwItem(answer.groups[0]?.error)
+    const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+    const outcome = await calls.ask('delete-groups', { groupIds: [group] }, this.#deadline(options))
+    const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
+    // A try whose answer was lost has deleted it.
+    if (error?.code !== 'GROUP_ID_NOT_FOUND' || !calls.mayHaveHappened()) throwItem(error)
   }
 
   /** Forgets the offsets of a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member reads it. */
-  async deleteOffsets(group: string, topic: string, options: CallOptions = {}): Promise<void> {
+  async deleteOffsets(group: string, given: NamedTopic, options: CallOptions = {}): Promise<void> {
+    const topic = nameOf(given)
     const deadline = this.#deadline(options)
     const found = [...(await this.#topics(deadline)).values()].find(({ name }) => name === topic)
     if (found === undefined) throw unknownTopic(topic)
@@ -297,9 +302,10 @@ export class GroupAdmin {
   #placesOf(
     topics: readonly Topic[],
     committed: readonly TopicPartition[],
-    { topic, partitions }: ResetOffsetsOptions,
+    { topic: given, partitions }: ResetOffsetsOptions,
   ): readonly TopicPartition[] {
-    if (topic === undefined) return committed
+    if (given === undefined) return committed
+    const topic = nameOf(given)
     const found = topics.find(({ name }) => name === topic)
     if (found === undefined) throw unknownTopic(topic)
     const all = Array.from({ length: found.partitionCount }, (_, index) => index)
@@ -383,12 +389,6 @@ function keyOf({ topic, partition }: TopicPartition): string {
 
 function unknownTopic(topic: string): SluiceError {
   return new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
-}
-
-function throwItem(
-  error: { readonly code: SluiceError['code']; readonly message: string } | undefined,
-): void {
-  if (error !== undefined) throw new SluiceError(error.code, error.message)
 }
 
 function tasksOf(sets: TaskSets): readonly GroupTask[] {

@@ -7,7 +7,14 @@ import { SluiceError } from '../errors.ts'
 import { refuseForeign } from '../option-names.ts'
 import { type Producer } from '../producer.ts'
 import { RecordIteration } from '../record-iteration.ts'
-import { handlesOf, type Handles, nameOf, type TopicHandle } from '../topic-handle.ts'
+import {
+  handlesOf,
+  type Handles,
+  nameOf,
+  type TopicHandle,
+  type NamedPlace,
+  placeOf,
+} from '../topic-handle.ts'
 import { awaitTopic } from '../topic-lookup.ts'
 import { eitherOf, type EitherSignal } from '../waiting.ts'
 import { type GroupConsumerOptions } from './group-options.ts'
@@ -264,18 +271,18 @@ export class GroupConsumer {
    * Hands over nothing of these partitions until `resume`; they stay this member's. Without partitions it pauses the
    * consumer: nothing is handed over, whatever it reads now or later.
    */
-  pause(partitions?: readonly TopicPartition[]): void {
+  pause(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, true)
   }
 
   /** Undoes `pause`: for these partitions, or for all. */
-  resume(partitions?: readonly TopicPartition[]): void {
+  resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
     this.#session.reading.fetcher.reconsider()
     this.#session.reading.fetcher.arrived.ring()
   }
 
-  #setPaused(partitions: readonly TopicPartition[] | undefined, isPaused: boolean): void {
+  #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#session.isPaused = isPaused
     const places = partitions ?? this.assignment()
     for (const { reader } of places.map((place) => this.#partition(place)))
@@ -283,7 +290,7 @@ export class GroupConsumer {
   }
 
   /** Goes on elsewhere in a partition of this member; the group goes on from there, too, once that is committed. */
-  seek(place: TopicPartition, to: StartFrom): void {
+  seek(place: NamedPlace, to: StartFrom): void {
     const partition = this.#partition(place)
     const question = questionOf(to)
     partition.forgetWork()
@@ -292,12 +299,12 @@ export class GroupConsumer {
   }
 
   /** The offset after the last record handed over; undefined while the beginning is being looked up. */
-  position(place: TopicPartition): Offset | undefined {
+  position(place: NamedPlace): Offset | undefined {
     return this.#partition(place).reader.position
   }
 
   /** Where the group would go on if this member stopped now; undefined before the first commit. */
-  committed(place: TopicPartition): Offset | undefined {
+  committed(place: NamedPlace): Offset | undefined {
     return this.#partition(place).committed
   }
 
@@ -305,7 +312,7 @@ export class GroupConsumer {
    * Records between what is committed and the end of the partition as last heard; undefined before the first
    * answer.
    */
-  lag(place: TopicPartition): number | undefined {
+  lag(place: NamedPlace): number | undefined {
     const { reader, committed } = this.#partition(place)
     const { highWatermark, position } = reader
     const from = committed ?? position
@@ -382,7 +389,8 @@ export class GroupConsumer {
     })
   }
 
-  #partition(place: TopicPartition): GroupPartition {
+  #partition(given: NamedPlace): GroupPartition {
+    const place = placeOf(given)
     const found = this.#find(place)
     if (found !== undefined) return found
     const message = `${place.topic}-${place.partition} is not assigned to this member of the group now`

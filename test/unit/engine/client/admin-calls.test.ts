@@ -1,0 +1,221 @@
+/** Rules that hold for every call of the admin: a lost answer is asked for again, and all calls take the same words. */
+import { expect, test } from 'vitest'
+import { type Client } from '../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { type ApiName } from '../../../../src/core/api/apis.ts'
+import { refuse } from '../../../../src/core/api/error-code.ts'
+import { apiNames, operationOf } from '../../../../src/core/api/operations.ts'
+import { SluiceError } from '../../../../src/engine/client/errors.ts'
+import { type CallOptions } from '../../../../src/engine/client/records.ts'
+import { type NamedTopic, topic } from '../../../../src/engine/client/topic-handle.ts'
+import { TransportFault } from '../../../../src/engine/ports/fault.ts'
+import { clientBehind, startCluster } from './start-cluster.ts'
+
+type Admin = Client['admin']
+
+const secured = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+const entry = { principal: 'User:ann', operation: 'read', resourceType: 'topic' } as const
+
+interface Change {
+  readonly api: ApiName
+  /** `name` is a topic of one partition on broker 1, a group with an offset in it, and a user. */
+  readonly make: (admin: Admin, name: string) => Promise<unknown>
+  readonly isMade: (admin: Admin, name: string) => Promise<boolean>
+  /** The code with which a second try is refused, where the call cannot know that the first has done it. */
+  readonly unsure?: string
+}
+
+const hasTopic = async (admin: Admin, name: string): Promise<boolean> =>
+  (await admin.listTopics()).some((one) => one.name === name)
+const isVoter = async (admin: Admin): Promise<boolean> =>
+  (await admin.describeQuorum()).voters.some(({ nodeId }) => nodeId === 3)
+
+const changes: Readonly<Record<string, Change>> = {
+  createTopic: {
+    api: 'create-topics',
+    make: async (admin, name) => admin.createTopic(`${name}-2`),
+    isMade: async (admin, name) => hasTopic(admin, `${name}-2`),
+    unsure: 'TOPIC_ALREADY_EXISTS',
+  },
+  ifNotExists: {
+    api: 'create-topics',
+    make: async (admin, name) => admin.createTopic(`${name}-2`, { ifNotExists: true }),
+    isMade: async (admin, name) => hasTopic(admin, `${name}-2`),
+  },
+  createPartitions: {
+    api: 'create-partitions',
+    make: async (admin, name) => admin.createPartitions(name, 2),
+    isMade: async (admin, name) => (await admin.describeTopic(name)).partitions.length === 2,
+    unsure: 'INVALID_PARTITIONS',
+  },
+  alterConfig: {
+    api: 'alter-configs',
+    make: async (admin, name) =>
+      admin.alterConfig({ type: 'topic', name }, { 'segment.ms': '9999' }),
+    isMade: async (admin, name) => 'segment.ms' in (await admin.describeTopic(name)).config,
+  },
+  start: {
+    api: 'alter-reassignments',
+    make: async (admin, name) =>
+      admin.reassignments.start([{ topic: name, partition: 0, replicas: [2] }]),
+    isMade: async (admin, name) => (await admin.describeTopic(name)).partitions[0]?.leader === 2,
+  },
+  electLeaders: {
+    api: 'elect-leaders',
+    make: async (admin, name) => admin.electLeaders([{ topic: name, partition: 0 }]),
+    isMade: async (admin, name) => (await admin.describeTopic(name)).partitions[0]?.leader === 1,
+  },
+  updateFeatures: {
+    api: 'update-features',
+    make: async (admin) => admin.updateFeatures({ 'transaction.version': 1 }, { mayLower: true }),
+    isMade: async (admin) => (await admin.describeFeatures()).some(({ level }) => level === 1),
+  },
+  addAcl: {
+    api: 'create-acls',
+    make: async (admin, name) => admin.acls.add([{ ...entry, name }]),
+    isMade: async (admin, name) => (await admin.acls.list({ name })).length === 1,
+  },
+  removeUser: {
+    api: 'alter-users',
+    make: async (admin, name) => admin.users.remove(name),
+    isMade: async (admin, name) => (await admin.users.list()).every((one) => one.name !== name),
+  },
+  deleteGroup: {
+    api: 'delete-groups',
+    make: async (admin, name) => admin.groups.delete(name),
+    isMade: async (admin, name) => (await admin.groups.list()).every((one) => one.groupId !== name),
+  },
+  removeVoter: {
+    api: 'remove-voter',
+    make: async (admin) => admin.removeVoter(3),
+    isMade: async (admin) => !(await isVoter(admin)),
+    unsure: 'INVALID_REQUEST',
+  },
+  addVoter: {
+    api: 'add-voter',
+    make: async (admin) => admin.addVoter(3),
+    isMade: isVoter,
+    unsure: 'INVALID_REQUEST',
+  },
+  unregisterBroker: {
+    api: 'unregister-broker',
+    make: async (admin) => admin.unregisterBroker(4),
+    isMade: async (admin) => (await admin.describeCluster()).brokers.length === 3,
+  },
+}
+
+async function prepare(cluster: TestCluster, { api }: Change, name: string): Promise<void> {
+  await using client = cluster.client()
+  const { admin } = client
+  await admin.createTopic(name, { assignments: [[1]] })
+  await cluster.advance(100)
+  if (api === 'delete-groups') await admin.groups.resetOffsets(name, 'earliest', { topic: name })
+  if (api === 'alter-users') await admin.users.set(name, 'secret')
+}
+
+test.each(['before it happened', 'after it happened'] as const)(
+  'a change whose answer is lost %s is made, and its caller has to look nothing up',
+  async (when) => {
+    await using cluster = await startCluster(4, { settings: secured })
+    await cluster
+      .client()
+      .admin.alterConfig({ type: 'broker', name: '4' }, { 'cordoned.log.dirs': '*' })
+    await cluster.kill(4)
+    for (const [index, [name, change]] of Object.entries(changes).entries()) {
+      await prepare(cluster, change, name)
+      let isLost = false
+      await using client = clientBehind(cluster, async (api, ask) => {
+        if (api !== change.api || isLost) return ask()
+        if (when === 'after it happened') await ask()
+        isLost = true
+        if (index % 2 === 0) return refuse('UNKNOWN_OUTCOME', 'The controller is another one.')
+        throw new TransportFault('disconnected', 'the broker is gone')
+      })
+      const end = await change.make(client.admin, name).then(
+        () => 'resolves',
+        (cause: unknown) =>
+          cause instanceof SluiceError && cause.outcome === 'unknown' ? cause.code : String(cause),
+      )
+      await cluster.advance(1000)
+      const right = when === 'after it happened' ? (change.unsure ?? 'resolves') : 'resolves'
+      expect([name, end, await change.isMade(client.admin, name)]).toEqual([name, right, true])
+    }
+  },
+)
+
+test('only deletions are not asked for again: they could take what was made since', () => {
+  const once = apiNames.filter((api) => {
+    const { viaBrokers, isRead, isRepeatable } = operationOf(api)
+    return viaBrokers === true && isRead !== true && isRepeatable !== true
+  })
+  expect(once.filter((api) => !api.startsWith('delete-'))).toEqual([])
+})
+
+/** Calls about the topic `t`, which has one partition. */
+const calls: Readonly<
+  Record<string, (admin: Admin, t: NamedTopic, options: CallOptions) => Promise<unknown>>
+> = {
+  createTopic: async (admin, t, options) => admin.createTopic(t, { ...options, ifNotExists: true }),
+  describeTopic: async (admin, t, options) => admin.describeTopic(t, options),
+  listOffsets: async (admin, t, options) => admin.listOffsets(t, { type: 'latest' }, options),
+  deleteRecords: async (admin, t, options) =>
+    admin.deleteRecords(t, [{ partition: 0, before: 0 }], options),
+  electLeaders: async (admin, t, options) =>
+    admin.electLeaders([{ topic: t, partition: 0 }], options),
+  describeLogDirs: async (admin, t, options) =>
+    (await admin.describeLogDirs(1, { ...options, topics: [t] })).map(({ logs }) => logs.length),
+  moveReplica: async (admin, t, options) =>
+    admin.moveReplica({ broker: 1, topic: t, partition: 0, path: '/data' }, options),
+  start: async (admin, t, options) =>
+    admin.reassignments.start([{ topic: t, partition: 0, replicas: [1] }], options),
+  cancel: async (admin, t, options) =>
+    admin.reassignments.cancel([{ topic: t, partition: 0 }], options),
+  resetOffsets: async (admin, t, options) =>
+    admin.groups.resetOffsets('g', 'earliest', { ...options, topic: t, dryRun: true }),
+  deleteOffsets: async (admin, t, options) => admin.groups.deleteOffsets('g', t, options),
+}
+
+test('each call about a topic takes its handle, heeds its signal, and ends with its client', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { admin } = client
+  for (const name of ['t', 'u']) await admin.createTopic(name, { partitions: 1 })
+  await admin.groups.resetOffsets('g', 'earliest', { topic: 'u' })
+  const closed = cluster.client()
+  await closed.close()
+  const codeOf = (cause: unknown): unknown => (cause instanceof SluiceError ? cause.code : cause)
+  for (const [name, call] of Object.entries(calls)) {
+    const byName = await call(admin, 't', {})
+    expect([
+      name,
+      await call(admin, topic('t'), {}).catch(codeOf),
+      await call(admin, 't', { signal: AbortSignal.abort() }).catch(codeOf),
+      await call(closed.admin, 't', {}).catch(codeOf),
+    ]).toEqual([name, byName, 'CANCELLED', 'CLOSED'])
+  }
+  const noPartition = admin.electLeaders([{ topic: 't', partition: -1 }])
+  await expect(noPartition).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+})
+
+test.each([{}, { group: 'g' }])(
+  'a consumer with %j takes handles for its partitions',
+  async (of) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    await client.admin.createTopic('t', { partitions: 1 })
+    await client.producer().send('t', { value: 'x' })
+    await using consumer = client.consumer({ from: 'earliest', ...of })
+    const records = consumer.subscribe('t')
+    await records.next()
+    const place = { topic: topic('t'), partition: 0 }
+    expect(consumer.position(place)).toBe(1)
+    consumer.pause([place])
+    consumer.seek(place, 'earliest')
+    consumer.resume([place])
+    expect(await records.next()).toMatchObject({ value: { offset: 0 } })
+    await records.return?.()
+  },
+)
