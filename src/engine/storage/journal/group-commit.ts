@@ -18,7 +18,7 @@ import { type Offset } from '../../../base/id.ts'
 import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
 import { isBehind } from '../log-query.ts'
 import { type HeldEntry, type LogState } from '../log/log-state.ts'
-import { extentsOf, newestOf } from '../log/placement.ts'
+import { extentBytesMax, extentsOf, newestOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type TableParts } from '../table/segment-table.ts'
@@ -193,7 +193,13 @@ export class GroupCommit {
     const direct: Direct[] = []
     const left: WaitingWrite[] = []
     const budget = { entryCount: 0, bodiesBytes: 0, bodiesMax: this.ring.bodiesBytesMax() }
-    for (const [log, items] of byLog) {
+    for (const [log, all] of byLog) {
+      const items = withinSegment(log, all)
+      if (items.length === 0) {
+        this.#parts.settler.settleSoon(log)
+        left.push(...all)
+        continue
+      }
       // Only the appends before a cut or start move go straight to a file; what follows them waits.
       const appends = appendsOf(items)
       const mustWait = isHeldBack && items[0]?.cut === undefined && log.phase === 'open'
@@ -201,7 +207,7 @@ export class GroupCommit {
       let takenCount = appends.length
       if (straight !== undefined) direct.push(straight)
       else takenCount = mustWait ? 0 : this.#fitting(items, budget)
-      for (const item of items)
+      for (const item of all)
         if (takenCount-- <= 0) left.push(item)
         else if (straight === undefined) journaled.push(item)
     }
@@ -426,4 +432,16 @@ function advance({ log, entry }: WaitingWrite): void {
 function answer({ log, resolve }: WaitingWrite, group: CommittedGroup): void {
   resolve(group)
   log.finish()
+}
+
+/**
+ * The first of a log's appends, as many as one segment holds, or one extent where segments are smaller. A group's appends
+ * share a segment with what the journal holds of the log: with all of a burst it would be too large and yet the active one,
+ * where nothing is compacted. None while what is held leaves no room.
+ */
+function withinSegment(log: LogState, items: readonly WaitingWrite[]): readonly WaitingWrite[] {
+  let leftBytes = Math.max(log.policy.segmentBytes, extentBytesMax) - log.heldBytes
+  const beyond = items.findIndex(({ entry }) => (leftBytes -= entry?.bytes.length ?? 0) < 0)
+  if (beyond < 0 || items.some(({ entry }) => entry === undefined)) return items
+  return items.slice(0, log.heldBytes > 0 ? beyond : Math.max(1, beyond))
 }

@@ -83,6 +83,23 @@ test.each([101, 500, 900, 1500])(
   },
 )
 
+test('a burst of more than a segment closes one, so that what came before it is compacted', async () => {
+  const segmentBytes = 1024 * 1024
+  await onBrokers(
+    1,
+    async (stage) => {
+      const id = await stage.topic('t', [1], { ...compacted, 'segment.bytes': `${segmentBytes}` })
+      const large = async (): Promise<unknown> =>
+        stage.produce(1, id, { bytes: keyedBatch(0, [['large', 'x'.repeat(57_000)]]) })
+      await Promise.all(Array.from({ length: 20 }, large))
+      await stage.sleep(900)
+      const segments = stage.replica(1, 't')?.log.segments() ?? []
+      expect(segments.map(({ bytes }) => bytes <= segmentBytes)).toEqual([true, true])
+    },
+    { 'log.cleaner.backoff.ms': '60000' },
+  )
+})
+
 async function fill(stage: BrokerStage, topicId: TopicId, leader: number): Promise<void> {
   for (let count = 0; count < 40; count++) {
     const keys = Array.from({ length: 4 }, (_, index) => `${(count * 4 + index) % 9}`)
