@@ -36,9 +36,8 @@ export function judgeFailure(
   const { topic, partition, offset } = record
   const lacking = { ...why, lacks: 'key, value, headers' }
   const shortHeaders = deadLetterHeaders({ topic, partition, offset, headers: [] }, lacking)
-  // Topics refuse records of the future.
-  const timestampMs = Math.min(letter.timestampMs, clock.wallMs())
-  outputs.addLetter({ ...letter, timestampMs, headers, topic: answer.deadLetter }, shortHeaders)
+  const whole = { ...letter, headers, topic: answer.deadLetter }
+  outputs.addLetter({ whole, shortHeaders, failedAtMs: clock.wallMs() })
 }
 
 /**

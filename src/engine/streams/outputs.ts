@@ -4,9 +4,10 @@
  */
 import { type BytesRecord } from '../../core/topology/record.ts'
 import { type Admin } from '../client/admin.ts'
+import { SluiceError } from '../client/errors.ts'
 import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic, topic } from '../client/topic-handle.ts'
-import { batchBytesOf, limitsOf } from './topic-limits.ts'
+import { batchBytesOf, limitsOf, type TopicLimits } from './topic-limits.ts'
 
 type BytesInput = ProducerRecord<Uint8Array, Uint8Array | undefined>
 
@@ -22,6 +23,8 @@ export type Output = Pick<BytesRecord, 'key' | 'value'> &
 interface Letter {
   readonly whole: BytesRecord & { readonly topic: string }
   readonly shortHeaders: BytesRecord['headers']
+  /** When its record failed: the letter has this time where its topic would refuse the record's own. */
+  readonly failedAtMs: number
 }
 
 /** The producer that sends the records, or a transaction of it. */
@@ -37,8 +40,8 @@ export class Outputs {
   #last: Output[] = []
   #letters: Letter[] = []
   readonly #admin: Pick<Admin, 'describeConfig'>
-  /** The size of a batch that each topic of dead letters takes. */
-  readonly #bytesMax = new Map<string, number>()
+  /** The limits of each topic of dead letters; undefined where they are not told. */
+  readonly #limits = new Map<string, TopicLimits | undefined>()
 
   /** `admin` is asked once for each topic of dead letters. */
   constructor(writer: OutputWriter, admin: Pick<Admin, 'describeConfig'>) {
@@ -63,8 +66,8 @@ export class Outputs {
   }
 
   /** Adds a dead letter. Its topic has to take it: else the next start would meet the same record. */
-  addLetter(whole: Letter['whole'], shortHeaders: Letter['shortHeaders']): void {
-    this.#letters.push({ whole, shortHeaders })
+  addLetter(letter: Letter): void {
+    this.#letters.push(letter)
   }
 
   /** Adds a record for `flushLast`. */
@@ -95,17 +98,25 @@ export class Outputs {
     await this.#writer.flush()
   }
 
-  async #fitting({ whole, shortHeaders }: Letter): Promise<Output> {
-    const { topic, timestampMs } = whole
-    let bytesMax = this.#bytesMax.get(topic)
-    if (bytesMax === undefined) {
-      // Who may write to the topic may still have no right to see its settings.
-      const limits = await limitsOf(topic, this.#admin).catch(() => undefined)
-      bytesMax = limits?.recordBytesMax ?? Infinity
-      this.#bytesMax.set(topic, bytesMax)
-    }
-    if (batchBytesOf(whole) <= bytesMax) return whole
+  async #fitting({ whole, shortHeaders, failedAtMs }: Letter): Promise<Output> {
+    const { topic } = whole
+    if (!this.#limits.has(topic)) await this.#learnLimits(topic)
+    const { recordBytesMax = Infinity, behindMsMax = Infinity } = this.#limits.get(topic) ?? {}
+    // Half of the limit is left for the way to the broker.
+    const isTooOld = failedAtMs - whole.timestampMs > behindMsMax / 2
+    const timestampMs = isTooOld ? failedAtMs : Math.min(whole.timestampMs, failedAtMs)
+    if (batchBytesOf(whole) <= recordBytesMax) return { ...whole, timestampMs }
     return { topic, key: undefined, value: undefined, timestampMs, headers: shortHeaders }
+  }
+
+  /** A program that may write to a topic may have no right to see its settings. After other errors the next letter asks again. */
+  async #learnLimits(topic: string): Promise<void> {
+    try {
+      this.#limits.set(topic, await limitsOf(topic, this.#admin))
+    } catch (cause) {
+      if (!(cause instanceof SluiceError)) throw cause
+      if (!cause.isRetriable) this.#limits.set(topic, undefined)
+    }
   }
 
   /** As `flush`, for the records of `addLast`: those before them must be acknowledged. */

@@ -5,7 +5,7 @@
  */
 import { type Offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
-import { RowTooLargeError } from '../../core/topology/stores/rows.ts'
+import { RowRefusedError, RowTooLargeError } from '../../core/topology/stores/rows.ts'
 import { Task } from '../../core/topology/task.ts'
 import { changelogTopic } from '../../core/topology/topology.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -216,7 +216,7 @@ export class RunningTask {
     }
   }
 
-  /** Writes the changed rows of its stores. Throws `TransactionUndone` when one is too large. */
+  /** Writes the changed rows of its stores. Throws `TransactionUndone` when one cannot be written. */
   commit(): void {
     try {
       this.task.commit()
@@ -233,7 +233,7 @@ export class RunningTask {
         this.task.commit()
         isDone = true
       } catch (error) {
-        if (!isTooLarge(error)) throw error
+        if (!isOfRow(error)) throw error
         failures.push(error)
       }
     }
@@ -241,16 +241,16 @@ export class RunningTask {
   }
 
   #failed(error: unknown, record: FailedRecord | undefined): void {
-    if (!isTooLarge(error) || this.#isCareful) {
+    if (!isOfRow(error) || this.#isCareful) {
       this.#host.failed(error, record)
       this.#failedCount += 1
       this.#leftOut.failed(error, record)
       return
     }
-    // Several records may have changed the row. They are processed again, and the one that makes it too large is found.
+    // Several records may have changed the row. They are processed again, and the one that spoils it is found.
     this.#host.careful.add(this.planned.id)
-    const cause = new SluiceError('MESSAGE_TOO_LARGE', String(error), { cause: error })
-    throw new TransactionUndone('a row is too large', { cause })
+    const cause = new SluiceError('INVALID_RECORD', String(error), { cause: error })
+    throw new TransactionUndone('a row cannot be written', { cause })
   }
 
   /** The time of the event in the next record of a partition, which is asked for once. */
@@ -280,9 +280,9 @@ export class RunningTask {
 }
 
 /** True when a row of a store is to blame: its error may have passed several operators. */
-function isTooLarge(error: unknown): boolean {
-  if (error instanceof RowTooLargeError) return true
-  return error instanceof Error && error.cause !== undefined && isTooLarge(error.cause)
+function isOfRow(error: unknown): boolean {
+  if (error instanceof RowTooLargeError || error instanceof RowRefusedError) return true
+  return error instanceof Error && error.cause !== undefined && isOfRow(error.cause)
 }
 
 /** A topic that gets records; its name is put together once, not for each of them. */

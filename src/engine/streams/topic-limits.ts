@@ -11,6 +11,8 @@ export interface TopicLimits {
   readonly recordBytesMax: number
   /** How far its time may lie ahead. */
   readonly aheadMsMax: number
+  /** How far its time may lie back. */
+  readonly behindMsMax: number
 }
 
 /** Asks for the limits of a topic. */
@@ -19,13 +21,16 @@ export async function limitsOf(
   admin: Pick<Admin, 'describeConfig'>,
 ): Promise<TopicLimits> {
   const entries = await admin.describeConfig({ type: 'topic', name })
+  // The times of records do not count where the broker gives them its own.
+  const hasOwnTimes = entries.some(({ value }) => value === 'LogAppendTime')
   const valueOf = (wanted: string): number => {
     const value = Number(entries.find(({ key }) => key === wanted)?.value)
-    return Number.isFinite(value) ? value : Infinity
+    return value >= 0 ? value : Infinity
   }
   return {
     recordBytesMax: valueOf('max.message.bytes'),
     aheadMsMax: valueOf('message.timestamp.after.max.ms'),
+    behindMsMax: hasOwnTimes ? Infinity : valueOf('message.timestamp.before.max.ms'),
   }
 }
 
@@ -56,8 +61,10 @@ export function checkFits(
     const message = `it has ${bytes} bytes, and ${topic} takes ${limits.recordBytesMax} (max.message.bytes)`
     throw new SluiceError('MESSAGE_TOO_LARGE', message)
   }
-  if (timestampMs <= nowMs + limits.aheadMsMax) return
+  const isAhead = timestampMs > nowMs + limits.aheadMsMax
+  if (!isAhead && (timestampMs < 0 || timestampMs >= nowMs - limits.behindMsMax)) return
   const time = new Date(timestampMs).toISOString()
-  const message = `its time is ${time}, further ahead than ${topic} takes (message.timestamp.after.max.ms)`
+  const [where, key] = isAhead ? ['ahead', 'after'] : ['back', 'before']
+  const message = `its time is ${time}, further ${where} than ${topic} takes (message.timestamp.${key}.max.ms)`
   throw new SluiceError('INVALID_TIMESTAMP', message)
 }

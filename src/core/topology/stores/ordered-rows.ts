@@ -7,6 +7,7 @@ import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { bytesFromText, textFromBytes } from './order-text.ts'
 import { type OpenRows } from './time-rows.ts'
+import { RowRefusedError } from './rows.ts'
 
 const entriesMax = 64 // a page of small entries stays near 1 KB, all of which is written when one entry changes
 /** A page of larger entries is split until it has one entry or fewer bytes than this: changelogs take 1 MiB. */
@@ -185,10 +186,14 @@ export class OrderedRows<T> {
     readonly values: readonly T[]
   }): Uint8Array {
     const writer = new ByteWriter(1024)
-    content.texts.forEach((text, at) => {
-      const bytes = this.#value.serialize(content.values[at] as T) ?? new Uint8Array(0) // as long as texts
-      writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
-    })
+    try {
+      content.texts.forEach((text, at) => {
+        const bytes = this.#value.serialize(content.values[at] as T) ?? new Uint8Array(0) // as long as texts
+        writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
+      })
+    } catch (cause) {
+      throw new RowRefusedError(cause)
+    }
     return writer.finish()
   }
 

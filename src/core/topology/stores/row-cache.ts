@@ -7,7 +7,7 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/copy-of.ts'
 import { isReader, type Serde } from '../../../base/serde.ts'
 import { textFromBytes } from './order-text.ts'
-import { type Rows } from './rows.ts'
+import { RowRefusedError, type Rows } from './rows.ts'
 
 /** Turns the content of a row into bytes and back. */
 export interface RowCodec<T> {
@@ -130,7 +130,12 @@ export class RowCache<K, T> {
 
   #write(row: CachedRow<K, T>): void {
     row.isDirty = false
-    const bytes = row.content === undefined ? undefined : this.#codec.write(row.content)
+    let bytes: Uint8Array | undefined
+    try {
+      bytes = row.content === undefined ? undefined : this.#codec.write(row.content)
+    } catch (cause) {
+      throw new RowRefusedError(cause)
+    }
     this.#rows.put(this.#keyBytes(row.key), bytes)
   }
 

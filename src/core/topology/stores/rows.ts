@@ -44,6 +44,15 @@ export class RowTooLargeError extends Error {
   }
 }
 
+/** Thrown by a store for a row that its serde refuses, with the serde's error as `cause`. The row is as it was before. */
+export class RowRefusedError extends Error {
+  override readonly name = 'RowRefusedError'
+
+  constructor(cause: unknown) {
+    super(cause instanceof Error ? cause.message : 'the serde of a store refuses a row', { cause })
+  }
+}
+
 /** Rows in memory, for tests and for stores that need no disk. */
 export class MemoryRows implements Rows {
   readonly #rows = new ByteMap()

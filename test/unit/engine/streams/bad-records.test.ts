@@ -81,3 +81,106 @@ test.each(['at-least-once', 'exactly-once'] as const)('%s', async (guarantee) =>
     for (const each of ['in', 'out', 'dead']) await client.admin.deleteTopic(each)
   }
 })
+
+const texts = { key: serde.string, value: serde.json<string>() }
+const [source, side, sink] = [topic('in', texts), topic('side', texts), topic('out', texts)]
+
+/** Gives its text back, unless it is the bad one. */
+function picky(text: string | undefined): string {
+  if (text === 'bad') throw new Error('declined')
+  return text ?? ''
+}
+
+/** A stream of any types: all of them are written as JSON. */
+interface Ending {
+  readonly to: (topic: never) => void
+}
+
+/** Topologies that give one record for each record of `in`, and fail at `bad` in one place each. */
+const places: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
+  'the time of the event': (builder) =>
+    builder.stream(source, { timestamp: (text) => nowMs() - picky(text).length }),
+  'a filter': (builder) => builder.stream(source).filter((text) => picky(text) !== ''),
+  'a new key': (builder) =>
+    builder
+      .stream(source)
+      .groupBy(picky, { key: serde.string })
+      .reduce((_, text) => text, { store: 's' })
+      .toStream(),
+  'an aggregate': (builder) =>
+    builder
+      .stream(source)
+      .groupByKey()
+      .aggregate(
+        () => '',
+        (_, text) => picky(text),
+        { store: 's', value: texts.value },
+      )
+      .toStream(),
+  // Its result has gone on before its row is written.
+  'a row that cannot be written': (builder) =>
+    builder
+      .stream(source)
+      .groupByKey()
+      .aggregate(
+        () => '',
+        (_, text) => text,
+        { store: 's', value: pickySerde },
+      )
+      .toStream()
+      .filter((text) => text !== 'bad'),
+  'a table': (builder) => builder.table(source, { store: 's' }).mapValues(picky).toStream(),
+  'a join': (builder) =>
+    builder.stream(source).leftJoin(builder.table(side, { store: 's' }), picky),
+  'the key into a global table': (builder) =>
+    builder.stream(source).leftJoin(builder.globalTable(side), (text) => text, { key: picky }),
+  'a result that cannot be written': (builder) =>
+    builder.stream(source).mapValues((text) => (text === 'bad' ? (new Set() as never) : text)),
+  'a result that is too old': (builder) =>
+    builder.stream(source, { timestamp: (text) => (text === 'bad' ? 1 : nowMs()) }),
+  'a result that is too large': (builder) =>
+    builder.stream(source).mapValues((text) => (text === 'bad' ? 'x'.repeat(2_000_000) : text)),
+}
+let nowMs = (): number => 0
+const pickySerde = {
+  ...texts.value,
+  serialize: (text: string) => texts.value.serialize(picky(text)),
+}
+
+test('wherever in a topology a record fails, the others pass', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  nowMs = () => cluster.nowMs()
+  await client.admin.createTopic(side, { partitions: 1 })
+  await client.admin.createTopic(source, { partitions: 1 })
+  for (const [key, value] of ['a', 'bad', 'b'].entries())
+    await client.producer().send(source, { key: `${key}`, value })
+  for (const [index, [name, build]] of Object.entries(places).entries()) {
+    // Letters older than the topic takes get the present time.
+    const config = { 'message.timestamp.before.max.ms': '5000' }
+    await client.admin.createTopic('dead', { partitions: 1, config })
+    const anHour = { 'message.timestamp.before.max.ms': '3600000' }
+    await client.admin.createTopic(sink, { partitions: 1, config: anHour })
+    const builder = new StreamsBuilder()
+    build(builder).to(sink as never)
+    const options = {
+      applicationId: `app-${index}`,
+      onError: { deadLetter: topic('dead') },
+      guarantee: 'exactly-once',
+    } as const
+    const app = new StreamsApp(client, builder.build(), options)
+    const ended = app.finished.catch(String)
+    await app.start()
+    await cluster.advance(3000)
+    await app.close().catch(() => undefined)
+    const counts = []
+    for (const each of ['out', 'dead']) {
+      const records = client.consumer({ from: 'earliest' }).subscribe(each, { until: 'end' })
+      let count = 0
+      while ((await records.next()).done !== true) count += 1
+      counts.push(count)
+    }
+    expect([name, await ended, ...counts]).toEqual([name, undefined, 2, 1])
+    for (const each of ['out', 'dead']) await client.admin.deleteTopic(each)
+  }
+})
