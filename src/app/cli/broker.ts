@@ -5,6 +5,7 @@ import { addressText } from '../../core/client/address.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { checkStop } from '../doctor/check-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
+import { withMetadata } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { tell } from './findings.ts'
@@ -37,7 +38,7 @@ export function addCommand(program: Command): void {
 
 async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const cluster = await withClient(shell, async (client) =>
+  const cluster = await withMetadata(shell, async (client) =>
     client.admin.describeCluster({ topics: 'all' }),
   )
   const brokers = cluster.brokers.map((broker) => print(broker, cluster))
@@ -58,7 +59,7 @@ async function list(_: object, command: Command): Promise<void> {
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const wanted = wholeNumber(id, { what: 'sluice broker describe' })
-  const cluster = await withClient(shell, async (client) =>
+  const cluster = await withMetadata(shell, async (client) =>
     client.admin.describeCluster({ topics: 'all' }),
   )
   const printed = print(brokerOf(cluster, wanted), cluster)

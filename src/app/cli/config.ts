@@ -4,8 +4,10 @@ import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../core/config/parse.ts'
 import { hidden, isSecret, shownSettingValue } from '../../core/config/value.ts'
 import { pairOf, readConfig } from '../config/read-config.ts'
+import { areDown, brokersDown, withMetadata } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
+import { noteIdleSettings } from './idle-settings.ts'
 import { collect, Shell, wholeNumber } from './shell.ts'
 
 const help = `
@@ -85,7 +87,7 @@ async function get(
     type,
     [name, key].flatMap((word) => word ?? []),
   )
-  const entries = await withClient(shell, async (client) => client.admin.describeConfig(resource))
+  const entries = await withMetadata(shell, async (client) => client.admin.describeConfig(resource))
   const wanted = rest[0] === undefined ? entries : entries.filter((entry) => entry.key === rest[0])
   if (wanted.length === 0 && rest[0] !== undefined)
     throw new CommandError(
@@ -104,7 +106,7 @@ async function get(
 
 /** The quotas of every client that has some. */
 async function getClients(shell: Shell): Promise<void> {
-  const quotas = await withClient(shell, async (client) => client.admin.describeClientQuotas())
+  const quotas = await withMetadata(shell, async (client) => client.admin.describeClientQuotas())
   const own = [...quotas].flatMap(([clientId, entries]) =>
     entries
       .filter(({ source }) => source === 'client')
@@ -151,7 +153,15 @@ async function alter(
       'USAGE',
       `Name at least one setting of ${resource.type} ${resource.name}.`,
     )
-  await withClient(shell, async (client) => client.admin.alterConfig(resource, changes))
+  await withClient(shell, async ({ admin }) => {
+    await admin.alterConfig(resource, changes)
+    noteIdleSettings(shell, resource.type, changes)
+    if (resource.type !== 'broker') return
+    const down = brokersDown(await admin.describeCluster()).filter(
+      (id) => `${id}` === resource.name,
+    )
+    if (down.length > 0) shell.note(`${areDown(down)}: it takes the change when it starts.`)
+  })
   shell.answer(
     { resource, changed: Object.keys(changes) },
     `${count} changed on ${`${resource.type} ${resource.name}`.trim()}.`,

@@ -58,10 +58,7 @@ async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
   const [quorum, hanging, ...directories] = await Promise.all([
     admin.describeQuorum({ timeoutMs: askMs }).catch(() => undefined),
     admin.transactions
-      .list(
-        { states: ['ongoing'], runsLongerThanMs: hangingMs },
-        { onSilentBroker: () => undefined },
-      )
+      .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
       .catch(() => undefined),
     ...live.map(async ({ id }) => {
       const found = await admin.describeLogDirs(id, { topics: [], timeoutMs: askMs }).catch(() => {

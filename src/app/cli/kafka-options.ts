@@ -30,9 +30,13 @@ const optionsHere: Readonly<Record<string, string>> = {
   '--delete-config': 'sluice config unset topic orders retention.ms',
 }
 
-/** A refusal of an unknown option, with the name that the option has here. Other texts stay as they are. */
+/**
+ * A refusal of an unknown option, with the name that the option has here, and without its value: that may be a password.
+ * Other texts stay as they are.
+ */
 export function withNameHere(text: string): string {
-  return text.replace(/unknown option '([^'=]+)[^']*'/, (told, option: string) =>
-    Object.hasOwn(optionsHere, option) ? `${told}, here it is ${optionsHere[option]}` : told,
-  )
+  return text.replace(/unknown option '([^'=]+)(?:=[^]*)?'/, (_, option: string) => {
+    const here = Object.hasOwn(optionsHere, option) ? `, here it is ${optionsHere[option]}` : ''
+    return `unknown option '${option}'${here}`
+  })
 }

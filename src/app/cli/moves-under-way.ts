@@ -18,6 +18,8 @@ export interface MoveUnderWay {
   readonly copies: readonly {
     readonly broker: number
     readonly isInSync: boolean
+    /** Set while the broker does not serve: the move waits for it. */
+    readonly isDown?: true
     readonly share: number | null
     readonly bytesPerSecondMax: number | null
   }[]
@@ -33,12 +35,10 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
   const cluster = await admin.describeCluster({ topics: 'all' })
   const topics = [...new Set(moving.map(({ topic }) => topic))]
   const bytesOf = new Map<string, number>()
-  const throttles = throttlesOf(
-    client,
-    cluster.brokers.map(({ id }) => id),
-  )
+  const serving = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
+  const throttles = throttlesOf(client, serving)
   await Promise.all(
-    cluster.brokers.map(async ({ id }) => {
+    serving.map(async (id) => {
       const asked = { topics, timeoutMs: answerMsMax }
       const directories = await admin.describeLogDirs(id, asked).catch((cause: unknown) => {
         if (isUnreachable(cause)) return []
@@ -66,6 +66,7 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
         return {
           broker,
           isInSync,
+          ...(!serving.includes(broker) && { isDown: true as const }),
           share: isInSync ? 1 : shareOf(bytes, whole),
           bytesPerSecondMax: least === Infinity ? null : least,
         }

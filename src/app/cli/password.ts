@@ -24,20 +24,31 @@ export function loginOf(options: Readonly<Record<string, unknown>>): CommandLogi
   if (password !== undefined) return { username: user, password }
   throw new CommandError(
     'USAGE',
-    `${user} needs a password: set SLUICE_PASSWORD, or give --password-file FILE.`,
+    `--user needs a password: set SLUICE_PASSWORD, or give --password-file FILE.`,
   )
 }
 
-/** The first line of a file; `-` is standard input. */
-export function passwordIn(path: string): string {
-  let text: string
+/** The beginning of a key or certificate in PEM, and that of an access token (JWT). */
+const secretText = /-----BEGIN |^eyJ[\w-]+\./
+
+/** The text of a file with a secret; `-` is standard input. A secret that is given in place of its path is not repeated. */
+export function secretIn(path: string): string {
+  if (secretText.test(path))
+    throw new CommandError(
+      'USAGE',
+      'Keys, certificates and tokens are given by the path of their file, not as text.',
+    )
   try {
-    text = readFileSync(path === '-' ? 0 : path, 'utf8')
+    return readFileSync(path === '-' ? 0 : path, 'utf8')
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
     throw new CommandError('USAGE', `The file ${path} cannot be read: ${reason}.`)
   }
-  const [line = ''] = text.split(/\r?\n/)
+}
+
+/** The first line of a file; `-` is standard input. */
+export function passwordIn(path: string): string {
+  const [line = ''] = secretIn(path).split(/\r?\n/)
   if (line === '') throw new CommandError('USAGE', `The first line of ${path} is empty.`)
   return line
 }

@@ -9,6 +9,7 @@ import {
 } from '../../core/controller/placement/even-out.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
 import { type Client } from '../sdk/client.ts'
+import { areDown, brokersDown } from './absent-nodes.ts'
 import { CommandError, describeFailure } from './failure.ts'
 import { wholeNumber } from './shell.ts'
 
@@ -82,7 +83,8 @@ export function planAway(cluster: MetadataResponse, from: number): readonly Plac
   // A partition on another broker that is being drained stays there now: the drain of that broker moves it.
   const resting = others.filter((broker) => !brokers.includes(broker))
   const moves = planLeave({ brokers, resting, partitions })
-  if (moves === undefined) throw tooFew(partitions, brokers.length)
+  if (moves === undefined)
+    throw tooFew(partitions, brokers.length, brokersDown({ brokers: others }))
   return moves
 }
 
@@ -91,13 +93,21 @@ function restingOf({ brokers }: MetadataResponse): MetadataResponse['brokers'] {
   return brokers.filter(({ isFenced, isDraining }) => isFenced && isDraining !== true)
 }
 
-function tooFew(partitions: readonly PlacedReplicas[], brokerCount: number): CommandError {
+function tooFew(
+  partitions: readonly PlacedReplicas[],
+  brokerCount: number,
+  down: readonly number[] = [],
+): CommandError {
   const most = partitions.reduce((left, right) =>
     left.replicas.length >= right.replicas.length ? left : right,
   )
   const count = most.replicas.length
   const need = `${nameOf(most)} has ${count} replicas, which need ${count} brokers`
-  return new CommandError('FAILED', `${need}, and only ${brokerCount} may have some: add a broker.`)
+  const advice = down.length > 0 ? `. ${areDown(down)}: start what is down, or` : ':'
+  return new CommandError(
+    'FAILED',
+    `${need}, and only ${brokerCount} may have some${advice} add a broker.`,
+  )
 }
 
 function nameOf({ topic, partition }: PlacedReplicas): string {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command } from 'commander'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
 import { type Client } from '../sdk/client.ts'
+import { areDown, brokersDown, withMetadata } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import {
@@ -79,7 +80,12 @@ export function addCommand(program: Command): void {
 
 async function plan(options: PlanOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const made = await withClient(shell, async (client) => planFor(client, options))
+  const made = await withMetadata(shell, async (client) => {
+    const down = brokersDown(await client.admin.describeCluster())
+    if (down.length > 0 && options.brokers === undefined)
+      shell.note(`${areDown(down)}: the plan moves nothing from there, and nothing there.`)
+    return planFor(client, options)
+  })
   await show(shell, made)
   if (made.partitions.length > 0)
     shell.note('Nothing has moved yet. This does it: sluice reassign apply')
@@ -131,11 +137,8 @@ async function apply(
     if (rate !== undefined) await setThrottle(shell, client, rate)
     const failures = await beginMoves(client, moves)
     const targets = new Set(moves.flatMap(({ replicas }) => replicas))
-    const down = (await client.admin.describeCluster()).brokers.filter(
-      ({ id, isFenced }) => isFenced && targets.has(id),
-    )
-    if (down.length > 0)
-      shell.note(`Moves to broker ${down.map(({ id }) => id).join(', ')} wait until it runs.`)
+    const down = brokersDown(await client.admin.describeCluster()).filter((id) => targets.has(id))
+    if (down.length > 0) shell.note(`Moves to broker ${down.join(', ')} wait until it runs.`)
     const begunCount = moves.length - failures.length
     if (options.wait === true) await untilArrived(shell, client, moves)
     const done = options.wait === true ? 'have moved' : 'are on their way'
@@ -223,11 +226,11 @@ async function throttle(
     return
   }
   const throttles = await withClient(shell, async (client) => {
-    const { brokers } = await client.admin.describeCluster()
-    return throttlesOf(
-      client,
-      brokers.map(({ id }) => id),
-    )
+    const cluster = await client.admin.describeCluster()
+    const down = brokersDown(cluster)
+    if (down.length > 0) shell.note(`${areDown(down)}, and left out here.`)
+    const serving = cluster.brokers.map(({ id }) => id).filter((id) => !down.includes(id))
+    return throttlesOf(client, serving)
   })
   await shell.answerTable(throttles, {
     head: ['BROKER', 'SENDS', 'FETCHES'],
@@ -254,6 +257,7 @@ async function status(_: object, command: Command): Promise<void> {
 function copyText(copy: MoveUnderWay['copies'][number]): string {
   const { broker, isInSync, share, bytesPerSecondMax: rate } = copy
   if (isInSync) return `${broker}: in sync`
+  if (copy.isDown) return `${broker}: is down`
   const limit = rate === null ? '' : ` (at most ${rateText(rate)})`
   return `${broker}: ${share === null ? '?' : Math.floor(share * 100)} %${limit}`
 }

@@ -1,7 +1,6 @@
 /** The options with which every command encrypts its connections: the files of `--tls-ca`, `--tls-cert` and `--tls-key`. */
-import { readFileSync } from 'node:fs'
 import { type TlsOptions } from '../sdk/client-tls.ts'
-import { CommandError } from './failure.ts'
+import { secretIn } from './password.ts'
 
 /** Paths of PEM files. */
 export interface TlsFiles {
@@ -23,17 +22,8 @@ export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
   if (files === undefined) return undefined
   const { ca, cert, key } = files
   return {
-    ...(ca !== undefined && { ca: read(ca) }),
-    ...(cert !== undefined && { cert: read(cert) }),
-    ...(key !== undefined && { key: read(key) }),
-  }
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new CommandError('USAGE', `The file ${path} cannot be read: ${reason}.`)
+    ...(ca !== undefined && { ca: secretIn(ca) }),
+    ...(cert !== undefined && { cert: secretIn(cert) }),
+    ...(key !== undefined && { key: secretIn(key) }),
   }
 }

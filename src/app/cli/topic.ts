@@ -3,8 +3,10 @@ import { type Command } from 'commander'
 import { type PartitionDetail, type TopicDetail } from '../../engine/client/admin-shapes.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { pairOf } from '../config/read-config.ts'
+import { noteAbsentReplicas, withMetadata } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
+import { noteIdleSettings } from './idle-settings.ts'
 import { offsetsOf, partitionsOf, positionOf, remarkOnPosition } from './positions.ts'
 import { collect, Shell, wholeNumber } from './shell.ts'
 
@@ -72,16 +74,21 @@ export function addCommand(program: Command): void {
 async function create(name: string, options: CreateOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { partitions, replicationFactor } = options
-  const made = await withClient(shell, async ({ admin }) =>
-    admin.createTopic(name, {
+  const config = Object.fromEntries((options.config ?? []).map(pairOf))
+  const made = await withClient(shell, async (client) => {
+    const created = await client.admin.createTopic(name, {
       ...(partitions !== undefined && { partitions: count(partitions, '--partitions') }),
       ...(replicationFactor !== undefined && {
         replicationFactor: count(replicationFactor, '--replication-factor'),
       }),
-      config: Object.fromEntries((options.config ?? []).map(pairOf)),
+      config,
       ifNotExists: options.ifNotExists === true,
-    }),
-  )
+    })
+    if (!created.isNew) return created
+    noteIdleSettings(shell, 'topic', config)
+    await noteAbsentReplicas(shell, client, name)
+    return created
+  })
   shell.answer(
     { name, id: made.id ?? null, created: made.isNew },
     made.isNew ? `Topic ${name} created.` : `Topic ${name} exists.`,
@@ -98,7 +105,7 @@ async function listTopics(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const topics = await withClient(shell, async ({ admin }) => admin.listTopics({ internal }))
+  const topics = await withMetadata(shell, async ({ admin }) => admin.listTopics({ internal }))
   shell.answer(
     topics.map(({ name, id, partitionCount, replicationFactor }) => ({
       name,
@@ -122,7 +129,7 @@ async function describe(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const described = await withClient(shell, async ({ admin }) => {
+  const described = await withMetadata(shell, async ({ admin }) => {
     const { internal = false } = options
     const names =
       name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]
@@ -194,10 +201,14 @@ async function alter(
     throw new CommandError('USAGE', 'Say what to change: --partitions N or --config key=value.')
   const settings = Object.fromEntries(config.map(pairOf))
   const partitionCount = partitions === undefined ? undefined : count(partitions, '--partitions')
-  await withClient(shell, async ({ admin }) => {
+  await withClient(shell, async (client) => {
+    const { admin } = client
     // Partitions come last: they could not be taken back if a setting were refused.
     if (config.length > 0) await admin.alterConfig({ type: 'topic', name }, settings)
-    if (partitionCount !== undefined) await admin.createPartitions(name, partitionCount)
+    noteIdleSettings(shell, 'topic', settings)
+    if (partitionCount === undefined) return
+    await admin.createPartitions(name, partitionCount)
+    await noteAbsentReplicas(shell, client, name)
   })
   shell.answer({ name, altered: true }, `Topic ${name} is altered.`)
 }

@@ -1,6 +1,7 @@
 /** `sluice user …`: who can log in. */
 import { type Command } from 'commander'
 import { withClient } from './connect.ts'
+import { CommandError } from './failure.ts'
 import { newPassword, passwordIn } from './password.ts'
 import { Shell, wholeNumber } from './shell.ts'
 
@@ -25,6 +26,7 @@ export function addCommand(program: Command): void {
     .description('makes a user, or gives it another password')
     .option('--new-password-file <file>', 'its first line is the password; default: asks for it')
     .option('--iterations <count>', 'how often the password is hashed, 4096 to 16384')
+    .allowExcessArguments() // refused in `set`, since the usual refusal would repeat a password
     .action(set)
   user.command('remove <name>').description('takes a user away').action(remove)
 }
@@ -48,6 +50,11 @@ async function set(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
+  if (command.args.length > 1)
+    throw new CommandError(
+      'USAGE',
+      'A password is no argument, where others on this machine could read it. Leave it out: the command asks for it, or reads standard input.',
+    )
   const { newPasswordFile, iterations } = options
   const how =
     iterations === undefined

@@ -18,7 +18,7 @@ export interface ClusterFacts {
   readonly directories: readonly BrokerDirectory[]
   /** Brokers that serve, but did not answer this machine. */
   readonly silent: readonly number[]
-  /** Transactional ids; absent when no coordinator answered. */
+  /** Transactional ids; absent unless every coordinator answered. */
   readonly hanging: readonly string[] | undefined
 }
 
@@ -89,7 +89,7 @@ const replicas: Check = ({ metadata }) => {
   return bad('replicas', `${why}: look for brokers that are down, slow or full.`)
 }
 
-const disks: Check = ({ directories, silent }) => {
+const disks: Check = ({ metadata, directories, silent }) => {
   if (silent.length > 0) {
     const who = `Broker ${silent.join(', ')} serves, but does not answer this machine`
     return bad(
@@ -98,7 +98,10 @@ const disks: Check = ({ directories, silent }) => {
     )
   }
   const trouble = directories.filter(({ state }) => state !== 'online')
-  if (trouble.length === 0) return ok('disks', 'Every log directory takes records.')
+  const whose = metadata.brokers.some(({ isFenced }) => isFenced)
+    ? ' of the brokers that serve'
+    : ''
+  if (trouble.length === 0) return ok('disks', `Every log directory${whose} takes records.`)
   const places = trouble.map(({ broker, path, state }) => `${path} of broker ${broker} is ${state}`)
   const advice = 'make room, shorten retention, or put the disk right and restart its broker'
   return bad('disks', `${places.join(', ')}: ${advice}. See: sluice logdirs list`)

@@ -23,6 +23,8 @@ export interface NoLossFacts {
   readonly replicaCount: number
   /** Partitions with replicas out of sync. */
   readonly outOfSync: readonly number[]
+  /** Set while no controller is active: nobody notes then which replicas fall behind. */
+  readonly isOfPast?: boolean
   /** Settings in force, by key. */
   readonly config: ReadonlyMap<string, string>
   readonly group?: {
@@ -71,8 +73,13 @@ const minInSync: Check = ({ topic, replicaCount, config }) => {
   return bad(check, `${why}: ${advice}.`)
 }
 
-const inSync: Check = ({ topic, outOfSync }) => {
+const inSync: Check = ({ topic, outOfSync, isOfPast = false }) => {
   const check = 'in-sync'
+  if (isOfPast)
+    return bad(
+      check,
+      'No controller is active, so nobody knows which replicas are in sync. See: sluice doctor',
+    )
   if (outOfSync.length === 0) return ok(check, 'Every replica is in sync.')
   const where = `${topic}-${outOfSync.join(',')}`
   const advice = `start the brokers that are down, or see why: sluice why topic ${topic}`

@@ -23,19 +23,37 @@ function checkPartitions(id: number, facts: StopFacts): Finding {
   const alone = placesWhere(facts, ({ isr }) => isr.length === 1 && isr[0] === id)
   if (alone.length === 0) return ok('partitions', 'Every partition has another replica in sync.')
   const why = `${named(alone)} could be neither read nor written, since no other replica is in sync`
-  return bad('partitions', `${why}: wait for the others, or give the topic more replicas.`)
+  const others = outOfSync(facts, ({ isr }) => isr.length === 1 && isr[0] === id)
+  const wait = others === '' ? '' : `wait for broker ${others}, or `
+  return bad('partitions', `${why}: ${wait}give the topic more replicas.`)
 }
 
 function checkWrites(id: number, facts: StopFacts): Finding {
-  const short = placesWhere(facts, ({ isr, replicas }, name) => {
+  const isShort: IsWanted = ({ isr, replicas }, name) => {
     const value = facts.minIsr.get(name) ?? '-1'
     const configs = new Map([[topicResource(name), { 'min.insync.replicas': value }]])
     const least = minInsyncReplicas({ configs }, { name, replicaCount: replicas.length })
     return isr.length > 1 && isr.some((replica) => replica === id) && isr.length - 1 < least
-  })
+  }
+  const short = placesWhere(facts, isShort)
   if (short.length === 0) return ok('writes', 'Enough replicas stay in sync for acks=all.')
   const why = `${named(short)} would take no records with acks=all (min.insync.replicas)`
-  return bad('writes', `${why}: wait until the other replicas are in sync.`)
+  const others = outOfSync(facts, isShort)
+  const advice =
+    others === '' ? 'give the topic more replicas' : `wait until broker ${others} is in sync`
+  return bad('writes', `${why}: ${advice}.`)
+}
+
+type IsWanted = Parameters<typeof placesWhere>[1]
+
+/** The brokers that are out of sync in the wanted partitions, as `2, 3`. */
+function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {
+  const ids = topics.flatMap(({ name, partitions }) =>
+    partitions
+      .filter((partition) => isWanted(partition, name))
+      .flatMap(({ replicas, isr }) => replicas.filter((id) => !isr.includes(id))),
+  )
+  return [...new Set(ids)].toSorted((left, right) => left - right).join(', ')
 }
 
 function checkQuorum(id: number, { quorum: { voters } }: StopFacts): Finding {
@@ -43,5 +61,8 @@ function checkQuorum(id: number, { quorum: { voters } }: StopFacts): Finding {
   if (voters.every(({ nodeId }) => nodeId !== id) || left.length > voters.length / 2)
     return ok('controller', 'A majority of the controllers stays.')
   const why = `Only ${left.length} of ${voters.length} controllers would be left, which is no majority`
-  return bad('controller', `${why}: nothing could be changed, and nothing would fail over.`)
+  const away = voters.filter((voter) => voter.nodeId !== id && !left.includes(voter))
+  const ids = away.map(({ nodeId }) => nodeId).join(', ')
+  const who = ids === '' ? '' : ` Controller ${ids} is away or far behind.`
+  return bad('controller', `${why}: nothing could be changed, and nothing would fail over.${who}`)
 }

@@ -12,8 +12,10 @@ export async function gatherNoLoss(
   const { partitions } = await admin.describeTopic(topic)
   const entries = await admin.describeConfig({ type: 'topic', name: topic })
   const config = new Map(entries.map(({ key, value }) => [key, value]))
+  const { brokers, controllerId } = await admin.describeCluster()
   const facts = {
     topic,
+    isOfPast: controllerId === undefined,
     config,
     replicaCount: fewestReplicas(partitions),
     outOfSync: partitions
@@ -22,7 +24,6 @@ export async function gatherNoLoss(
   }
   if (groupName === undefined) return facts
   const read = await readPartitions(admin, { topic, groupName, config })
-  const { brokers } = await admin.describeCluster()
   const broker = brokers.find(({ isFenced }) => !isFenced)
   const settings = await admin.describeConfig({ type: 'broker', name: String(broker?.id) })
   const minutes = settings.find(({ key }) => key === 'offsets.retention.minutes')?.value

@@ -158,6 +158,16 @@ export function idleKafkaKey(text: string): 'idle' | 'security' | 'needless' | u
   return isIdle || (isOfListener && isOfNode(key)) ? 'idle' : undefined
 }
 
+/**
+ * Whether a key that steers nothing is kept when it is set while a node runs. Everybody who may see settings sees its value,
+ * so it is neither a secret nor one that seems to keep somebody out.
+ */
+export function isIdleAtRunTime(text: string): boolean {
+  const { key } = plainKey(text)
+  if (/^sasl\.(kerberos|login\.refresh)\./.test(key)) return true
+  return idleKafkaKey(text) === 'idle' && !key.endsWith('password')
+}
+
 function isOfNode(key: string): boolean {
   return isSettingKey(key) || Object.hasOwn(kafkaMeanings, key)
 }

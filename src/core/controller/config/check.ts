@@ -3,7 +3,7 @@ import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
-import { idleKafkaKey } from '../../config/kafka-keys.ts'
+import { idleKafkaKey, isIdleAtRunTime } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
 import { settings } from '../../config/settings.ts'
 import {
@@ -52,7 +52,12 @@ export function settingOf(
       ? refuseUnknown(owners[resource.type], key, Object.keys(quotas))
       : { ok: true, setting }
   }
-  if (idleKafkaKey(key) === 'idle') return { ok: true, setting: idleNodeSetting }
+  if (isIdleAtRunTime(key)) return { ok: true, setting: idleNodeSetting }
+  if (idleKafkaKey(key) !== undefined)
+    return refuse(
+      'INVALID_CONFIG',
+      `${key.slice(0, 100)} is not kept while a node runs, since it is about security: that is set in the node's file.`,
+    )
   if (!isSettingKey(key)) return refuseUnknown(`a ${resource.type}`, key, dynamicKeys)
   if (settings[key].scope === 'static') {
     return refuse(

@@ -1,11 +1,12 @@
 /**
  * A command in a message can be copied: it reaches to the end of its line, without a full stop, and is one that `sluice` takes.
- * The messages are those in the sources, with a 1 in place of each value.
+ * The messages are those in the sources, with a 1 in place of each value. The same holds for the commands and settings in the pages.
  */
 import { globSync, readFileSync } from 'node:fs'
 import { Command } from 'commander'
 import ts from 'typescript'
 import { expect, test } from 'vitest'
+import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { commands } from '../../../../src/app/cli/commands.ts'
 
 const program = new Command('sluice')
@@ -50,7 +51,7 @@ function wrongWith(words: readonly string[]): string | undefined {
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     if (word === '--help') return undefined
     const option = command.options.find(({ long, short }) => [long, short].includes(word))
-    if (word.startsWith('-') && option === undefined) return `${word} is no option`
+    if (word.startsWith('-') && word !== '-' && option === undefined) return `${word} is no option`
     if (option === undefined) values.push(word)
     else if (option.required) left.shift()
   }
@@ -58,7 +59,8 @@ function wrongWith(words: readonly string[]): string | undefined {
   const isVariadic = known.some(({ variadic }) => variadic)
   if (values.length < known.filter(({ required }) => required).length) return 'too few words'
   if (values.length > known.length && !isVariadic) return 'text behind it'
-  return command.commands.length > 0 ? 'no whole command' : undefined
+  const needsMore = command.commands.length > 0 && command.name() !== 'doctor' // it acts by itself, too
+  return needsMore ? 'no whole command' : undefined
 }
 
 /** The commands in a text, each with what is wrong with it, if anything is. */
@@ -76,4 +78,54 @@ test('each command in a message reaches to the end of its line and can be called
     messagesIn(path).flatMap((text) => wrongIn(text).map((what) => `${path}: ${what}`)),
   )
   expect(wrong).toEqual([])
+})
+
+const pages = globSync(['*.md', '{cluster,proto,src,test}/**/*.md'])
+
+/** The lines of all blocks of one language in a page; those that end with a backslash are joined. */
+function linesIn(page: string, language: string): readonly (readonly string[])[] {
+  const blocks = readFileSync(page, 'utf8').matchAll(
+    new RegExp(`^ *\`\`\`${language}\\n([^]*?)^ *\`\`\`$`, 'gm'),
+  )
+  return [...blocks].map(([, text = '']) => text.replaceAll(/\\\n/g, '').trim().split('\n'))
+}
+
+/** Options of `sluice` itself, which stand before or behind any command. */
+const ofAll =
+  /\s--(json|quiet|tls|(bootstrap|timeout|user|tls-\w+|password-file|token-file) \S+)(?=\s|$)/g
+
+test('each command in the shell blocks of a page can be called', () => {
+  const calls = pages.flatMap((page) =>
+    linesIn(page, 'sh')
+      .flat()
+      .flatMap((line) => {
+        const plain = line.replaceAll(/'[^']*'|"[^"]*"/g, 'text').replace(/(^|\s)#.*/, '')
+        const found = plain.replaceAll(ofAll, '').matchAll(/(?:^|[\s/(])sluice +([a-z][^|&;<>)]*)/g)
+        return [...found].map(([, words = '']) => ({ page, words: words.trim().split(/ +/) }))
+      })
+      .filter(({ words: [name = ''] }) => name !== 'completion' && name !== 'sluice'),
+  )
+  const wrong = calls.flatMap(({ page, words }) => {
+    const why = wrongWith(words)
+    return why === undefined ? [] : [`${page}: ${words.join(' ')}: ${why}`]
+  })
+  expect(wrong).toEqual([])
+  expect(calls.length).toBeGreaterThan(30)
+})
+
+test('each setting in the properties of a page is one that a node knows and heeds', () => {
+  const blocks = pages.flatMap((page) =>
+    linesIn(page, 'properties').map((lines) => ({ page, lines })),
+  )
+  const wrong = blocks.flatMap(({ page, lines }) => {
+    const pairs = lines.map((line) => /^\s*([^#=]+)=(.*)$/.exec(line)?.slice(1) ?? [])
+    const values = Object.fromEntries(pairs.filter(({ length }) => length > 0)) as Record<
+      string,
+      string
+    >
+    const parsed = parseSettings([{ source: 'file', where: page, values }])
+    return parsed.ok ? parsed.remarks : [parsed.message]
+  })
+  expect(wrong).toEqual([])
+  expect(blocks.length).toBeGreaterThan(4)
 })

@@ -49,3 +49,11 @@ test.each<[string, StopFacts, readonly string[]]>([
   const findings = checkStop(1, known)
   expect(findings.flatMap(({ check, isOk }) => (isOk ? [] : check))).toEqual(wrong)
 })
+
+test('each reason not to stop names the node that is missing', () => {
+  const told = (known: StopFacts): string =>
+    checkStop(1, known).find(({ isOk }) => !isOk)?.message ?? ''
+  expect(told(facts([1]))).toContain('wait for broker 2, 3')
+  expect(told(facts([1, 2]))).toContain('wait until broker 3 is in sync')
+  expect(told(facts([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is away')
+})

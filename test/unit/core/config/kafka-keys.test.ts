@@ -67,3 +67,16 @@ test('what may change while a broker of Kafka runs is taken for the whole cluste
   })
   expect(refused).toEqual([])
 })
+
+test('no setting of Kafka is called unknown while a node runs, and no password is kept', () => {
+  const refusalOf = (name: string): string => {
+    const config = fromKafka('broker', { name, value: '1' })
+    const checked = checkConfig({ type: 'broker', name: '1' }, config.name, config.value)
+    return checked.ok ? '' : checked.message
+  }
+  const changeable = kafkas.filter(({ changed }) => changed === 'per-broker')
+  expect(changeable.filter(({ key }) => refusalOf(key).includes('is no config'))).toEqual([])
+  expect(refusalOf('sasl.kerberos.min.time.before.relogin')).toBe('')
+  for (const key of ['zookeeper.ssl.keystore.password', 'password.encoder.secret'])
+    expect(refusalOf(key)).toContain('about security')
+})

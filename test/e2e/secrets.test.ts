@@ -1,0 +1,85 @@
+/** No command and no client shows a password, key or token: wherever it is put, the wrong places included. */
+import { inspect } from 'node:util'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Client, type SdkClientOptions } from '../../src/app/sdk/client.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
+import { sluice } from '../processes/command.ts'
+
+const mark = 'hUnTeR2x'
+const key = `-----BEGIN PRIVATE KEY-----\n${mark}\n-----END PRIVATE KEY-----`
+let cluster: TestCluster
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
+})
+
+afterAll(async () => {
+  await cluster.close()
+})
+
+const lines: readonly (readonly string[])[] = [
+  ...[
+    `user set ann ${mark}`,
+    `topic list --password ${mark}`,
+    `topic list --password=${mark}`,
+    `topic list --password=it's${mark} --json`,
+    `topic list --user ann:${mark}`,
+    `topic list --token-file eyJhbGciOiJSUzI1NiJ9.${mark}.${mark}`,
+    `topic list --bootstrap sasl://ann:${mark}@127.0.0.1`,
+    `doctor connect ann:${mark}@127.0.0.1`,
+    `config set cluster ssl.key.password=${mark}`,
+    `config set cluster ssl.key.pasword=${mark}`,
+    `config set broker 1 listener.name.client.sasl.jaas.config=${mark}`,
+    `config show --set sasl.jaas.confg=${mark}`,
+    `format --standalone --add-scram SCRAM-SHA-256=[name=ann,pasword=${mark}]`,
+    `format --standalone --add-scram SCRAM-SHA-1=[name=ann,password=${mark}]`,
+  ].map((line) => line.split(' ')),
+  ['topic', 'list', `--tls-key=${key}`],
+]
+
+test.each(lines.map((words) => [words.join(' ').split('\n')[0], words] as const))(
+  'sluice %s',
+  async (_, words) => {
+    const { status, stdout, stderr } = await sluice(words, {
+      env: { SLUICE_BOOTSTRAP: cluster.bootstrap },
+    })
+    expect(status).not.toBe(0)
+    expect(stdout + stderr).not.toContain(mark)
+  },
+)
+
+test('a password that was set is in no answer about the cluster', async () => {
+  const env = { SLUICE_BOOTSTRAP: cluster.bootstrap }
+  await cluster.client().admin.users.set('ann', mark)
+  for (const line of ['user list --json', 'metadata tree --json', 'why controller'])
+    expect((await sluice(line.split(' '), { env })).stdout).not.toContain(mark)
+})
+
+test.each<readonly [string, unknown]>([
+  ['a password', { sasl: { username: 'ann', password: mark } }],
+  ['a token', { sasl: { token: mark } }],
+  ['a login without a name', { sasl: { password: mark } }],
+  ['a login as a text', { sasl: `ann:${mark}` }],
+  ['a password beside the options', { password: mark }],
+  ['a key that is none', { tls: { cert: key, key, passphrase: mark } }],
+  ['a misspelt option of a key', { tls: { keys: key } }],
+  ['a login in the address', { bootstrap: `ann:${mark}@127.0.0.1` }],
+])(
+  'a client with %s shows it neither printed, nor in an error, nor in its log',
+  async (_, given) => {
+    const shown: unknown[] = []
+    const log = (...words: readonly unknown[]): void => {
+      shown.push(words)
+    }
+    const logger = { debug: log, info: log, warn: log, error: log }
+    try {
+      const options = { bootstrap: cluster.bootstrap, logger, ...(given as SdkClientOptions) }
+      await using client = new Client(options)
+      shown.push(client)
+      await client.admin.listTopics({ timeoutMs: 500 })
+    } catch (cause) {
+      shown.push(cause)
+    }
+    expect(inspect(shown, { depth: 20, showHidden: true })).not.toContain(mark)
+  },
+)
