@@ -1,6 +1,7 @@
 /** Makes the parts of one broker, each from those before it; the handlers of requests use them. */
 import { type Offset } from '../../base/id.ts'
 import { dynamicSetting, type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Announcer } from '../partitions/announcer.ts'
@@ -45,6 +46,8 @@ export interface OpenBroker {
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly quorum: Pick<Quorum, 'leadership' | 'leadershipChanged' | 'committed'>
+  /** Absent: everybody may do everything. */
+  readonly authorizer?: Authorizer | undefined
   /** Called with background work that failed for a reason that no code handles. */
   readonly onFailure: (name: string, cause: unknown) => void
 }
@@ -124,7 +127,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
     ...leading,
     ...makeFollowing(options, ground, leading),
     enlist: enlistHere,
-    entrance: new TransactionEntrance(enlistHere),
+    entrance: new TransactionEntrance(enlistHere, { isGuarded: options.authorizer !== undefined }),
     repacker: new Repacker({ ...ports, time: ground.time }),
     times: new TimeLookup(ports),
     producerIds: new ProducerIds({

@@ -58,6 +58,7 @@ export class Broker {
       background,
       coordinator: coordinate(parts, groupPlan),
       image: () => metadata.current(),
+      authorizer: options.authorizer,
       enlist: parts.enlist,
       makeTopics: async (topics) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs

@@ -1,7 +1,7 @@
 /** The parts of the node that the desks of all partitions share. */
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
-import { type Topics } from '../../core/coordinator/group/topics.ts'
+import { type MemberRights, type Topics } from '../../core/coordinator/group/topics.ts'
 import { type MissingTopic } from '../../core/coordinator/streams/plan-topology.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -18,6 +18,8 @@ export interface DeskParts {
   readonly settings: GroupSettings
   /** The topics of the newest image. */
   readonly topics: () => Topics
+  /** Absent: everybody may read everything. */
+  readonly authorizer: MemberRights | undefined
   readonly history: GroupHistory
   /** Makes topics for a streams group. Topics that exist are no failure. */
   readonly makeTopics: (topics: readonly MissingTopic[]) => Promise<ItemError | undefined>

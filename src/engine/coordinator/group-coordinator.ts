@@ -74,6 +74,7 @@ export interface GroupCoordinatorOptions {
   readonly settings: Settings
   readonly coordinator: Coordinator<Groups, GroupRecord>
   readonly image: () => MetadataImage
+  readonly authorizer: DeskParts['authorizer']
   /** Adds a partition to a producer's transaction. */
   readonly enlist: Enlist
   /** Makes topics for a streams group. */
@@ -262,7 +263,8 @@ export class GroupCoordinator {
 
   #currentTopics(): Topics {
     const image = this.#options.image()
-    if (this.#topics?.image !== image) this.#topics = { image, topics: new Topics(image) }
+    if (this.#topics?.image !== image)
+      this.#topics = { image, topics: new Topics(image, this.#options.authorizer) }
     return this.#topics.topics
   }
 

@@ -281,11 +281,12 @@ export class GroupDesk {
     return { groups, ...inMemory, topics: topics(), settings, ...time }
   }
 
-  #callerOf({ clientId, peer }: RequestContext): Caller {
-    return { clientId, host: peer, newMemberId: this.#parts.ports.entropy.uuid() }
+  #callerOf({ clientId, peer, principal }: RequestContext): Caller {
+    const { ports, authorizer } = this.#parts
+    const caller = { clientId, host: peer, newMemberId: ports.entropy.uuid() }
+    return authorizer === undefined ? caller : { ...caller, principal }
   }
 
-  /** The group, if its members get their partitions from the coordinator. */
   /**
    * The group, while all its members speak the classic protocol: its rebalances are in memory alone (`classic-desk.ts`).
    * As soon as one speaks the consumer protocol, the group is in the log, and its classic members are served from there, too.

@@ -38,7 +38,7 @@ export interface BrokerHostStatus extends BrokerStatus {
 }
 
 /** The parts of the node that a broker uses. */
-type Surroundings = Pick<OpenBroker, 'endpoints' | 'metadata' | 'quorum'>
+type Surroundings = Pick<OpenBroker, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
 
 export class BrokerHost {
   readonly #options: OpenBrokerHost

@@ -5,6 +5,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type ClusterId, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
+import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
@@ -108,6 +109,7 @@ export class Node {
   readonly #counters: NodeCounters
   readonly #catchUp: CatchUp
   readonly #audit: NodeAudit
+  readonly #authorizer: Authorizer | undefined
 
   private constructor(options: StartNode, identity: NodeIdentity) {
     this.#counters = new NodeCounters(options.ports.clock)
@@ -118,6 +120,7 @@ export class Node {
       images: this.#images,
       isPresent: () => this.#isPresent(),
     })
+    this.#authorizer = security.authority?.authorizer
     this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authority)
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
     this.#options = { ...options, ports: { ...options.ports, telemetry } }
@@ -385,6 +388,7 @@ export class Node {
     this.#broker?.start({
       quorum,
       metadata: this.#images,
+      authorizer: this.#authorizer,
       endpoints: this.#listeners.endpoints('broker'),
     })
   }

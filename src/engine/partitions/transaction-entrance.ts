@@ -3,9 +3,13 @@
  * the partition takes part: otherwise nobody would ever end the transaction here. What follows of the same
  * producer waits behind it; everybody else goes on. Source: KIP-890.
  *
+ * Under access control a caller has shown its right to one transactional id, but names any producer id that it likes. So records
+ * join a running transaction only once the coordinator has said that their producer id belongs to that transactional id.
+ *
  * Invariant: records of a producer are placed in the order of the calls.
  */
 import { partitionIndex } from '../../base/id.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
 import { type TopicWithPartitions, type TransactionOf } from '../../core/api/transactions.ts'
 import {
@@ -30,6 +34,9 @@ interface Gathered {
   readonly outcome: Promise<Outcome<unknown>>
 }
 
+/** A producer that is forgotten costs one more question to its coordinator. */
+const ownerCountMax = 100_000
+
 /** Lets transactions into the partitions of one broker. */
 export class TransactionEntrance {
   readonly #enlist: Enlist
@@ -40,8 +47,12 @@ export class TransactionEntrance {
   /** Requests to coordinators that take more partitions until this turn ends. */
   readonly #gathered = new Map<string, Gathered>()
 
-  constructor(enlist: Enlist) {
+  /** The transactional id of each producer id, as coordinators confirmed it; undefined where everybody may do everything. */
+  readonly #owners: RecentMap<number, string> | undefined
+
+  constructor(enlist: Enlist, { isGuarded }: { readonly isGuarded: boolean }) {
     this.#enlist = enlist
+    this.#owners = isGuarded ? new RecentMap(ownerCountMax) : undefined
   }
 
   /**
@@ -56,7 +67,8 @@ export class TransactionEntrance {
     if (wholeBatchBytes(records, 0) === undefined || !isTransactional(records, 0)) return false
     if (transactionalId === undefined) return true
     const [id, epoch] = [producerId(records, 0), producerEpoch(records, 0)]
-    return this.#turns.has(turnKey(hosted, id)) || !hosted.producers.hasTransaction(id, epoch)
+    if (this.#turns.has(turnKey(hosted, id))) return true
+    return !hosted.producers.hasTransaction(id, epoch) || !this.#isOwner(transactionalId, id)
   }
 
   /** Whether a producer's transaction is about to begin in a partition. */
@@ -103,13 +115,21 @@ export class TransactionEntrance {
     }: WritingTransaction & { readonly records: Uint8Array },
   ): Promise<Refusal | undefined> {
     const of = { producerId: producerId(records, 0), producerEpoch: producerEpoch(records, 0) }
-    if (hosted.producers.hasTransaction(of.producerId, of.producerEpoch)) return undefined
+    const isRunning = hosted.producers.hasTransaction(of.producerId, of.producerEpoch)
+    if (isRunning && this.#isOwner(transactionalId, of.producerId)) return undefined
     const added = { topic: hosted.topicName, partitions: [partitionIndex(hosted.partition)] }
     const producer = { transactionalId, ...of }
-    const outcome = addsPartitions
-      ? await this.#enlist({ ...producer, topics: [added], verifyOnly: true }, deadlineAtMs)
-      : await this.#enlistTogether(producer, added, deadlineAtMs)
-    return outcome.ok ? undefined : outcome
+    const outcome =
+      addsPartitions || isRunning
+        ? await this.#enlist({ ...producer, topics: [added], verifyOnly: true }, deadlineAtMs)
+        : await this.#enlistTogether(producer, added, deadlineAtMs)
+    if (!outcome.ok) return outcome
+    this.#owners?.set(of.producerId, transactionalId)
+    return undefined
+  }
+
+  #isOwner(transactionalId: string, id: number): boolean {
+    return this.#owners === undefined || this.#owners.get(id) === transactionalId
   }
 
   /** Partitions of one produce request get here in the same turn: the coordinator is asked once for all of them. */
@@ -118,7 +138,7 @@ export class TransactionEntrance {
     added: TopicWithPartitions,
     deadlineAtMs: number,
   ): Promise<Outcome<unknown>> {
-    const key = `${producer.producerId}/${producer.producerEpoch}/${deadlineAtMs}`
+    const key = `${producer.producerId}/${producer.producerEpoch}/${deadlineAtMs}/${producer.transactionalId}`
     const gathered = this.#gathered.get(key)
     if (gathered !== undefined) {
       gathered.topics.push(added)

@@ -66,9 +66,10 @@ export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, 
   )
 }
 
+/** A member that got partitions which it may not read would keep them from the members that may. */
 function firstRefusal(access: Access, topics: readonly string[]): Refusal | undefined {
   return topics
-    .map((name) => access.refusal('describe', { type: 'topic', name }))
+    .map((name) => access.refusal('read', { type: 'topic', name }))
     .find((refusal) => refusal !== undefined)
 }
 

@@ -171,9 +171,9 @@ export function preferredAssignor(members: Iterable<MemberMetadata>): string {
 
 /** A member's metadata without its progress. */
 function metadataOf(member: ConsumerMember): MemberMetadata {
-  const { instanceId, rackId, clientId, host, topicNames, topicPattern } = member
+  const { instanceId, rackId, clientId, host, topicNames, topicPattern, principal } = member
   const { rebalanceTimeoutMs, assignor, classic } = member
-  const subscription = { topicNames, topicPattern, assignor }
+  const subscription = { topicNames, topicPattern, principal, assignor }
   return { instanceId, rackId, clientId, host, ...subscription, rebalanceTimeoutMs, classic }
 }
 
@@ -181,6 +181,7 @@ function isSameSubscription(left: MemberMetadata, right: MemberMetadata): boolea
   const names = new Set(left.topicNames)
   return (
     left.topicPattern === right.topicPattern &&
+    left.principal === right.principal &&
     left.assignor === right.assignor &&
     names.size === new Set(right.topicNames).size &&
     right.topicNames.every((name) => names.has(name))

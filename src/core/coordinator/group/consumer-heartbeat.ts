@@ -23,6 +23,8 @@ import { areSame, fromList, noPartitions, toList, without } from './topic-partit
 export interface Caller {
   readonly clientId: string
   readonly host: string
+  /** Absent where everybody may read everything. */
+  readonly principal?: string
   readonly newMemberId: string
 }
 
@@ -204,7 +206,7 @@ export function unknownMember(groupId: string, memberId: string): Refusal {
 function changedMetadata(
   before: ConsumerMember | undefined,
   request: ConsumerGroupHeartbeatRequest,
-  { clientId, host }: Caller,
+  { clientId, host, principal }: Caller,
 ): MemberMetadata {
   const topicPattern = request.topicPattern ?? before?.topicPattern
   const assignor = request.assignor ?? before?.assignor
@@ -215,6 +217,7 @@ function changedMetadata(
     host,
     topicNames: request.topicNames ?? before?.topicNames ?? [],
     topicPattern: topicPattern === '' ? undefined : topicPattern,
+    ...(principal !== undefined && (topicPattern ?? '') !== '' && { principal }),
     rebalanceTimeoutMs: request.rebalanceTimeoutMs ?? before?.rebalanceTimeoutMs ?? 0,
     assignor: assignor === '' ? undefined : assignor,
   }

@@ -17,10 +17,21 @@ import { type GroupRecord, type StoredClassicGroup, type StoredOffset } from './
 
 /**
  * Kafka's records, and one of Sluice's own: Kafka keeps offsets of open transactions in transactional batches; here
- * each is a record of type 1000, which Kafka's tools skip.
+ * each is a record of type 1000, which Kafka's tools skip. They skip the tagged field of a member's principal, too, as older
+ * builds do.
  */
 const schemas = {
   ...groupRecords,
+  'consumer-group-member-metadata': {
+    ...groupRecords['consumer-group-member-metadata'],
+    value: {
+      ...groupRecords['consumer-group-member-metadata'].value,
+      fields: {
+        ...groupRecords['consumer-group-member-metadata'].value.fields,
+        principal: ['string', '0+', { tag: 1000 }],
+      },
+    },
+  },
   'pending-offset': {
     type: 1000,
     writes: groupRecords['offset-commit'].writes,
@@ -113,7 +124,7 @@ function memberOut(
       const type = 'consumer-group-member-metadata'
       if (record.value === undefined) return { type, key }
       const { instanceId, rackId, clientId, host, topicNames, topicPattern } = record.value
-      const { rebalanceTimeoutMs, assignor, classic } = record.value
+      const { rebalanceTimeoutMs, assignor, classic, principal = '' } = record.value
       const value = {
         instanceId: instanceId ?? null,
         rackId: rackId ?? null,
@@ -121,6 +132,7 @@ function memberOut(
         clientHost: host,
         subscribedTopicNames: topicNames,
         subscribedTopicRegex: topicPattern ?? null,
+        principal,
         rebalanceTimeoutMs,
         serverAssignor: assignor ?? null,
         // If it were left out, readers would take the member for a classic one without protocols and with a
@@ -299,6 +311,7 @@ function memberIn(
         host: value.clientHost,
         topicNames: value.subscribedTopicNames,
         topicPattern: value.subscribedTopicRegex ?? undefined,
+        ...(value.principal !== '' && { principal: value.principal }),
         rebalanceTimeoutMs: value.rebalanceTimeoutMs,
         assignor: value.serverAssignor ?? undefined,
         // A member that speaks the classic protocol always has a protocol.

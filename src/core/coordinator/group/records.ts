@@ -30,6 +30,8 @@ export interface MemberMetadata {
   readonly host: string
   readonly topicNames: readonly string[]
   readonly topicPattern?: string | undefined
+  /** The pattern stands for those topics alone that this principal may read. Absent: for all that match. */
+  readonly principal?: string | undefined
   readonly rebalanceTimeoutMs: number
   readonly assignor?: string | undefined
   /** Present when the member speaks the classic protocol. */

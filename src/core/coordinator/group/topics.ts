@@ -10,16 +10,33 @@ import { type ConsumerGroup } from './consumer-group.ts'
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from './topic-pattern.ts'
 
-type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern'>
+type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern' | 'principal' | 'host'>
+
+/** The rights of one principal at one address: the same object for as long as they stay the same. */
+interface Reader {
+  readonly refusalAt: (operation: 'read', id: TopicId) => object | undefined
+}
+
+/** The part of `core/access/authorizer.ts` that groups need. */
+export interface MemberRights {
+  /** Undefined for a principal who may read everything. */
+  readonly accessOf: (principal: string, peer: string) => Reader | undefined
+}
+
+const none: readonly TopicId[] = []
 
 /** Looks names up, and remembers what patterns match. Made anew for each image. */
 export class Topics {
   readonly #image: Pick<MetadataImage, 'topics' | 'topicIds'>
   readonly #matches = new Map<string, readonly TopicId[]>()
+  readonly #rights: MemberRights | undefined
+  /** By pattern, the matches that a reader may read. */
+  readonly #readable = new WeakMap<Reader, Map<string, readonly TopicId[]>>()
   readonly #hashes = new WeakMap<ConsumerGroup['members'], number>()
 
-  constructor(image: Pick<MetadataImage, 'topics' | 'topicIds'>) {
+  constructor(image: Pick<MetadataImage, 'topics' | 'topicIds'>, rights?: MemberRights) {
     this.#image = image
+    this.#rights = rights
   }
 
   /** A topic by its id. */
@@ -34,10 +51,9 @@ export class Topics {
   }
 
   /** Ids of the topics that a member subscribes to and that exist. */
-  idsOf({ topicNames, topicPattern }: Subscription): readonly string[] {
-    const ids = new Set(topicNames.flatMap((name) => this.#image.topicIds.get(name) ?? []))
-    if (topicPattern !== undefined) for (const id of this.#matching(topicPattern)) ids.add(id)
-    return [...ids]
+  idsOf(member: Subscription): readonly string[] {
+    const named = member.topicNames.flatMap((name) => this.#image.topicIds.get(name) ?? [])
+    return [...new Set([...named, ...this.#matchingFor(member)])]
   }
 
   /** Names of the topics whose whole names match an RE2 expression. */
@@ -48,11 +64,11 @@ export class Topics {
   /** Partition counts, by id, of all that a group's members subscribe to. */
   partitionCounts({ members }: Pick<ConsumerGroup, 'members'>): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
-    const seen = new Set<string>()
+    const seen = new Set<string | readonly TopicId[]>()
     for (const member of members.values()) {
-      const key = `${member.topicPattern ?? ''}\n${member.topicNames.join('\n')}`
-      if (seen.has(key)) continue
-      seen.add(key)
+      const [names, matches] = [member.topicNames.join('\n'), this.#matchingFor(member)]
+      if (seen.has(names) && seen.has(matches)) continue
+      seen.add(names).add(matches)
       for (const id of this.idsOf(member)) {
         counts.set(id, this.byId(id)?.partitions.length ?? 0)
       }
@@ -60,14 +76,32 @@ export class Topics {
     return counts
   }
 
-  /** A hash that changes when a topic of the group is made, is deleted or gets more partitions. */
+  /** A hash that changes when a topic of the group is made, is deleted or gets more partitions, and when a member may read other topics. */
   hashOf(group: Pick<ConsumerGroup, 'members'>): number {
     const known = this.#hashes.get(group.members)
     if (known !== undefined) return known
     const lines = [...this.partitionCounts(group)].map(([id, count]) => `${id} ${count}`)
+    const owners = new Map<readonly TopicId[], string>()
+    for (const member of group.members.values())
+      if (member.principal !== undefined) owners.set(this.#matchingFor(member), member.principal)
+    for (const [ids, principal] of owners) lines.push(`${principal} ${ids.toSorted().join()}`)
     const hash = lines.length === 0 ? 0 : crc32c(utf8(lines.sort().join('\n')))
     this.#hashes.set(group.members, hash)
     return hash
+  }
+
+  /** The topics that a member's pattern stands for. Members with the same pattern and rights get the same array. */
+  #matchingFor({ topicPattern, principal, host }: Subscription): readonly TopicId[] {
+    if (topicPattern === undefined) return none
+    const all = this.#matching(topicPattern)
+    const reader = principal === undefined ? undefined : this.#rights?.accessOf(principal, host)
+    if (reader === undefined) return all
+    const known = this.#readable.get(reader) ?? new Map<string, readonly TopicId[]>()
+    this.#readable.set(reader, known)
+    const ids =
+      known.get(topicPattern) ?? all.filter((id) => reader.refusalAt('read', id) === undefined)
+    known.set(topicPattern, ids)
+    return ids
   }
 
   #matching(pattern: string): readonly TopicId[] {

@@ -5,7 +5,7 @@ import { type ClassicGroup } from '../../../../src/core/coordinator/group/classi
 import { Groups } from '../../../../src/core/coordinator/group/groups.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../../../src/core/coordinator/group/settings.ts'
-import { Topics } from '../../../../src/core/coordinator/group/topics.ts'
+import { type MemberRights, Topics } from '../../../../src/core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../../../src/core/coordinator/group/view.ts'
 import { StoreReports } from '../../../../src/core/coordinator/streams/store-reports.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
@@ -40,6 +40,7 @@ export class GroupClerk {
   timeMs = 1_800_000_000_000
   #topics = new Topics(emptyImage)
   #images = emptyImage
+  #rights: MemberRights | undefined
 
   /** Creates a topic or gives it more partitions; without partitions it is deleted. */
   setTopic(name: string, partitionCount: number, life = 0): void {
@@ -60,7 +61,13 @@ export class GroupClerk {
             topics: others.set(id, { id, name, partitions }),
             topicIds: topicIds.set(name, id),
           }
-    this.#topics = new Topics(this.#images)
+    this.#topics = new Topics(this.#images, this.#rights)
+  }
+
+  /** From now on members may read what these rights say. */
+  setRights(rights: MemberRights): void {
+    this.#rights = rights
+    this.#topics = new Topics(this.#images, rights)
   }
 
   /** The state from which decisions are made now. */

@@ -2,17 +2,23 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
-import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { epoch, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { onBrokers, type BrokerStage } from './stage.ts'
 
 const transactionalId = 'transfers'
 
-async function begin(stage: BrokerStage): Promise<{ readonly id: number; readonly epoch: number }> {
-  await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+async function begin(
+  stage: BrokerStage,
+  name = transactionalId,
+): Promise<{ readonly id: number; readonly epoch: number }> {
+  const question = { type: 'transaction', keys: [name] } as const
+  await stage.ask(1, 'find-coordinator', question)
   await stage.sleep(1000)
-  const asked = { transactionalId, transactionTimeoutMs: 60_000 }
-  const begun = await stage.ask(1, 'init-producer-id', asked)
+  const found = await stage.ask(1, 'find-coordinator', question)
+  const coordinator = (found.ok ? found.value.coordinators[0]?.nodeId : undefined) ?? 1
+  const asked = { transactionalId: name, transactionTimeoutMs: 60_000 }
+  const begun = await stage.ask(coordinator, 'init-producer-id', asked)
   const { producerId, producerEpoch } = present(begun.ok ? begun.value : undefined, 'a producer')
   return { id: producerId, epoch: producerEpoch }
 }
@@ -49,6 +55,38 @@ test('records come into a running transaction only with its transactional id', a
       error: { code: 'INVALID_REQUEST' },
     })
   })
+})
+
+test('under access control the right to one transactional id lets no record into the transaction of another', async () => {
+  const guarded = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  await onBrokers(
+    2,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1, 2])
+      const producer = await begin(stage)
+      await begin(stage, 'other')
+      const write = async (as: string, sequence: number): Promise<string | undefined> => {
+        const records = batchOf(producer, sequence)
+        const partitions = [{ topicId, partition: partitionIndex(0), records }]
+        const request = { acks: 'all', transactionalId: as, partitions } as const
+        const outcome = await stage.ask(await stage.leaderOf('t'), 'produce', request)
+        return outcome.ok ? outcome.value.partitions[0]?.error?.code : outcome.code
+      }
+      expect(await write(transactionalId, 0)).toBeUndefined()
+      expect(await write('other', 1)).toBe('INVALID_PRODUCER_ID_MAPPING')
+      expect(await write(transactionalId, 1)).toBeUndefined()
+      // The next leader knows the transaction from its log, which does not say whose it is.
+      const moved = [{ topic: 't', partition: partitionIndex(0), replicas: [nodeId(2)] }]
+      await stage.ask(1, 'alter-reassignments', { partitions: moved })
+      await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
+      expect(await write('other', 2)).toBe('INVALID_PRODUCER_ID_MAPPING')
+      expect(await write(transactionalId, 2)).toBeUndefined()
+    },
+    guarded,
+  )
 })
 
 test('records of a transaction do not hide behind others', async () => {
