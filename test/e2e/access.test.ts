@@ -103,6 +103,21 @@ test('the start of a run names every right that it lacks, with a command that gr
   expect(await codeOf(working)).toBe('done')
 })
 
+test('the rights that were refused and are still missing are suggested', async () => {
+  const env = {
+    SLUICE_BOOTSTRAP: running.bootstrap,
+    SLUICE_USER: 'admin',
+    SLUICE_PASSWORD: passwords.admin,
+  }
+  const suggested = async (): Promise<string> =>
+    (await sluice(['acl', 'suggest', '--principal', 'User:ann'], { env })).stdout
+  await using ann = clientOf('ann')
+  expect(await codeOf(ann.admin.createTopic('wanted'))).toBe('TOPIC_AUTHORIZATION_FAILED')
+  await expect
+    .poll(suggested, { timeout: 60_000 })
+    .toContain('sluice acl add --principal User:ann --operation create --topic wanted\n')
+})
+
 test('who does not log in, or with a wrong password, is told so at once', async () => {
   await using wrong = clientOf('ann', 'a guess')
   expect(await codeOf(wrong.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')

@@ -8,6 +8,7 @@ import {
   operationNames,
   type ResourceType,
 } from '../../core/security/acl.ts'
+import { suggest } from './acl-suggest.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { collect, Shell } from './shell.ts'
@@ -38,7 +39,8 @@ Examples:
   sluice acl add --principal User:bob --consumer --topic orders --group billing
   sluice acl add --principal User:eve --operation read --topic audit. --prefixed
   sluice acl add --principal User:eve --operation read --topic audit.pay --deny
-  sluice acl remove --principal User:ann`
+  sluice acl remove --principal User:ann
+  sluice acl suggest --principal User:bob --since 15m`
 
 export function addCommand(program: Command): void {
   const acl = program
@@ -51,6 +53,12 @@ export function addCommand(program: Command): void {
     .option('--consumer', 'all that a consumer needs on the topic and the group')
     .action(add)
   withFilter(acl.command('remove').description('removes entries, all that fit')).action(remove)
+  acl
+    .command('suggest')
+    .description('the rights that were refused of late, as commands; needs audit.log.topic')
+    .option('--principal <User:name>', 'of one principal only')
+    .option('--since <duration>', 'how far to look back', '1h')
+    .action(suggest)
 }
 
 function withFilter(command: Command): Command {

@@ -11,9 +11,9 @@ import { type Authorizer } from './authorizer.ts'
 /** One change, or one refusal. */
 export interface AuditEvent {
   readonly isAllowed: boolean
-  /** The right that was used. */
-  readonly operation?: AskedOperation
-  /** The thing that was changed: `topic orders`. */
+  /** The right that was used, or lacked. */
+  readonly operation?: string
+  /** The thing that was changed, or refused: `topic orders`. */
   readonly resource?: string
   readonly detail?: string
   /** The entry that allowed it, in words. */
@@ -155,9 +155,14 @@ function itemsIn(answer: object): readonly Item[] {
   return []
 }
 
-/** The sentence without the command that would grant the right. */
+const lackedRight = / lacks the right (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
+
+/** The sentence of `authorizer.ts` without its command, and the right that it names. */
 function refused({ message }: Pick<ItemError, 'message'>): AuditEvent {
-  return { isAllowed: false, reason: message.replace(/\. This grants it: .*$/s, '') }
+  const reason = message.replace(/\. This grants it: .*$/s, '')
+  const [, operation, what = ''] = lackedRight.exec(reason) ?? []
+  const resource = what.replace(/^transactional id/, 'transactional-id')
+  return { isAllowed: false, ...(operation !== undefined && { operation, resource }), reason }
 }
 
 function reasonFor(

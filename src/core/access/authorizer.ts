@@ -165,14 +165,22 @@ function refusalOf(
   operation: AskedOperation,
   { type, name }: Resource,
 ): Refusal {
-  const isCluster = type === 'cluster'
-  const what = isCluster ? 'the cluster' : `the ${type.replace('-', ' ')} ${name}`
-  const right = `sluice acl add --principal ${quoted(principal)} --operation ${operation}`
-  const command = isCluster ? `${right} --cluster` : `${right} --${type} ${quoted(name)}`
+  const what = type === 'cluster' ? 'the cluster' : `the ${type.replace('-', ' ')} ${name}`
+  const command = grantCommand(principal, operation, { type, name })
   return refuse(
     codes[type],
     `${principal} lacks the right ${operation} on ${what}. This grants it: ${command}`,
   )
+}
+
+/** The command that gives a principal one right. */
+export function grantCommand(
+  principal: string,
+  operation: AskedOperation,
+  { type, name }: Resource,
+): string {
+  const right = `sluice acl add --principal ${quoted(principal)} --operation ${operation}`
+  return type === 'cluster' ? `${right} --cluster` : `${right} --${type} ${quoted(name)}`
 }
 
 /** A word as a shell takes it. */
@@ -181,7 +189,7 @@ function quoted(text: string): string {
 }
 
 /** `10.0.0.1` of `10.0.0.1:9092`, `::1` of `[::1]:9092` or `::1:9092`. */
-function hostOf(peer: string): string {
+export function hostOf(peer: string): string {
   const host = peer.slice(0, peer.lastIndexOf(':')).replaceAll(/^\[|\]$|%.*$/g, '')
   return plainAddress(host) ?? host
 }

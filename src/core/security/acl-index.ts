@@ -65,6 +65,13 @@ export class AclIndex {
       .find((acl) => acl.permission === 'allow' && matches(acl, caller, operation))
   }
 
+  /** Whether an entry denies it, so that none can allow it. */
+  isDenied(caller: Caller, operation: AskedOperation, { type, name }: Resource): boolean {
+    return this.#about(type, name)
+      .flat()
+      .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
+  }
+
   /** Whether entries allow the operation on any resource of a type at all: one that is there or may come. */
   allowsSome(caller: Caller, operation: AskedOperation, type: ResourceType): boolean {
     const ofType = this.#types.get(type)

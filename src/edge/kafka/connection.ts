@@ -89,7 +89,8 @@ export class KafkaConnection {
     const loggedIn = (): void => {
       service.strangers.remove(this.peer)
     }
-    const login = logins && new KafkaLogin({ logins, loginMsMax, clock: service.clock, loggedIn })
+    const { clock } = service
+    const login = logins && new KafkaLogin({ logins, loginMsMax, clock, peer: this.peer, loggedIn })
     this.#login = login
     this.#frames = new Frames(() =>
       login === undefined || login.principal !== undefined ? frameBytesMax : strangerFrameBytesMax,

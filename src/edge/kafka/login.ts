@@ -26,6 +26,8 @@ export type LoginAnswer =
 export interface LoginOptions extends Required<Pick<ListenOptions, 'loginMsMax'>> {
   readonly logins: Logins
   readonly clock: Clock
+  /** The client's address and port. */
+  readonly peer: string
   /** Told when the client is known. */
   readonly loggedIn: () => void
 }
@@ -91,10 +93,11 @@ export class KafkaLogin {
   }
 
   #begin({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<LoginAnswer, 'later'> {
-    const { logins } = this.#options
+    const { logins, peer } = this.#options
     const { mechanisms } = logins
     const isSame = this.#session === undefined || this.#session.mechanism === mechanism
-    const login = isSame && mechanisms.includes(mechanism) ? logins.begin(mechanism) : undefined
+    const login =
+      isSame && mechanisms.includes(mechanism) ? logins.begin(mechanism, peer) : undefined
     this.#talk = login && { mechanism, login }
     const code = isSame ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
     const errorCode = login === undefined ? errorNumber(code) : 0

@@ -1,18 +1,21 @@
-/** Tells the audit of a node what each request changed, and what was refused to its caller. */
+/**
+ * Tells the audit of a node what each request changed, what was refused to its caller, and which logins failed. A node without the role
+ * broker has no way into a topic: its lines go to its log.
+ */
 import { type NodeId, type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
+import { anonymous, ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { auditEvents } from '../../core/access/audit.ts'
-import { type Audit } from '../ports/audit.ts'
+import { type Audit, type AuditLine } from '../ports/audit.ts'
+import { type Login, type Logins } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type ListenOptions } from '../ports/transport.ts'
 import { type Authority } from './authorized-handler.ts'
-import { type PlannedListener } from './listener-plan.ts'
 
-type AuditPorts = Pick<Ports, 'clock' | 'openAudit'>
+type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
 
 export class NodeAudit {
   readonly #ports: AuditPorts
@@ -39,9 +42,9 @@ export class NodeAudit {
     await this.#audit?.close()
   }
 
-  /** The handler itself where nothing is kept. Controllers answer nodes, which have told of it already. */
-  watching(handler: RequestHandler, { role }: Pick<PlannedListener, 'role'>): RequestHandler {
-    if (this.#ports.openAudit === undefined || role === 'controller') return handler
+  /** The handler itself where nothing is kept. */
+  watching(handler: RequestHandler): RequestHandler {
+    if (this.#ports.openAudit === undefined) return handler
     return {
       // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
       handle: <A extends ApiName>(
@@ -50,14 +53,53 @@ export class NodeAudit {
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
         const answer = handler.handle(api, request, context)
-        // Nodes ask on behalf of callers whom another node has checked.
-        if (context.principal === ownNode || context.broker !== undefined) return answer
+        if (this.#isNode(context)) return answer
         return answer.then((outcome) => {
           this.#tell({ api, request, outcome }, context)
           return outcome
         })
       },
     }
+  }
+
+  /** The logins themselves where nothing is kept. */
+  watchingLogins(logins: Logins | undefined): Logins | undefined {
+    if (this.#ports.openAudit === undefined || logins === undefined) return logins
+    const byPassword = logins.beginByPassword?.bind(logins)
+    return {
+      mechanisms: logins.mechanisms,
+      begin: (mechanism, peer) => {
+        const login = logins.begin(mechanism, peer)
+        return login && this.#watchingLogin(login, { mechanism, peer })
+      },
+      ...(byPassword && {
+        beginByPassword: (peer) =>
+          this.#watchingLogin(byPassword(peer), { mechanism: 'PLAIN', peer }),
+      }),
+    }
+  }
+
+  #watchingLogin(
+    login: Login,
+    { mechanism, peer = '' }: { readonly mechanism: string; readonly peer: string | undefined },
+  ): Login {
+    const caller = { principal: anonymous, host: peer, client: '', request: 'login' } as const
+    return {
+      answer: async (bytes) => {
+        const outcome = await login.answer(bytes)
+        if (!outcome.ok && outcome.code === 'SASL_AUTHENTICATION_FAILED')
+          this.#write({ ...caller, isAllowed: false, detail: mechanism, reason: outcome.message })
+        return outcome
+      },
+    }
+  }
+
+  /** Brokers pass on what they have told of already. Anybody can say that it is one, so only a super user is believed. */
+  #isNode({ principal, peer, broker }: RequestContext): boolean {
+    if (principal === ownNode) return true
+    return (
+      broker !== undefined && this.#authority?.authorizer.accessOf(principal, peer) === undefined
+    )
   }
 
   #tell<A extends ApiName>(
@@ -71,17 +113,14 @@ export class NodeAudit {
     const nameOf = (id: TopicId): string | undefined => this.#topics?.nameOf(id)
     const asked = { ...answered, principal, peer, nameOf }
     const events = auditEvents(asked, this.#authority?.authorizer)
-    if (events.length === 0) return
-    const time = new Date(this.#ports.clock.wallMs()).toISOString()
     for (const event of events)
-      this.#audit?.tell({
-        time,
-        node: this.#nodeId,
-        principal,
-        host: peer,
-        client: clientId,
-        request: answered.api,
-        ...event,
-      })
+      this.#write({ principal, host: peer, client: clientId, request: answered.api, ...event })
+  }
+
+  #write(told: Omit<AuditLine, 'time' | 'node'>): void {
+    const { clock, telemetry } = this.#ports
+    const line = { time: new Date(clock.wallMs()).toISOString(), node: this.#nodeId, ...told }
+    if (this.#audit === undefined) telemetry.log('info', 'audit', { line })
+    else this.#audit.tell(line)
   }
 }

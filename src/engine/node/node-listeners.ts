@@ -63,7 +63,7 @@ export class NodeListeners {
     const service = isOfBroker ? brokerService(answering) : controllerService(answering)
     const { endpoint, protocol } = planned
     const { authority, logins } = security
-    const allowed = audit.watching(authorized(service.handler, authority), planned)
+    const allowed = audit.watching(authorized(service.handler, authority))
     const counted = counters.countingRequests(allowed)
     const common = {
       endpoint,
@@ -73,10 +73,12 @@ export class NodeListeners {
       handler: isOfBroker ? this.#quotas.limiting(counted) : counted,
       interBrokerListener: settings['inter.broker.listener.name'],
       ...(hasLogin(protocol) && {
-        logins,
+        logins: audit.watchingLogins(logins),
         loginMsMax: (mechanism: string) => loginMsMaxOf(settings, endpoint.listener, mechanism),
       }),
-      ...(authority && { guard: (other: RequestHandler) => authorized(other, authority) }),
+      ...(authority && {
+        guard: (other: RequestHandler) => audit.watching(authorized(other, authority)),
+      }),
     }
     const topics = topicNamesOf(images)
     const named = {

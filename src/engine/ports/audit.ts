@@ -10,7 +10,7 @@ export interface AuditLine {
   readonly principal: string
   readonly host: string
   readonly client: string
-  readonly request: ApiName
+  readonly request: ApiName | 'login'
   readonly isAllowed: boolean
   readonly operation?: string
   readonly resource?: string

@@ -21,8 +21,8 @@ export interface Login {
 export interface Logins {
   /** The mechanisms that the settings allow. */
   readonly mechanisms: readonly string[]
-  /** Begins a login; undefined for a mechanism that is not allowed. */
-  readonly begin: (mechanism: string) => Login | undefined
+  /** Begins a login; undefined for a mechanism that is not allowed. `peer` is the caller's address, for the audit. */
+  readonly begin: (mechanism: string, peer?: string) => Login | undefined
   /** Begins a login by PLAIN also where the settings allow only SCRAM, which HTTP does not have. */
-  readonly beginByPassword?: () => Login
+  readonly beginByPassword?: (peer?: string) => Login
 }

@@ -95,7 +95,7 @@ export class ServerLogins {
       then(this.identify(peer, metadata))
       return
     }
-    const login = this.#options.logins.begin(proof.mechanism)
+    const login = this.#options.logins.begin(proof.mechanism, peer)
     if (login === undefined) {
       then(this.#refuseMechanism(proof.mechanism))
       return
@@ -129,7 +129,7 @@ export class ServerLogins {
     if (sessions.size >= sessionCountMax && !sessions.has(name))
       return refuse('THROTTLED', 'There are too many logins on this connection.')
     if (session.login === undefined) {
-      session.login = logins.begin(message.mechanism)
+      session.login = logins.begin(message.mechanism, peer)
       if (session.login === undefined) return this.#refuseMechanism(message.mechanism)
       session.mechanism = message.mechanism
     }

@@ -1,0 +1,108 @@
+import { expect, test } from 'vitest'
+import { brokerEpoch, incarnationId, nodeId } from '../../../../src/base/id.ts'
+import { Authorizer } from '../../../../src/core/access/authorizer.ts'
+import { Suggestions } from '../../../../src/core/access/suggestions.ts'
+import { type RequestContext } from '../../../../src/core/api/request-context.ts'
+import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+import { systemClock } from '../../../../src/edge/system/system-clock.ts'
+import { authorized } from '../../../../src/engine/node/authorized-handler.ts'
+import { NodeAudit } from '../../../../src/engine/node/node-audit.ts'
+import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
+
+const broker = {
+  brokerId: nodeId(2),
+  brokerEpoch: brokerEpoch(1),
+  incarnationId: incarnationId('AAECAwQFBgcICQoLDA0ODw'),
+  directoryIds: [],
+}
+const caller = {
+  principal: 'User:ann',
+  listener: 'CONTROLLER',
+  clientId: 'c',
+  peer: '10.0.0.1:99',
+  deadlineAtMs: 0,
+}
+
+/** A node without the role broker, where nobody but User:node has any right: its lines go to its log. */
+function controller(): {
+  readonly audit: NodeAudit
+  readonly handler: RequestHandler
+  readonly lines: unknown[]
+} {
+  const lines: unknown[] = []
+  const superUsers = new Set(['User:node'])
+  const authorizer = new Authorizer({ image: () => emptyImage, superUsers, allowsUnlisted: false })
+  const authority = { authorizer, isReady: () => true }
+  const audit = new NodeAudit(
+    {
+      clock: { ...systemClock(), wallMs: () => 0 },
+      telemetry: { log: (_level, _event, fields) => lines.push(fields?.['line']) },
+      openAudit: () => expect.unreachable('a controller opens no topic'),
+    },
+    nodeId(1),
+    authority,
+  )
+  const done: RequestHandler = {
+    handle: async () => Promise.resolve({ ok: true, value: {} as never }),
+  }
+  return { audit, lines, handler: audit.watching(authorized(done, authority)) }
+}
+
+test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
+  ['a user', {}, [false]],
+  ['a user who says that it is a broker', { broker }, [false]],
+  ['a super user', { principal: 'User:node' }, [true]],
+  ['a broker, which has told of it itself', { principal: 'User:node', broker }, []],
+])('the lines for a change that is asked for by %s', async (_who, context, areAllowed) => {
+  const { handler, lines } = controller()
+  await handler.handle('unregister-broker', { brokerId: nodeId(3) }, { ...caller, ...context })
+  expect(lines).toMatchObject(areAllowed.map((isAllowed) => ({ isAllowed, host: caller.peer })))
+})
+
+test('a login that fails is a line', async () => {
+  const { audit, lines } = controller()
+  const wrong = { ok: false, code: 'SASL_AUTHENTICATION_FAILED', message: 'wrong' } as const
+  const begin = () => ({ answer: async () => Promise.resolve(wrong) })
+  const login = audit.watchingLogins({ mechanisms: ['PLAIN'], begin })?.begin('PLAIN', caller.peer)
+  expect(await login?.answer(new Uint8Array())).toBe(wrong)
+  expect(lines).toMatchObject([
+    { request: 'login', host: caller.peer, isAllowed: false, reason: 'wrong' },
+  ])
+})
+
+test('refusals suggest the rights that are still missing, each once and on one line', async () => {
+  const { handler, lines } = controller()
+  const groupIds = ['readers', "it's; mine", 'readers', 'granted', 'denied', '*', 'two\nlines']
+  await handler.handle('delete-groups', { groupIds }, caller)
+  await handler.handle('abort-transaction', { transactionalId: 'pay' }, caller)
+  await handler.handle('unregister-broker', { brokerId: nodeId(3) }, caller)
+  await handler.handle('delete-groups', { groupIds }, { ...caller, principal: 'User:bob' })
+  const entry = {
+    resourceType: 'group',
+    patternType: 'literal',
+    principal: 'User:ann',
+    host: '*',
+    operation: 'delete',
+  } as const
+  const acls: readonly Acl[] = [
+    { ...entry, name: 'granted', permission: 'allow' },
+    { ...entry, name: 'denied', permission: 'deny' },
+  ]
+  const suggestions = new Suggestions(acls, 'User:ann')
+  for (const line of [
+    '',
+    'null',
+    '{"isAllowed":false}',
+    ...lines.map((each) => JSON.stringify(each)),
+  ])
+    suggestions.add(line)
+  const start = 'sluice acl add --principal User:ann --operation'
+  expect(suggestions.all()).toMatchObject([
+    { command: `${start} alter --cluster` },
+    { command: `${start} delete --group 'it'\\''s; mine'` },
+    { command: `${start} delete --group denied`, isDenied: true },
+    { command: `${start} delete --group readers`, isDenied: false, refusalCount: 2 },
+    { command: `${start} write --transactional-id pay` },
+  ])
+})
