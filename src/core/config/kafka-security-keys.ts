@@ -41,6 +41,16 @@ const missing: Readonly<Record<string, Missing>> = {
     counts: (settings) => hasListener(settings, hasLogin),
     instead: 'the users are those in the metadata. Take the setting out',
   },
+  'sasl.oauthbearer.jwt.validator.class': {
+    idleValues: [
+      '',
+      `${kafka}.oauthbearer.DefaultJwtValidator`,
+      `${kafka}.oauthbearer.BrokerJwtValidator`,
+    ],
+    counts: (settings) => settings['sasl.enabled.mechanisms'].includes('OAUTHBEARER'),
+    instead:
+      'a token is checked by its signature, its times, its issuer and its audience. Take the setting out',
+  },
   'ssl.engine.factory.class': {
     idleValues: ['', `${kafka}.ssl.DefaultSslEngineFactory`],
     counts: (settings) => hasListener(settings, isEncrypted),
@@ -54,6 +64,8 @@ const ofAllListeners = { ...securitySettings, ...accessSettings }
 const idleKeys: ReadonlySet<string> = new Set(
   `connection.failed.authentication.delay.ms early.start.listeners sasl.client.callback.handler.class sasl.mechanism
   sasl.mechanism.controller.protocol sasl.mechanism.inter.broker.protocol sasl.server.max.receive.size security.providers
+  sasl.oauthbearer.header.urlencode sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope
+  sasl.oauthbearer.scope.claim.name sasl.oauthbearer.token.endpoint.url
   ssl.allow.dn.changes ssl.allow.san.changes ssl.keymanager.algorithm ssl.protocol ssl.provider
   ssl.secure.random.implementation ssl.trustmanager.algorithm`.split(/\s+/),
 )
@@ -61,7 +73,11 @@ const idleKeys: ReadonlySet<string> = new Set(
 const idlePrefixes = [
   'config.providers.',
   ...['delegation.token.', 'password.encoder.'],
-  ...['sasl.kerberos.', 'sasl.login.', 'sasl.oauthbearer.'],
+  ...['sasl.kerberos.', 'sasl.login.'],
+  // These are about getting a token. Any other key of OAUTHBEARER may be a misspelt check, and is refused.
+  ...['assertion.', 'client.credentials.', 'jwks.endpoint.retry.'].map(
+    (rest) => `sasl.oauthbearer.${rest}`,
+  ),
 ]
 
 /** All of them that have a name of their own, to find the one that a variable or a typo stands for. */

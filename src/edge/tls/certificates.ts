@@ -50,6 +50,8 @@ export interface LoadedCertificates {
 const lookMs = 1000
 /** The log warns of a certificate that ends so soon. */
 const endingMs = 30 * 86_400_000
+/** It does so again with the first connection of each day: a node may run for longer than its certificate lasts. */
+const tellMs = 86_400_000
 
 export class Certificates {
   readonly #options: CertificateOptions
@@ -57,6 +59,7 @@ export class Certificates {
   #loaded: LoadedCertificates
   #state: string
   #lookedAtMs: number
+  #told: { readonly shown: X509Certificate; readonly atMs: number } | undefined
 
   /** Throws `CertificateProblem` when they cannot be used. */
   constructor(
@@ -75,6 +78,8 @@ export class Certificates {
     const { clock, telemetry } = this.#surroundings
     if (clock.nowMs() - this.#lookedAtMs < lookMs) return this.#loaded
     this.#lookedAtMs = clock.nowMs()
+    if (this.#told !== undefined && clock.nowMs() - this.#told.atMs >= tellMs)
+      this.#tell(this.#told.shown)
     const state = stateOf(this.#options)
     if (state === this.#state) return this.#loaded
     this.#state = state
@@ -120,12 +125,16 @@ export class Certificates {
       return loaded
     } catch (cause) {
       if (cause instanceof CertificateProblem) throw cause
-      throw new CertificateProblem(`${names} cannot be used: ${reasonOf(cause)}.`, { cause })
+      throw new CertificateProblem(`${names} cannot be used: ${reasonOf(cause, key ?? '')}.`, {
+        cause,
+      })
     }
   }
 
-  #tell({ raw, validFromDate, validToDate }: X509Certificate): void {
+  #tell(shown: X509Certificate): void {
+    const { raw, validFromDate, validToDate } = shown
     const { clock, telemetry } = this.#surroundings
+    this.#told = { shown, atMs: clock.nowMs() }
     const leftMs = validToDate.getTime() - clock.wallMs()
     const isEarly = validFromDate.getTime() > clock.wallMs()
     telemetry.log(leftMs < endingMs || isEarly ? 'warn' : 'info', 'certificate', {
@@ -162,9 +171,11 @@ function stateOf({ own, trusted }: CertificateOptions): string {
     .join(' ')
 }
 
-function reasonOf(cause: unknown): string {
+function reasonOf(cause: unknown, key: string): string {
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
-  if (/BAD_DECRYPT|PASSPHRASE|INTERRUPTED|BAD_PASSWORD/.test(code))
+  // One wrong password in 256 gives bytes that end like a right text, and are no key.
+  const isGarbled = key.includes('ENCRYPTED') && code.endsWith('UNSUPPORTED')
+  if (isGarbled || /BAD_DECRYPT|PASSPHRASE|INTERRUPTED|BAD_PASSWORD/.test(code))
     return 'the password of the key is missing or wrong'
   return cause instanceof Error ? cause.message : String(cause)
 }

@@ -115,17 +115,34 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
 
 /** Versions and ciphers as Node takes them, from the names that Kafka has. Throws `CertificateProblem`. */
 function allowedTls(protocols: readonly string[], suites: readonly string[]): AllowedTls {
-  const versions = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))
+  const stranger = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
+  const enabled = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))
+  if (stranger !== undefined || enabled.length === 0)
+    throw new CertificateProblem(
+      `Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both${stranger === undefined ? '' : `, not ${stranger}`}.`,
+    )
+  const known = new Set(getCiphers())
+  // Java lists this signal among its suites.
+  const named = suites.filter((suite) => suite !== 'TLS_EMPTY_RENEGOTIATION_INFO_SCSV')
+  const unknown = named.find((suite) => !known.has(openSslName(suite).toLowerCase()))
+  if (unknown !== undefined)
+    throw new CertificateProblem(
+      `Setting ssl.cipher.suites names ${unknown}, which is not known here: take it out.`,
+    )
+  const ciphers = named.map(openSslName)
+  // Node would give a version of which no suite is named all of its suites.
+  const versions = enabled.filter(
+    (version) =>
+      ciphers.length === 0 ||
+      ciphers.some((name) => name.startsWith('TLS_') === (version === 'TLSv1.3')),
+  )
   const [minVersion] = versions
   const maxVersion = versions.at(-1)
   if (minVersion === undefined || maxVersion === undefined)
-    throw new CertificateProblem('Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both.')
-  if (suites.length === 0) return { minVersion, maxVersion }
-  const known = new Set(getCiphers())
-  const ciphers = suites.map(openSslName).filter((name) => known.has(name.toLowerCase()))
-  if (ciphers.length === 0)
-    throw new CertificateProblem('Setting ssl.cipher.suites names no suite that is known here.')
-  return { minVersion, maxVersion, ciphers: ciphers.join(':') }
+    throw new CertificateProblem(
+      `Setting ssl.cipher.suites names no suite of ${enabled.join()}, which ssl.enabled.protocols asks for.`,
+    )
+  return { minVersion, maxVersion, ...(ciphers.length > 0 && { ciphers: ciphers.join(':') }) }
 }
 
 /** `ECDHE-RSA-AES128-GCM-SHA256` for `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`. Those of TLS 1.3 have one name. */

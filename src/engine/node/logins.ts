@@ -69,6 +69,8 @@ const hashingCountMax = 1000
 export class NodeLogins implements Logins {
   readonly mechanisms: readonly string[]
   readonly #options: LoginOptions
+  /** False where the settings allow access tokens alone: then only the nodes' own password counts. */
+  readonly #takesPasswords: boolean
   readonly #hashing = new Gate({ widthMax: 1, queueCountMax: hashingCountMax })
   /** For the nodes' user, while the metadata have none of its name. */
   readonly #ownSalting: Salting
@@ -82,6 +84,7 @@ export class NodeLogins implements Logins {
     const { passwords, mechanisms } = options
     this.#options = options
     this.mechanisms = mechanisms
+    this.#takesPasswords = mechanisms.some((mechanism) => mechanism !== 'OAUTHBEARER')
     this.#ownSalting = { salt: passwords.random(saltBytes), iterations: iterationsMin }
     this.#secret = passwords.random(saltBytes)
   }
@@ -161,6 +164,7 @@ export class NodeLogins implements Logins {
       const own = await this.#ownCredential(mechanism, nodes.password, stored ?? this.#ownSalting)
       return { name, credentials: stored === undefined ? [own] : [own, stored] }
     }
+    if (!this.#takesPasswords) return noPasswords()
     if (!(await hasUsers())) return notReady()
     const stored = user(name)?.[mechanism]
     return stored === undefined ? this.#wrong(name) : { name, credentials: [stored] }
@@ -189,6 +193,7 @@ export class NodeLogins implements Logins {
       equalBytes(this.#mark(password), this.#mark(nodes.password))
     )
       return done(username, noBytes)
+    if (!this.#takesPasswords) return noPasswords()
     if (!(await hasUsers())) return notReady()
     const credentials = user(username) ?? {}
     for (const mechanism of scramMechanisms) {
@@ -247,6 +252,13 @@ export class NodeLogins implements Logins {
 
 function done(name: string, bytes: Uint8Array): Outcome<LoginStep> {
   return { ok: true, value: { bytes, principal: `User:${name}` } }
+}
+
+function noPasswords(): Refusal {
+  return refuse(
+    'SASL_AUTHENTICATION_FAILED',
+    'This node takes access tokens and no passwords (sasl.enabled.mechanisms).',
+  )
 }
 
 function notReady(): Refusal {

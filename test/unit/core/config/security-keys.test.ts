@@ -29,6 +29,7 @@ const keys: readonly (readonly [key: string, value: string, isOfNode?: true])[] 
   ['ssl.principal.mapping.rules', 'RULE:^CN=(.*?),.*$/$1/'],
   ['ssl.engine.factory.class', 'com.example.Engine'],
   ['sasl.enabled.mechanisms', 'SCRAM-SHA-512'],
+  ['sasl.oauthbearer.expected.issuer', 'https://example.com'],
   ['sasl.jaas.config', 'X required username="a" password="b";'],
   ['sasl.server.callback.handler.class', 'com.example.Users'],
   ['connections.max.reauth.ms', '3600000'],
@@ -108,6 +109,7 @@ test('a login counts for as long as its mechanism, its listener or the node says
 
 test.each([
   ['ssl.client.auht', 'ssl.client.auth'],
+  ['sasl.oauthbearer.expected.audiance', 'sasl.oauthbearer.expected.audience'],
   ['listener.name.my_nett.ssl.client.auth', 'my_net'],
   ['listener.name.client.ssl.client.auht', ''],
 ])('a misspelt one is refused: %s', (key, meant) => {

@@ -1,6 +1,7 @@
 /** Files with certificates as openssl and operators leave them: each is taken, or refused with what to do. */
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { createPrivateKey } from 'node:crypto'
+import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { Certificates, type CertificateOptions } from '../../../../src/edge/tls/certificates.ts'
@@ -67,4 +68,43 @@ test('files that cannot work are refused with what to do', () => {
   authority.issue('other', { subject: '/CN=other' })
   const mixed = write('mixed.pem', authority.text + readFileSync(other, 'utf8'))
   expect(resultOf(mixed)).toContain('does not belong to the first certificate')
+})
+
+test('a node that runs long warns of the end of its certificate each day, and follows a link that is turned', () => {
+  let nowMs = 0
+  const logged: string[] = []
+  const link = join(authority.dir, 'mounted')
+  // As Kubernetes changes a secret: the files are in a new folder, and a link points there.
+  const mount = (name: string, days: number): void => {
+    mkdirSync(join(authority.dir, name))
+    authority.issue(`${name}/tls`, { subject: `/CN=${name}`, days })
+    symlinkSync(name, `${link}.new`)
+    renameSync(`${link}.new`, link)
+  }
+  mount('ending', 2)
+  const certificates = new Certificates(
+    { own: [{ path: join(link, 'tls.pem'), password: '' }] },
+    {
+      clock: { ...systemClock(), nowMs: () => nowMs },
+      telemetry: {
+        log: (level, _, fields) => logged.push(`${level} ${String(fields?.['subject'])}`),
+      },
+    },
+  )
+  for (nowMs of [3_600_000, 86_400_000, 90_000_000]) certificates.newest()
+  mount('renewed', 90)
+  nowMs += 1000
+  certificates.newest()
+  expect(logged).toEqual(['warn CN=ending', 'warn CN=ending', 'info CN=renewed'])
+})
+
+test('every wrong password of a key is called that', () => {
+  const text = readFileSync(node, 'utf8')
+  const how = { type: 'sec1', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const
+  const key = createPrivateKey(text).export(how).toString()
+  const both = write('any.pem', `${text.split('-----BEGIN PRIVATE')[0] ?? ''}${key}`)
+  const results = Array.from({ length: 600 }, (_, index) =>
+    resultOf(both, { keyPassword: `${index}` }),
+  )
+  expect(results.filter((result) => !result.includes('missing or wrong'))).toEqual([])
 })

@@ -52,7 +52,11 @@ test('versions and ciphers of TLS are those of the settings', () => {
     ciphers: 'TLS_AES_256_GCM_SHA384:ECDHE-RSA-AES128-GCM-SHA256',
   })
   expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1' })).toThrow('needs TLSv1.2')
-  expect(() => allowedBy({ 'ssl.cipher.suites': 'x' })).toThrow('names no suite')
+  expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1.2,TLS1.3' })).toThrow('not TLS1.3')
+  expect(() => allowedBy({ 'ssl.cipher.suites': `${suites},x` })).toThrow('names x, which')
+  const older = { 'ssl.cipher.suites': 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' }
+  expect(allowedBy(older)).toMatchObject({ maxVersion: 'TLSv1.2' })
+  expect(() => allowedBy({ ...older, 'ssl.enabled.protocols': 'TLSv1.3' })).toThrow('no suite of')
   expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow('one is malformed')
 })
 

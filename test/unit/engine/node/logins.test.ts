@@ -20,7 +20,11 @@ const clock = {
   },
 } as unknown as Clock
 
-async function loginsWith(hasUsers = true, passwords = systemPasswords): Promise<NodeLogins> {
+async function loginsWith(
+  hasUsers = true,
+  passwords = systemPasswords,
+  mechanisms = ['PLAIN'],
+): Promise<NodeLogins> {
   const credential = async (password: string): Promise<UserCredentials[keyof UserCredentials]> =>
     newCredential(systemPasswords, 'SCRAM-SHA-512', { password, iterations: 4096 })
   const users: Readonly<Record<string, UserCredentials>> = {
@@ -30,7 +34,7 @@ async function loginsWith(hasUsers = true, passwords = systemPasswords): Promise
   return new NodeLogins({
     clock,
     passwords,
-    mechanisms: ['PLAIN'],
+    mechanisms,
     nodes: { username: 'node', password: 'in the file' },
     user: (name) => users[name],
     hasUsers: async () => Promise.resolve(hasUsers),
@@ -97,4 +101,13 @@ test('the password of the nodes is hashed once, however many log in under their 
   expect(new Set(await Promise.all(guesses))).toEqual(new Set(['SASL_AUTHENTICATION_FAILED']))
   expect(await scram(logins, 'node', 'in the file')).toBe('User:node')
   expect(hashedCount).toBe(2) // one for each mechanism
+})
+
+test('where the settings allow access tokens alone, no password counts but that of the nodes', async () => {
+  const logins = await loginsWith(true, systemPasswords, ['OAUTHBEARER'])
+  expect(await scram(logins, 'ann', 'ann’s')).toBe('SASL_AUTHENTICATION_FAILED')
+  expect(await logins.beginByPassword().answer(utf8('\0ann\0ann’s'))).toMatchObject({
+    message: expect.stringContaining('access tokens and no passwords') as string,
+  })
+  expect(await scram(logins, 'node', 'in the file')).toBe('User:node')
 })
