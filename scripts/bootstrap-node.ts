@@ -8,7 +8,7 @@ import { networkInterfaces } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../src/base/id.ts'
-import { readConfig } from '../src/app/config/read-config.ts'
+import { pairOf, readConfig } from '../src/app/config/read-config.ts'
 import { fullDisks } from '../src/app/local-cluster/disk-room.ts'
 import {
   configFileOf,
@@ -21,8 +21,11 @@ import { type ProcessIdentity, stateOf } from '../src/app/local-cluster/process-
 import { storagePorts } from '../src/app/server/storage-ports.ts'
 import { protocolVersions } from '../src/core/api/hello.ts'
 import { type DescribeQuorumResponse } from '../src/core/api/quorum.ts'
-import { writeProperties } from '../src/core/config/properties.ts'
+import { readProperties, writeProperties } from '../src/core/config/properties.ts'
+import { type Settings } from '../src/core/config/settings.ts'
+import { nodeCallerLogin } from '../src/edge/grpc/login/node-caller.ts'
 import { GrpcTransport } from '../src/edge/grpc/transport.ts'
+import { openNodeTls } from '../src/edge/tls/node-tls.ts'
 import { clusterAt } from '../src/engine/node/directories.ts'
 import { formatNode } from '../src/engine/node/format-node.ts'
 
@@ -34,6 +37,8 @@ const help = `Sets up a node on this machine and starts it in the background.
   --host ADDRESS   what others are told (default: the address that reaches the seed)
   --port PORT      for clients and brokers (default 7092); quorum is one more, HTTP twelve less
   --dir DIR        configuration, log and data (default .sluice/node-ID)
+  --settings FILE  settings that the nodes share: encryption, logins, rights. The file of another node will do
+  --set KEY=VALUE  one more, or another value, such as this node's ssl.keystore.location (repeatable)
   --dry-run        only says what it would do`
 
 const readyMsMax = 120_000
@@ -41,6 +46,9 @@ const answerMsMax = 10_000
 /** A node that runs asks the quorum for news several times a second. */
 const aliveMsMax = 5000
 const defaultPort = 7092
+/** The keys that this command decides, by its other options. */
+const ownKeys =
+  /^(node\.id|broker\.id|process\.roles|(advertised\.)?listeners|http\.listener|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?|metadata\.log\.dir)$/
 
 interface Wanted {
   readonly id: number
@@ -50,6 +58,9 @@ interface Wanted {
   readonly port: number | undefined
   readonly dir: string
   readonly isDryRun: boolean
+  /** Path of the settings that the nodes share. */
+  readonly shared: string | undefined
+  readonly set: readonly string[]
 }
 
 process.exitCode = await main()
@@ -88,11 +99,19 @@ async function bootstrap(wanted: Wanted): Promise<void> {
 }
 
 /** Refuses options that a node which is set up already would not follow. */
-async function requireSame({ id, host, port, dir }: Wanted): Promise<void> {
+async function requireSame(wanted: Wanted): Promise<void> {
+  const { id, host, port, dir } = wanted
   const file = configFileOf(dir)
   const { settings } = await readConfig({ file })
   if (settings['node.id'] !== id)
     throw new Error(`${dir} belongs to node ${settings['node.id']}: choose another --dir`)
+  const written = readProperties(await readFile(file, 'utf8'))
+  const [other] =
+    Object.entries(await givenValues(wanted)).find(([key, value]) => written[key] !== value) ?? []
+  if (other !== undefined)
+    throw new Error(
+      `node ${id} is set up already, with another ${other}: leave it out, or change ${file}`,
+    )
   const { listeners, 'advertised.listeners': told } = settings
   const isSame =
     (port === undefined || listeners.some((one) => one.endsWith(`:${port}`))) &&
@@ -110,7 +129,17 @@ async function prepare(wanted: Wanted): Promise<void> {
   const used = await firstUsedPort([{ ports: needed }])
   if (used !== undefined)
     throw new Error(`port ${used} is in use on this machine: choose others with --port`)
-  const found = seed === undefined ? undefined : await meet(seed, id)
+  const isFirst = seed === undefined
+  const given = await givenValues(wanted)
+  const between = given['inter.broker.listener.name']?.trim() ?? 'CLIENT'
+  const controller = given['controller.listener.names']?.split(',')[0]?.trim() ?? 'CONTROLLER'
+  const listenersAt = (host: string): string =>
+    [
+      `${between}://${host}:${port}`,
+      ...(isFirst ? [`${controller}://${host}:${port + 1}`] : []),
+    ].join(',')
+  const asker = askerOf(await settingsOf({ ...given, listeners: listenersAt('0.0.0.0') }), id)
+  const found = isFirst ? undefined : await meet(seed, asker)
   const host = wanted.host ?? found?.localAddress ?? ownAddress()
   const data = join(dir, 'data')
   const ports = storagePorts()
@@ -123,16 +152,11 @@ async function prepare(wanted: Wanted): Promise<void> {
     )
   const quorum = found?.controllers ?? [{ host, port: port + 1 }]
   const values: Readonly<Record<string, string>> = {
+    ...given,
     'node.id': String(id),
-    'process.roles': seed === undefined ? 'broker,controller' : 'broker',
-    listeners: [
-      `CLIENT://0.0.0.0:${port}`,
-      ...(seed === undefined ? [`CONTROLLER://0.0.0.0:${port + 1}`] : []),
-    ].join(','),
-    'advertised.listeners': [
-      `CLIENT://${bracketed(host)}:${port}`,
-      ...(seed === undefined ? [`CONTROLLER://${bracketed(host)}:${port + 1}`] : []),
-    ].join(','),
+    'process.roles': isFirst ? 'broker,controller' : 'broker',
+    listeners: listenersAt('0.0.0.0'),
+    'advertised.listeners': listenersAt(bracketed(host)),
     'http.listener': `127.0.0.1:${needed.http}`,
     'controller.quorum.bootstrap.servers': quorum.map(nameOf).join(','),
     'log.dirs': join(data, 'records'),
@@ -146,14 +170,12 @@ async function prepare(wanted: Wanted): Promise<void> {
   console.log(`  others reach it at ${bracketed(host)}:${port} (another address: --host)`)
   console.log(`  configuration, log and data are in ${dir}, which is formatted first`)
   if (isDryRun) return
-  const { settings } = await readConfig({
-    set: Object.entries(values).map(([key, value]) => `${key}=${value}`),
-  })
+  const settings = await settingsOf(values)
   await mkdir(data, { recursive: true })
   const self = {
     nodeId: nodeId(id),
     directoryId: directoryId(ports.entropy.uuid()),
-    endpoint: { listener: 'CONTROLLER', host, port: port + 1 },
+    endpoint: { listener: controller, host, port: port + 1 },
   }
   await formatNode({
     ports,
@@ -166,6 +188,47 @@ async function prepare(wanted: Wanted): Promise<void> {
   // Written last: a node that has this file is set up. A setting may be a password.
   const text = `# Made by scripts/bootstrap-node\n${writeProperties(values)}`
   await writeFile(configFileOf(dir), text, { mode: 0o600 })
+}
+
+type Values = Readonly<Record<string, string>>
+
+/** The values of `--settings` and `--set`. */
+async function givenValues({ shared, set }: Wanted): Promise<Values> {
+  const pairs = set.map(pairOf)
+  const [decided] = pairs.find(([key]) => ownKeys.test(key)) ?? []
+  if (decided !== undefined)
+    throw new Error(
+      `${decided} follows from --id, --seed, --host, --port and --dir: leave it out of --set`,
+    )
+  const inFile = shared === undefined ? {} : readProperties(await readFile(shared, 'utf8'))
+  return Object.fromEntries([
+    ...Object.entries(inFile).filter(([key]) => !ownKeys.test(key)),
+    ...pairs,
+  ])
+}
+
+async function settingsOf(values: Values): Promise<Settings> {
+  const set = Object.entries(values).map(([key, value]) => `${key}=${value}`)
+  return (await readConfig({ set })).settings
+}
+
+/** Calls other nodes as the new one will: with its certificate and its login. */
+interface Asker {
+  readonly id: number
+  readonly settings: Settings
+  readonly transport: GrpcTransport
+}
+
+/** Throws when the certificates cannot be used. */
+function askerOf(settings: Settings, id: number): Asker {
+  const { clock, telemetry } = storagePorts()
+  const callerTls = openNodeTls(settings, { clock, telemetry }).caller
+  const callerLogin = nodeCallerLogin(settings)
+  return {
+    id,
+    settings,
+    transport: new GrpcTransport({ clock, telemetry, callerTls, callerLogin }),
+  }
 }
 
 interface Address {
@@ -183,10 +246,17 @@ interface Met {
 }
 
 /** Asks the seed for its cluster. Throws when node `id` of that cluster runs somewhere. */
-async function meet(seed: Address, id: number): Promise<Met> {
+async function meet(seed: Address, asker: Asker): Promise<Met> {
+  const { id, settings } = asker
   const localAddress = await reach(seed)
-  const first = await ask(seed, id)
-  const { quorum } = first.leader === undefined ? first : await ask(first.leader, id)
+  // The seed may be a port for brokers or one of the quorum, and the two may differ in what they ask of callers.
+  const forBrokers = { ...seed, listener: settings['inter.broker.listener.name'] }
+  const first = await ask(forBrokers, asker).catch(async (cause: unknown) =>
+    ask(seed, asker).catch(() => {
+      throw cause
+    }),
+  )
+  const { quorum } = first.leader === undefined ? first : await ask(first.leader, asker)
   const replicas = [...(quorum?.voters ?? []), ...(quorum?.observers ?? [])]
   if (replicas.some(({ nodeId: other, lastFetchMs }) => other === id && lastFetchMs < aliveMsMax))
     throw new Error(`node ${id} of this cluster runs elsewhere: take another --id`)
@@ -223,15 +293,15 @@ async function reach(seed: Address): Promise<string> {
 
 /** Asks one node for the quorum. A controller that does not lead it names the leader instead. */
 async function ask(
-  address: Address,
-  id: number,
+  address: Address & { readonly listener?: string },
+  { id, transport }: Asker,
 ): Promise<{
   readonly clusterId: string
   readonly quorum?: DescribeQuorumResponse
   readonly leader?: Address
 }> {
-  const { clock, entropy, telemetry } = storagePorts()
-  const channel = new GrpcTransport({ clock, telemetry }).connect({
+  const { entropy } = storagePorts()
+  const channel = transport.connect({
     ...address,
     role: 'broker', // as the new node itself; and the process waits for its answers
     hello: {
@@ -245,6 +315,8 @@ async function ask(
   try {
     const described = await channel.request('describe-quorum', {}, limit)
     const found = channel.peer()?.clusterId
+    if (!described.ok && (found === undefined || described.code === 'CLUSTER_AUTHORIZATION_FAILED'))
+      throw new Error(described.message)
     if (found === undefined) throw new Error('it does not say which cluster it is of')
     if (described.ok) return { clusterId: found, quorum: described.value }
     // The first question of every new node: from the start of the log, and waiting for nothing.
@@ -266,7 +338,11 @@ async function ask(
     return { clusterId: found, ...(leader && { leader }) }
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new Error(`${nameOf(address)} does not answer as a node of Sluice: ${reason}`, { cause })
+    const hint =
+      'A cluster with encryption or logins takes --settings with the file of one of its nodes.'
+    throw new Error(`${nameOf(address)} does not answer as a node of Sluice: ${reason}\n${hint}`, {
+      cause,
+    })
   } finally {
     await channel.close()
   }
@@ -280,6 +356,8 @@ function read(): Wanted | undefined {
       host: { type: 'string' },
       port: { type: 'string' },
       dir: { type: 'string' },
+      settings: { type: 'string' },
+      set: { type: 'string', multiple: true, default: [] },
       'dry-run': { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -303,6 +381,8 @@ function read(): Wanted | undefined {
     host: values.host,
     port: own,
     isDryRun: values['dry-run'],
+    shared: values.settings,
+    set: values.set,
     dir,
     seed: port === '' ? undefined : { host, port: Number(port) },
   }

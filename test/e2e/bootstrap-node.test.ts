@@ -1,13 +1,13 @@
 /** `scripts/bootstrap-node` as an operator runs it, twice on each of two machines. */
 import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, expect, test } from 'vitest'
 import { planNodes } from '../../src/app/local-cluster/plan.ts'
-import { sluice } from '../processes/command.ts'
+import { type Ended, sluice } from '../processes/command.ts'
 
 const run = promisify(execFile)
 const script = fileURLToPath(new URL('../../scripts/bootstrap-node', import.meta.url))
@@ -19,15 +19,16 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true })
 })
 
+async function start(id: number, port: number, ...more: readonly string[]): Promise<string> {
+  const args = ['--id', String(id), '--port', String(port), '--dir', join(dir, String(id))]
+  const { stdout } = await run(script, [...args, ...more])
+  const pid = /process (\d+)/.exec(stdout)?.[1]
+  if (pid !== undefined) pids.add(Number(pid))
+  return stdout
+}
+
 test('a node says what it does, joins by its seed, and is left alone when it runs', async () => {
   const [first, second] = await planNodes({ nodeCount: 2, isSplit: false, ports: 'auto' })
-  const start = async (id: number, port: number, ...more: readonly string[]): Promise<string> => {
-    const args = ['--id', String(id), '--port', String(port), '--dir', join(dir, String(id))]
-    const { stdout } = await run(script, [...args, ...more])
-    const pid = /process (\d+)/.exec(stdout)?.[1]
-    if (pid !== undefined) pids.add(Number(pid))
-    return stdout
-  }
   const [one, two] = [first?.ports.grpc ?? 0, second?.ports.grpc ?? 0]
   // Any port of a node that speaks gRPC will do: the new one is told the addresses of all controllers.
   const seed = ['--seed', `127.0.0.1:${one}`]
@@ -41,4 +42,35 @@ test('a node says what it does, joins by its seed, and is left alone when it run
   expect(pids.size).toBe(2)
   const { stdout } = await sluice(['broker', 'list', '--json', '--bootstrap', `127.0.0.1:${two}`])
   expect(JSON.parse(stdout)).toMatchObject([{ state: 'running' }, { state: 'running' }])
+}, 240_000)
+
+test('nodes of a cluster with encryption and logins are set up by its settings, with certificates of sluice cert', async () => {
+  const cert = async (...args: readonly string[]): Promise<Ended> =>
+    sluice(['cert', ...args, '--dir', dir])
+  expect((await cert('issue', 'first')).stderr).toContain('make them: sluice cert authority')
+  await cert('authority')
+  expect((await cert('authority')).stderr).toContain('is there already')
+  for (const name of ['first', 'second']) await cert('issue', name, '--host', '127.0.0.1')
+  expect((await cert('issue', 'second')).stdout).toContain('It is for 127.0.0.1.')
+  const shared = join(dir, 'shared.properties')
+  const lines = [
+    'listener.security.protocol.map=SECURE:SASL_SSL,QUORUM:SSL',
+    'inter.broker.listener.name=SECURE',
+    'controller.listener.names=QUORUM',
+    'sasl.jaas.config=X required username="admin" password="secret";',
+    `ssl.keystore.location=${join(dir, 'first.pem')}`,
+    `ssl.truststore.location=${join(dir, 'ca.pem')}`,
+    'listener.name.quorum.ssl.client.auth=required',
+  ]
+  writeFileSync(shared, lines.join('\n'))
+  const planned = await planNodes({ nodeCount: 2, isSplit: false, ports: 'auto' })
+  const [one = 0, two = 0] = planned.map(({ ports }) => ports.grpc)
+  expect(await start(11, one, '--host', '127.0.0.1', '--settings', shared)).toContain('is ready')
+  const seed = ['--seed', `127.0.0.1:${one + 1}`]
+  await expect(start(12, two, ...seed)).rejects.toThrow(/encrypted.*takes --settings/s)
+  const own = ['--set', `ssl.keystore.location=${join(dir, 'second.pem')}`]
+  const like = ['--settings', join(dir, '11/node.properties')]
+  expect(await start(12, two, ...seed, ...like, ...own)).toMatch(
+    /^Node 12 joins cluster .*is ready/s,
+  )
 }, 240_000)

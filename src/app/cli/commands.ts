@@ -46,6 +46,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
   },
   user: { summary: 'users who can log in', load: async () => import('./user.ts') },
   acl: { summary: 'who may do what', load: async () => import('./acl.ts') },
+  cert: {
+    summary: 'certificates for trying out encryption',
+    load: async () => import('./cert.ts'),
+  },
   quota: {
     summary: 'how much users, clients and addresses may use',
     load: async () => import('./quota.ts'),

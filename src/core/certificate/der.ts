@@ -1,5 +1,5 @@
-/** Reads DER, the encoding of certificates: each element has a tag, a length and a value, which may hold elements. */
-import { MalformedBytesError } from '../../base/bytes.ts'
+/** Reads and writes DER, the encoding of certificates: each element has a tag, a length and a value, which may hold elements. */
+import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 
 export interface DerElement {
   readonly tag: number
@@ -50,4 +50,25 @@ export function objectIdOf(value: Uint8Array): string {
   const [first = 0, ...rest] = parts
   const top = Math.min(2, Math.floor(first / 40))
   return [top, first - top * 40, ...rest].join('.')
+}
+
+/** An element whose value is these parts, one after the other. */
+export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Array {
+  const value = concatBytes(parts)
+  const length = value.length < 128 ? [value.length] : digitsOf(value.length, 256)
+  const head = value.length < 128 ? length : [128 + length.length, ...length]
+  return concatBytes([Uint8Array.of(tag, ...head), value])
+}
+
+/** The element of an object identifier, which is given as numbers with dots. */
+export function objectId(text: string): Uint8Array {
+  const [top = 0, second = 0, ...rest] = text.split('.').map(Number)
+  const bytes = [top * 40 + second, ...rest].flatMap((part) =>
+    digitsOf(part, 128).map((digit, index, all) => (index < all.length - 1 ? digit + 128 : digit)),
+  )
+  return element(0x06, Uint8Array.from(bytes))
+}
+
+function digitsOf(value: number, base: number): readonly number[] {
+  return value < base ? [value] : [...digitsOf(Math.floor(value / base), base), value % base]
 }

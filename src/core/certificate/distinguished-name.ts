@@ -3,7 +3,7 @@
  * of Kafka clusters name principals so: `CN=alice,OU=sales,O=Example`, the most specific part first.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { elementsOf, firstElement, objectIdOf } from './der.ts'
+import { type DerElement, elementsOf, firstElement, objectIdOf } from './der.ts'
 
 /** Parts of a name that have a word in RFC 2253. The others are written as numbers. */
 const words: Readonly<Record<string, string>> = {
@@ -24,12 +24,17 @@ const explicitVersionTag = 0xa0
 
 /** The subject of a certificate, which is given in DER. Throws `MalformedBytesError`. */
 export function subjectOf(certificate: Uint8Array): string {
+  return distinguishedName(subjectElement(certificate).value)
+}
+
+/** The same as it is encoded. */
+export function subjectElement(certificate: Uint8Array): DerElement {
   const [signed] = elementsOf(firstElement(certificate).value)
   const parts = elementsOf(signed?.value ?? certificate)
   // The version is left out of certificates of the first one.
   const subject = parts[parts[0]?.tag === explicitVersionTag ? 5 : 4]
   if (subject === undefined) throw new MalformedBytesError('a certificate without a subject')
-  return distinguishedName(subject.value)
+  return subject
 }
 
 /** A name: a sequence of sets, most of one attribute each. */

@@ -1,0 +1,130 @@
+/** `sluice cert …`: an authority and its certificates in one folder, for trying out encryption and for tests. */
+import { X509Certificate } from 'node:crypto'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { type Command } from 'commander'
+import { subjectOf } from '../../core/certificate/distinguished-name.ts'
+import { type Issued, makeAuthority, makeCertificate } from '../../edge/tls/issue.ts'
+import { CertificateProblem } from '../../edge/tls/store.ts'
+import { CommandError } from './failure.ts'
+import { collect, Shell, wholeNumber } from './shell.ts'
+
+interface CertOptions {
+  readonly dir: string
+  readonly days: string
+}
+
+const help = `
+The authority's key has no password, and no certificate can be revoked: where that matters, use the authority of your organisation.
+
+Examples:
+  sluice cert authority                                  # certs/ca.pem, certs/ca.key
+  sluice cert issue node-1 --host 10.0.0.1 --host node-1.example.com
+  sluice cert issue ann                                  # for a client, which is User:CN=ann then`
+
+const dayMs = 86_400_000
+
+export function addCommand(program: Command): void {
+  const cert = program
+    .command('cert')
+    .description('An authority and certificates, for trying out encryption and for tests.')
+    .addHelpText('after', help)
+  cert
+    .command('authority')
+    .description('makes ca.pem, which everybody trusts, and ca.key, which signs')
+    .option('--dir <folder>', 'where they go', 'certs')
+    .option('--name <text>', 'its name', 'Sluice authority')
+    .option('--days <count>', 'how long it is valid', '3650')
+    .action(authority)
+  cert
+    .command('issue <name>')
+    .description('makes or renews NAME.pem, with a certificate and its key')
+    .option('--dir <folder>', 'where the authority is, and the file goes', 'certs')
+    .option('--host <name>', 'a name or address at which the node is called (repeatable)', collect)
+    .option('--days <count>', 'how long it is valid', '365')
+    .action(issue)
+}
+
+function authority(options: CertOptions & { readonly name: string }, command: Command): void {
+  const [file, keyFile] = authorityFiles(options)
+  const taken = [file, keyFile].find((path) => existsSync(path))
+  if (taken !== undefined)
+    throw new CommandError(
+      'FAILED',
+      `${taken} is there already, and certificates may depend on it: take another --dir.`,
+    )
+  const made = asUsage(() => makeAuthority({ name: options.name, ...timesOf(options) }))
+  mkdirSync(options.dir, { recursive: true })
+  writeFileSync(keyFile, made.key, { mode: 0o600, flag: 'wx' })
+  writeFileSync(file, made.certificate, { flag: 'wx' })
+  const { until } = describe(made)
+  const text = `The authority is valid until ${until}. Nodes and clients get ${file}; ${keyFile} stays here.`
+  Shell.of(command).answer({ file, keyFile, until }, text)
+}
+
+function issue(
+  name: string,
+  options: CertOptions & { readonly host?: readonly string[] },
+  command: Command,
+): void {
+  if (!/^[\p{L}\p{N}_][\p{L}\p{N}_.@ -]*$/u.test(name) || name.toLowerCase() === 'ca')
+    throw new CommandError(
+      'USAGE',
+      `The name is that of a file, too: letters, digits and _ . @ -, and not ca. It cannot be '${name}'.`,
+    )
+  const [trusted, keyFile] = authorityFiles(options)
+  if (!existsSync(trusted) || !existsSync(keyFile))
+    throw new CommandError(
+      'FAILED',
+      `${resolve(options.dir)} has no ca.pem and ca.key. Name their folder with --dir, or make them: sluice cert authority`,
+    )
+  const by = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
+  const file = resolve(options.dir, `${name}.pem`)
+  const hosts = options.host ?? hostsIn(file)
+  const made = asUsage(() => makeCertificate(by, { name, hosts, ...timesOf(options) }))
+  // A node that runs must never read half of the file.
+  rmSync(`${file}.new`, { force: true })
+  writeFileSync(`${file}.new`, made.certificate + made.key, { mode: 0o600 })
+  renameSync(`${file}.new`, file)
+  const { principal, until } = describe(made)
+  const use =
+    hosts.length === 0
+      ? 'It names no host, so it is for a client.'
+      : `It is for ${hosts.join(', ')}.`
+  const text = `${file} has the certificate and the key of ${principal}, valid until ${until}. ${use}`
+  Shell.of(command).answer({ file, principal, hosts, until }, text)
+}
+
+function authorityFiles({ dir }: CertOptions): readonly [certificate: string, key: string] {
+  return [resolve(dir, 'ca.pem'), resolve(dir, 'ca.key')]
+}
+
+/** The hosts of the certificate that is renewed; none where there is none. */
+function hostsIn(file: string): readonly string[] {
+  try {
+    const names = new X509Certificate(readFileSync(file)).subjectAltName?.split(', ') ?? []
+    return names.flatMap((name) => /^(?:DNS|IP Address):(.*)$/.exec(name)?.[1] ?? [])
+  } catch {
+    return []
+  }
+}
+
+function timesOf({ days }: CertOptions): { readonly nowMs: number; readonly validMs: number } {
+  return {
+    nowMs: Date.now(),
+    validMs: dayMs * wholeNumber(days, { what: '--days', min: 1, max: 36_500 }),
+  }
+}
+
+function describe({ certificate }: Issued): { readonly principal: string; readonly until: string } {
+  const { raw, validToDate } = new X509Certificate(certificate)
+  return { principal: `User:${subjectOf(raw)}`, until: validToDate.toISOString() }
+}
+
+function asUsage(make: () => Issued): Issued {
+  try {
+    return make()
+  } catch (cause) {
+    throw cause instanceof CertificateProblem ? new CommandError('USAGE', cause.message) : cause
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Makes an authority, and certificates that it signs, for `sluice cert` and for tests. Keys are on the curve P-256. A certificate is
+ * good for servers and clients, since a node shows its own in both directions. Source: RFC 5280.
+ */
+import {
+  createHash,
+  createPrivateKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from 'node:crypto'
+import { isIPv4, isIPv6 } from 'node:net'
+import { domainToASCII } from 'node:url'
+import { utf8 } from '../../base/bytes.ts'
+import { element, elementsOf, firstElement, objectId } from '../../core/certificate/der.ts'
+import { subjectElement } from '../../core/certificate/distinguished-name.ts'
+import { CertificateProblem } from './store.ts'
+
+/** A certificate and its key, each as PEM. */
+export interface Issued {
+  readonly certificate: string
+  readonly key: string
+}
+
+export interface WantedCertificate {
+  /** The common name. */
+  readonly name: string
+  readonly nowMs: number
+  readonly validMs: number
+}
+
+interface Signer {
+  readonly name: Uint8Array
+  readonly key: KeyObject
+}
+
+/** A certificate is valid from this long ago, for machines whose clocks are behind. */
+const earlyMs = 3_600_000
+const nameLengthMax = 64
+const isTrue = Uint8Array.of(0x01, 1, 0xff)
+
+const sequence = (...parts: readonly Uint8Array[]): Uint8Array => element(0x30, ...parts)
+
+/** Throws `CertificateProblem`. */
+export function makeAuthority(wanted: WantedCertificate): Issued {
+  return issue(wanted, undefined, [
+    extension('2.5.29.19', sequence(isTrue), isTrue), // basic constraints: an authority
+    extension('2.5.29.15', Uint8Array.of(0x03, 2, 1, 0x06), isTrue), // its key signs certificates
+  ])
+}
+
+/** `hosts` are the names and addresses at which its owner is called; a client needs none. Throws `CertificateProblem`. */
+export function makeCertificate(
+  authority: Issued,
+  wanted: WantedCertificate & { readonly hosts: readonly string[] },
+): Issued {
+  const { signer, keyId } = signerOf(authority, wanted.nowMs)
+  const uses = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'].map(objectId) // server and client
+  const hosts = wanted.hosts.map(hostElement)
+  return issue(wanted, signer, [
+    extension('2.5.29.35', sequence(element(0x80, keyId))), // the key of the authority
+    extension('2.5.29.15', Uint8Array.of(0x03, 2, 7, 0x80), isTrue), // its key signs handshakes
+    extension('2.5.29.37', sequence(...uses)),
+    ...(hosts.length === 0 ? [] : [extension('2.5.29.17', sequence(...hosts))]),
+  ])
+}
+
+/** Without a signer the certificate signs itself. */
+function issue(
+  { name, nowMs, validMs }: WantedCertificate,
+  signer: Signer | undefined,
+  extensions: readonly Uint8Array[],
+): Issued {
+  if (name === '' || name.length > nameLengthMax)
+    throw new CertificateProblem(`The name in a certificate has 1 to ${nameLengthMax} letters.`)
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const subject = sequence(element(0x31, sequence(objectId('2.5.4.3'), element(0x0c, utf8(name)))))
+  const by = signer ?? { name: subject, key: privateKey }
+  const algorithm = algorithmOf(by.key)
+  const signed = sequence(
+    element(0xa0, Uint8Array.of(0x02, 1, 2)), // version 3
+    element(0x02, Uint8Array.of(1), randomBytes(16)), // the first byte keeps the serial number positive
+    algorithm,
+    by.name,
+    sequence(timeElement(nowMs - earlyMs), timeElement(nowMs + validMs)),
+    subject,
+    publicKey.export({ type: 'spki', format: 'der' }),
+    element(
+      0xa3,
+      sequence(extension('2.5.29.14', element(0x04, keyIdOf(publicKey))), ...extensions),
+    ),
+  )
+  const signature = element(0x03, Uint8Array.of(0), sign('sha256', signed, by.key))
+  return {
+    certificate: new X509Certificate(sequence(signed, algorithm, signature)).toString(),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+  }
+}
+
+function signerOf(
+  authority: Issued,
+  nowMs: number,
+): { readonly signer: Signer; readonly keyId: Uint8Array } {
+  let certificate: X509Certificate
+  let key: KeyObject
+  try {
+    certificate = new X509Certificate(authority.certificate)
+    key = createPrivateKey({ key: authority.key, passphrase: '' })
+  } catch (cause) {
+    throw new CertificateProblem(
+      'The authority needs a certificate and a key without a password, both as PEM.',
+      { cause },
+    )
+  }
+  if (!certificate.ca || !certificate.checkPrivateKey(key))
+    throw new CertificateProblem(
+      'The certificate is of no authority, or the key is of another one.',
+    )
+  if (certificate.validToDate.getTime() <= nowMs)
+    throw new CertificateProblem(`The authority ended on ${certificate.validToDate.toISOString()}.`)
+  const name = subjectElement(certificate.raw).whole
+  return { signer: { name, key }, keyId: keyIdOf(certificate.publicKey) }
+}
+
+function algorithmOf({ asymmetricKeyType: type }: KeyObject): Uint8Array {
+  if (type === 'ec') return sequence(objectId('1.2.840.10045.4.3.2'))
+  if (type === 'rsa') return sequence(objectId('1.2.840.113549.1.1.11'), element(0x05))
+  throw new CertificateProblem(
+    `The key of the authority is ${type ?? ''}, and has to be EC or RSA.`,
+  )
+}
+
+/** The hash of the key's bits, by which OpenSSL names keys too (RFC 5280, 4.2.1.2). */
+function keyIdOf(key: KeyObject): Uint8Array {
+  const [, bits] = elementsOf(firstElement(key.export({ type: 'spki', format: 'der' })).value)
+  return createHash('sha1')
+    .update(bits?.value.subarray(1) ?? '')
+    .digest()
+}
+
+function extension(id: string, value: Uint8Array, ...critical: readonly Uint8Array[]): Uint8Array {
+  return sequence(objectId(id), ...critical, element(0x04, value))
+}
+
+/** Years before 2050 have two digits. */
+function timeElement(ms: number): Uint8Array {
+  const digits = `${new Date(ms).toISOString().replaceAll(/\D/g, '').slice(0, 14)}Z`
+  return digits < '2050' ? element(0x17, utf8(digits.slice(2))) : element(0x18, utf8(digits))
+}
+
+function hostElement(host: string): Uint8Array {
+  if (isIPv4(host)) return element(0x87, Uint8Array.from(host.split('.'), Number))
+  if (isIPv6(host) && !host.includes('%')) return element(0x87, ipv6Bytes(host))
+  const name = /[\s/:?#]/.test(host) ? '' : domainToASCII(host)
+  if (/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(name) && !isIPv4(name)) return element(0x82, utf8(name))
+  throw new CertificateProblem(
+    `${JSON.stringify(host)} is no host: give a name or an address, without a port.`,
+  )
+}
+
+function ipv6Bytes(address: string): Uint8Array {
+  // A URL writes all parts in hexadecimal, also those of an IPv4 address at the end.
+  const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::')
+  const [left = '', right = ''] = halves.map((half) =>
+    half
+      .split(':')
+      .map((part) => part.padStart(4, '0'))
+      .join(''),
+  )
+  return Buffer.from(left + right.padStart(32 - left.length, '0'), 'hex')
+}

@@ -1,0 +1,64 @@
+/** OpenSSL judges the certificates that are made here. */
+import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { type Issued, makeAuthority, makeCertificate } from '../../../../src/edge/tls/issue.ts'
+import { Authority } from '../../../processes/certificates.ts'
+
+const folder = new Authority()
+const wanted = { name: 'nöde 1', nowMs: Date.now(), validMs: 86_400_000 }
+const ours = makeAuthority({ ...wanted, name: 'ours', validMs: 100 * 365 * 86_400_000 })
+
+afterAll(() => {
+  folder[Symbol.dispose]()
+})
+
+function openssl(...args: readonly string[]): string {
+  return execFileSync('openssl', args, { cwd: folder.dir, encoding: 'utf8', stdio: 'pipe' })
+}
+
+function verify(by: Issued, hosts: readonly string[], ...checks: readonly string[]): string {
+  writeFileSync(join(folder.dir, 'by.pem'), by.certificate)
+  writeFileSync(join(folder.dir, 'it.pem'), makeCertificate(by, { ...wanted, hosts }).certificate)
+  return openssl('verify', '-CAfile', 'by.pem', ...checks, 'it.pem')
+}
+
+test.each([
+  ['10.0.0.1', '-verify_ip', '10.0.0.1'],
+  ['::1', '-verify_ip', '::1'],
+  ['fd00::', '-verify_ip', 'fd00::'],
+  ['::ffff:10.0.0.1', '-verify_ip', '::ffff:a00:1'],
+  ['1:2:3:4:5:6:7:8', '-verify_ip', '1:2:3:4:5:6:7:8'],
+  ['*.example.com', '-verify_hostname', 'node.example.com'],
+  ['Bücher.example', '-verify_hostname', 'xn--bcher-kva.example'],
+])('a certificate for %s passes the strict check of a server', (host, ...check) => {
+  expect(
+    verify(ours, ['other', host], '-x509_strict', '-purpose', 'sslserver', ...check),
+  ).toContain('OK')
+})
+
+test('a certificate without hosts is good for a client, and for no host', () => {
+  expect(verify(ours, [], '-x509_strict', '-purpose', 'sslclient')).toContain('OK')
+  expect(() => verify(ours, [], '-verify_ip', '10.0.0.1')).toThrow('mismatch')
+})
+
+test('an authority that OpenSSL made signs too', () => {
+  const made = ['-keyout', 'rsa.key', '-out', 'rsa.pem', '-subj', '/O=Example/CN=theirs']
+  openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...made)
+  const [certificate = '', key = ''] = ['rsa.pem', 'rsa.key'].map((name) =>
+    readFileSync(join(folder.dir, name), 'utf8'),
+  )
+  expect(verify({ certificate, key }, [])).toContain('OK')
+  expect(() => verify({ certificate, key: ours.key }, [])).toThrow('the key is of another one')
+})
+
+test('what cannot become a good certificate is refused', () => {
+  for (const host of ['', '10.0.0.1:7092', 'a,b', '10.0.1', 'https://a', 'a/b', 'fe80::1%eth0'])
+    expect(() => verify(ours, [host]), host).toThrow('is no host')
+  const leaf = makeCertificate(ours, { ...wanted, hosts: [] })
+  expect(() => verify(leaf, [])).toThrow('of no authority')
+  expect(() => verify({ ...ours, key: 'x' }, [])).toThrow('both as PEM')
+  expect(() => verify(makeAuthority({ ...wanted, validMs: -1000 }), [])).toThrow('ended on')
+  expect(() => makeAuthority({ ...wanted, name: 'x'.repeat(65) })).toThrow('1 to 64')
+})
