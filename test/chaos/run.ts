@@ -78,7 +78,7 @@ class ChaosRun {
     this.#stage = stage
     this.#tell = tell
     this.#until = untilBusy(async () => stage.starvedMs())
-    this.#admin = quietClient(stage.bootstrap, 'chaos')
+    this.#admin = quietClient({ bootstrap: stage.bootstrap }, 'chaos')
     this.#moves = seededRandom(`moves/${plan.seed}`)
     this.#faults = {
       kill,
@@ -105,7 +105,7 @@ class ChaosRun {
     const work = { name: workTopic, partitionCount: this.#plan.partitionCount }
     for (const topic of [work, ...guestTopics]) await this.#createTopic(topic)
     await this.#isWhole(startMsMax)
-    const workload = new Workload(this.#plan, this.#stage.bootstrap)
+    const workload = new Workload(this.#plan, { bootstrap: this.#stage.bootstrap })
     let clientsStanding: unknown
     try {
       for (const [index, strike] of this.#plan.strikes.entries())

@@ -3,7 +3,7 @@
  * the judge.
  */
 import { seededRandom } from '../../src/base/random.ts'
-import { type Client } from '../../src/app/sdk/client.ts'
+import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { SideWork } from '../../src/sim/cluster/side-work.ts'
 import { TopicChurn } from '../../src/sim/cluster/topic-churn.ts'
@@ -40,7 +40,7 @@ export class Workload {
   readonly #acknowledged = new Map<string, number>()
 
   /** Begins at once; the topic must be there. */
-  constructor(plan: ChaosPlan, bootstrap: string) {
+  constructor(plan: ChaosPlan, way: ClientOptions) {
     this.#plan = plan
     const random = seededRandom(`workload/${plan.seed}`)
     const clock = systemClock()
@@ -54,7 +54,7 @@ export class Workload {
       },
       highWatermarkOf: () => Infinity,
     }
-    const newClient = (clientId: string): Client => quietClient(bootstrap, clientId)
+    const newClient = (clientId: string): Client => quietClient(way, clientId)
     const [reading, churning] = [newClient('consumer'), newClient('churn')]
     const sending = Array.from({ length: plan.producerCount }, (_, index) =>
       newClient(`producer-${index}`),
@@ -69,7 +69,7 @@ export class Workload {
       random: random.fork('churn-pauses'),
       pauseMsMax: churnPauseMsMax,
     })
-    this.#guests = new Guests(plan, bootstrap, { random: random.fork('guests'), clock })
+    this.#guests = new Guests(plan, way, { random: random.fork('guests'), clock })
     this.#running = Promise.all([
       this.#guests.run(),
       ...this.#producers.map(async (producer) => producer.run(sendPauseMs)),

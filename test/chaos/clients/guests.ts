@@ -3,7 +3,7 @@
  * exactly once, an application that counts their words exactly once, and clerks who move money. Members of all
  * three groups are ended without a word now and then.
  */
-import { type Client } from '../../../src/app/sdk/client.ts'
+import { type Client, type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { type Random } from '../../../src/base/random.ts'
 import { type Clock } from '../../../src/engine/ports/clock.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
@@ -40,14 +40,14 @@ export class Guests {
 
   constructor(
     { memberCount, memberLifeMs }: ChaosPlan,
-    bootstrap: string,
+    way: ClientOptions,
     { random, clock }: { readonly random: Random; readonly clock: Clock },
   ) {
-    this.#client = quietClient(bootstrap, 'guests')
+    this.#client = quietClient(way, 'guests')
     this.#accounts = new Accounts(this.#client, accounts, { random: random.fork('money'), clock })
     const members = (group: string, copyTo?: string): Members =>
       new Members({
-        bootstrap,
+        way,
         group,
         topic: workTopic,
         count: memberCount,
@@ -59,7 +59,7 @@ export class Guests {
     this.#readers = members('readers')
     this.#copiers = members('copiers', copies.name)
     this.#wordCount = new WordCount(this.#client, {
-      bootstrap,
+      way,
       count: 2,
       killEveryMs: counterLives * memberLifeMs,
       random: random.fork('words'),

@@ -12,9 +12,9 @@ import { type MemberEvent } from './judge-group.ts'
 import { type MemberStart } from './members.ts'
 import { quietClient } from './quiet-client.ts'
 
-const { bootstrap, group, topic, name, copyTo } = workerData as MemberStart
+const { way, group, topic, name, copyTo } = workerData as MemberStart
 const assignedAtMs = new Map<number, number>()
-const client = quietClient(bootstrap, name)
+const client = quietClient(way, name)
 const consumer = client.consumer({
   group,
   from: 'beginning',

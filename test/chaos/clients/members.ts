@@ -2,6 +2,7 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
+import { type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { type Random } from '../../../src/base/random.ts'
 import { type Clock } from '../../../src/engine/ports/clock.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
@@ -13,7 +14,7 @@ const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...proce
 
 /** Handed to a member as `workerData`. */
 export interface MemberStart {
-  readonly bootstrap: string
+  readonly way: ClientOptions
   readonly group: string
   readonly topic: string
   /** The client id and the transactional id of the member. Its successor has the same. */
@@ -85,10 +86,10 @@ export class Members {
 
   #start(place: number): void {
     if (this.#isClosed) return // while the one before it was being ended
-    const { bootstrap, group, topic, copyTo, program = plainMember } = this.#options
+    const { way, group, topic, copyTo, program = plainMember } = this.#options
     const name = `${group}-${place}`
     const start: MemberStart = {
-      bootstrap,
+      way,
       group,
       topic,
       name,

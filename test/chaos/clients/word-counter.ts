@@ -7,7 +7,7 @@ import { type MemberStart } from './members.ts'
 import { quietClient } from './quiet-client.ts'
 import { wordCounts, wordsOf } from './word-count.ts'
 
-const { bootstrap, group, topic: input, name } = workerData as MemberStart
+const { way, group, topic: input, name } = workerData as MemberStart
 const builder = new StreamsBuilder()
 builder
   .stream(topic(input, { value: serde.string }))
@@ -18,7 +18,7 @@ builder
   .mapValues((count, word) => `${word} ${count}`, { value: serde.string })
   .to(topic(wordCounts.name, { key: serde.string, value: serde.string }))
 const topology = builder.build()
-const client = quietClient(bootstrap, name)
+const client = quietClient(way, name)
 for (;;) {
   const app = new StreamsApp(client, topology, {
     applicationId: group,

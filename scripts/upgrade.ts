@@ -1,0 +1,53 @@
+/**
+ * `npm run upgrade`: clusters of each released version become this one node by node, and go back, while programs of all versions
+ * work. `test/rolling/README.md` has the steps and the letters of an order.
+ *
+ *   npm run upgrade -- [--from COMMIT] [--order bbbccC | --all]
+ */
+import { parseArgs } from 'node:util'
+import { allOrders, mainOrders } from '../test/rolling/orders.ts'
+import { buildOf, isInHistory, releases, thisBuild } from '../test/rolling/releases.ts'
+import { walkUpgrade } from '../test/rolling/upgrade.ts'
+
+process.exitCode = await main().catch((cause: unknown) => {
+  console.error(`upgrade: ${cause instanceof Error ? cause.message : String(cause)}`)
+  return 2
+})
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      from: { type: 'string' },
+      order: { type: 'string', multiple: true },
+      all: { type: 'boolean', default: false },
+    },
+  })
+  const orders = values.order ?? (values.all ? allOrders : mainOrders)
+  const stranger = orders.find((order) => !allOrders.includes(order))
+  if (stranger !== undefined)
+    throw new Error(`--order takes the letters of nnN or of bbbccC in any order, not '${stranger}'`)
+  const names = releases.map(({ name }) => name)
+  if (values.from !== undefined && !names.includes(values.from))
+    throw new Error(`--from takes ${names.join(' or ')}, not '${values.from}'`)
+  for (const release of releases)
+    if (!(await isInHistory(release)))
+      throw new Error(`git does not have ${release.name} here: run git fetch --unshallow`)
+  const builds = await Promise.all(releases.map(buildOf))
+  const programs = [...builds, thisBuild]
+  const walks = builds
+    .filter(({ name }) => name === (values.from ?? name))
+    .flatMap((from) => orders.map((order) => ({ from, order })))
+  let failedCount = 0
+  for (const { from, order } of walks) {
+    console.log(`--from ${from.name} --order ${order}`)
+    try {
+      const count = await walkUpgrade({ from, order, programs, isWhole: true, tell: console.log })
+      console.log(`  ${count} records, each read, committed and counted once`)
+    } catch (cause) {
+      failedCount += 1
+      console.log(`  FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)
+    }
+  }
+  console.log(`upgrade: ${walks.length} walks, ${failedCount} failed`)
+  return failedCount === 0 ? 0 : 1
+}

@@ -1,0 +1,210 @@
+/**
+ * An open cluster gets encryption, logins and rights node by node, and loses them again, while a program works. The settings of the
+ * three rounds are those of the manual, as they stand there.
+ */
+import assert from 'node:assert/strict'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
+import { planNodes } from '../../src/app/local-cluster/plan.ts'
+import { Client, type ClientOptions } from '../../src/app/sdk/index.ts'
+import { readProperties, writeProperties } from '../../src/core/config/properties.ts'
+import { SluiceError } from '../../src/engine/client/errors.ts'
+import { quietClient } from '../chaos/clients/quiet-client.ts'
+import { until } from '../chaos/until.ts'
+import { loadTopic } from './load.ts'
+import { commandOf, thisBuild } from './releases.ts'
+import { awaitWhole, onCluster, type Scene } from './scene.ts'
+
+const page = new URL('../../cluster/while-it-runs.md', import.meta.url)
+const password = 'top-secret'
+const program = 'billing'
+const answerMsMax = 60_000
+
+/** A node's file before the first round, and its ports by those of the manual. */
+interface Machine {
+  readonly id: number
+  readonly file: string
+  readonly open: Readonly<Record<string, string>>
+  readonly ports: Readonly<Record<string, number | undefined>>
+}
+
+/** One of the two ways into the cluster. */
+interface Way {
+  /** For the program. */
+  readonly client: ClientOptions
+  /** For the operator, as options of the SDK and of the command. */
+  readonly admin: ClientOptions
+  readonly options: readonly string[]
+}
+
+interface Walk extends Scene {
+  readonly machines: readonly Machine[]
+  /** The blocks of settings in the manual. */
+  readonly rounds: readonly string[]
+  readonly tell: (line: string) => void
+}
+
+/** Resolves with the number of records, and rejects at the first thing that is wrong. */
+export async function walkLocking(tell: (line: string) => void): Promise<number> {
+  const blocks = (await readFile(page, 'utf8')).matchAll(/```properties\n(.*?)```/gs)
+  const rounds = Array.from(blocks, ([, block = '']) => block)
+  assert.equal(rounds.length, 3, 'the manual has three rounds')
+  return onCluster({ build: thisBuild, isSplit: false }, async (scene) => {
+    const walk = { ...scene, rounds, tell, machines: await machinesOf(scene) }
+    const { open, locked } = await prepare(walk)
+    await work(walk, open)
+    await roll(walk, { round: 1, by: open })
+    await grant(walk, locked)
+    await roll(walk, { round: 2, by: locked, movesVoters: true })
+    await work(walk, locked)
+    await roll(walk, { round: 3, by: locked })
+    await keepsStrangersOut(open, locked)
+    await roll(walk, { round: 2, by: locked })
+    await work(walk, open)
+    await roll(walk, { round: 1, by: locked, movesVoters: true })
+    await roll(walk, { round: 0, by: open })
+    return scene.load.finish()
+  })
+}
+
+async function machinesOf({ cluster }: Scene): Promise<readonly Machine[]> {
+  const { nodes } = await cluster.status()
+  const free = await planNodes({ nodeCount: nodes.length, isSplit: false, ports: 'auto' })
+  const portOf = (address: string | null): number => Number(address?.split(':')[1])
+  return Promise.all(
+    nodes.map(async ({ id, dir, grpc, quorum }, index) => {
+      const file = configFileOf(dir)
+      const { grpc: secure, quorum: secureQuorum } = free[index]?.ports ?? {}
+      const ports = { 7092: portOf(grpc), 7093: portOf(quorum), 7094: secure, 7095: secureQuorum }
+      return { id, file, ports, open: readProperties(await readFile(file, 'utf8')) }
+    }),
+  )
+}
+
+/** Makes the certificates and the topic. */
+async function prepare({
+  machines,
+  parent,
+  client,
+}: Walk): Promise<{ readonly open: Way; readonly locked: Way }> {
+  await commandOf(thisBuild, ['cert', 'authority', '--dir', parent])
+  await commandOf(thisBuild, ['cert', 'issue', 'node', '--host', '127.0.0.1', '--dir', parent])
+  await client.admin.createTopic(loadTopic, { partitions: 3 })
+  const [ca, passwordFile] = [join(parent, 'ca.pem'), join(parent, 'password')]
+  await writeFile(passwordFile, password)
+  const at = (port: string): string =>
+    machines.map(({ ports }) => `127.0.0.1:${ports[port] ?? 0}`).join()
+  const plain = { bootstrap: at('7092') }
+  const secure = { bootstrap: at('7094'), tls: { ca: await readFile(ca, 'utf8') } }
+  return {
+    open: { client: plain, admin: plain, options: ['--bootstrap', plain.bootstrap] },
+    locked: {
+      client: { ...secure, sasl: { username: program, password } },
+      admin: { ...secure, sasl: { username: 'admin', password } },
+      options: [
+        '--bootstrap',
+        secure.bootstrap,
+        '--tls-ca',
+        ca,
+        '--user',
+        'admin',
+        '--password-file',
+        passwordFile,
+      ],
+    },
+  }
+}
+
+/** Starts the program anew. It goes on where it was, whichever way it came by before. */
+async function work({ load }: Walk, { client }: Way): Promise<void> {
+  await load.finish()
+  await load.start({ name: program, root: thisBuild.root, client })
+  load.begin(program, thisBuild.jobs)
+  await load.goesOn()
+}
+
+/** Gives one node after the other the settings of all rounds up to this one. */
+async function roll(
+  walk: Walk,
+  {
+    round,
+    by,
+    movesVoters,
+  }: { readonly round: number; readonly by: Way; readonly movesVoters?: true },
+): Promise<void> {
+  const { machines, rounds, parent, cluster, load, tell } = walk
+  await using operator = quietClient(by.admin, 'operator')
+  for (const machine of machines) {
+    const text = rounds
+      .slice(0, round)
+      .join('\n')
+      .replaceAll('/etc/sluice', parent)
+      .replaceAll('…', password)
+      .replaceAll(
+        /(\/\/)?(?:0\.0\.0\.0|10\.0\.0\.(\d)):(\d+)/g,
+        (_, slashes = '', id: string, port: string) => {
+          // The addresses of listeners are the node's own.
+          const owner = slashes === '' ? machines[Number(id) - 1] : machine
+          return `${String(slashes)}127.0.0.1:${owner?.ports[port] ?? 0}`
+        },
+      )
+    await writeFile(machine.file, writeProperties({ ...machine.open, ...readProperties(text) }))
+    await cluster.stop(machine.id)
+    await cluster.start(machine.id)
+    await awaitWhole(cluster, operator)
+    for (const step of movesVoters === true ? ['remove-voter', 'add-voter'] : [])
+      await commandOf(thisBuild, ['quorum', step, String(machine.id), ...by.options])
+    await load.goesOn()
+  }
+  tell(round === 0 ? 'the nodes are open again' : `the nodes have the settings of round ${round}`)
+}
+
+/** Makes the program's user. The right to write is the one that `sluice acl suggest` names after a refusal. */
+async function grant({ tell }: Walk, locked: Way): Promise<void> {
+  await using operator = new Client(locked.admin)
+  await operator.admin.users.set(program, password)
+  const principal = `User:${program}`
+  await operator.admin.acls.add([
+    { principal, resourceType: 'topic', name: loadTopic, operation: 'read' },
+    ...(['topic', 'group', 'transactional-id'] as const).map((resourceType) => ({
+      principal,
+      resourceType,
+      name: `${program}-`,
+      patternType: 'prefixed' as const,
+      operation: 'all' as const,
+    })),
+  ])
+  await using trial = quietClient(locked.client, 'trial')
+  await until('the program is refused', answerMsMax, async () => {
+    const failure: unknown = await trial
+      .producer()
+      .send(loadTopic, { value: '' })
+      .catch((cause: unknown) => cause)
+    return (
+      (failure instanceof SluiceError && failure.message.includes('lacks the right write')) ||
+      undefined
+    )
+  })
+  const wanted = `acl add --principal ${principal} --operation write --topic ${loadTopic}`
+  const suggested = async (): Promise<string> =>
+    commandOf(thisBuild, ['acl', 'suggest', ...locked.options])
+  await until(
+    'the right is suggested',
+    answerMsMax,
+    async () => (await suggested()).includes(`sluice ${wanted}\n`) || undefined,
+  )
+  await commandOf(thisBuild, [...wanted.split(' '), ...locked.options])
+  assert.doesNotMatch(await suggested(), /--operation write/)
+  tell(`suggested and granted: sluice ${wanted}`)
+}
+
+async function keepsStrangersOut(open: Way, locked: Way): Promise<void> {
+  const { sasl: _login, ...withoutLogin } = locked.client
+  await using plain = quietClient({ ...open.client, connectTimeoutMs: 1000 }, 'plain')
+  await using nameless = quietClient(withoutLogin, 'nameless')
+  await using known = quietClient(locked.client, 'known')
+  await assert.rejects(plain.admin.listTopics(), { code: 'BROKER_UNREACHABLE' })
+  await assert.rejects(nameless.admin.listTopics(), { code: 'SASL_AUTHENTICATION_FAILED' })
+  await assert.rejects(known.admin.deleteTopic(loadTopic), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+}

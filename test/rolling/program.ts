@@ -1,0 +1,127 @@
+/**
+ * A user's program, in a process of its own, with the SDK of any version. It catches no error and tries nothing again: whatever
+ * the SDK throws ends it, and so does a record that is missing or comes twice.
+ */
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import type * as Sdk from '../../src/app/sdk/index.ts'
+import type * as Streams from '../../src/app/streams/index.ts'
+import { type ProgramOrder, type ProgramStart, type Progress } from './load.ts'
+import { type Job } from './releases.ts'
+
+const start = JSON.parse(process.argv[2] ?? '') as ProgramStart
+const { name, root, life } = start
+const entry = (path: string): string => pathToFileURL(join(root, 'src/app', path)).href
+const { Client, serde } = (await import(entry('sdk/index.ts'))) as typeof Sdk
+
+const sendPauseMs = 100
+const reportMs = 200
+const keyCount = 6
+const texts = { key: serde.string, value: serde.string }
+const client = new Client({ ...start.client, clientId: name })
+const numbers = client.topic(start.topic, texts)
+const progress: Progress = { write: 0, read: 0, commit: 0, stream: 0, isWriting: false }
+const stopWriting = new AbortController()
+const closers: (() => Promise<void>)[] = []
+
+const jobs: Readonly<Record<Job, () => Promise<void>>> = { write, read, commit, stream }
+
+process.on('message', (order: ProgramOrder) => {
+  obey(order).catch((cause: unknown) => {
+    console.error(cause)
+    process.exit(1)
+  })
+})
+process.on('disconnect', () => process.exit(1))
+setInterval(() => process.send?.(progress), reportMs)
+
+async function obey(order: ProgramOrder): Promise<void> {
+  if (order === 'stop-writing') stopWriting.abort()
+  else if (order === 'close') {
+    for (const close of closers) await close()
+    await client.close()
+    process.exit(0)
+  } else await jobs[order]()
+}
+
+/** Each key gets the values `LIFE 1`, `LIFE 2` and so on. */
+async function write(): Promise<void> {
+  const producer = client.producer()
+  progress.isWriting = true
+  for (let number = 1; !stopWriting.signal.aborted; number += 1) {
+    const keys = Array.from({ length: keyCount }, (_, index) => `${name}-${index}`)
+    const value = `${life} ${number}`
+    await Promise.all(keys.map(async (key) => producer.send(numbers, { key, value })))
+    progress.write += keyCount
+    await pause(sendPauseMs)
+  }
+  progress.isWriting = false
+}
+
+async function read(): Promise<void> {
+  const follow = sequences('read')
+  for await (const record of client.consumer({ from: 'beginning' }).subscribe(numbers)) {
+    follow(record)
+    progress.read += 1
+  }
+}
+
+/** A later life of the program goes on where this one committed: the records of earlier lives must not come again. */
+async function commit(): Promise<void> {
+  const follow = sequences('commit')
+  const consumer = client.consumer({ group: `${name}-group`, from: 'beginning' })
+  for await (const batch of consumer.batches(numbers)) {
+    const records = [...batch]
+    records.forEach(follow)
+    if (!(await batch.commit())) throw new Error('commit: the member lost its partitions')
+    progress.commit += records.length
+  }
+}
+
+/** Counts the records of each key exactly once, and reads the counts as they grow. */
+async function stream(): Promise<void> {
+  const { StreamsApp, StreamsBuilder, topic } = (await import(
+    entry('streams/index.ts')
+  )) as typeof Streams
+  const counts = `${name}-counts`
+  await client.admin.createTopic(counts, { partitions: 1, ifNotExists: true })
+  const builder = new StreamsBuilder()
+  builder
+    .stream(topic(start.topic, texts))
+    .groupByKey()
+    .count({ store: 'counts' })
+    .toStream()
+    .mapValues((count) => `all ${count}`, { value: serde.string })
+    .to(topic(counts, texts))
+  const app = new StreamsApp(client, builder.build(), {
+    applicationId: `${name}-app`,
+    guarantee: 'exactly-once',
+    commitIntervalMs: 500,
+    stateDir: join(start.dir, name),
+  })
+  closers.push(async () => app.close())
+  await app.start()
+  const check = async (): Promise<void> => {
+    const follow = sequences('stream')
+    const consumer = client.consumer({ from: 'beginning', isolation: 'committed' })
+    for await (const record of consumer.subscribe(client.topic(counts, texts))) {
+      follow(record)
+      progress.stream += 1
+    }
+  }
+  await Promise.all([app.finished, check()])
+}
+
+/** Returns a function that throws unless the numbers of each key and life come as 1, 2, 3. */
+function sequences(job: Job): (record: { readonly key?: unknown; readonly value: string }) => void {
+  const lasts = new Map<string, number>()
+  return ({ key, value }) => {
+    const [of = '', number = ''] = value.split(' ')
+    const sequence = `${String(key)} of life ${of}`
+    const last = lasts.get(sequence) ?? 0
+    if (Number(number) !== last + 1)
+      throw new Error(`${job}: ${sequence} has ${number} after ${last}`)
+    lasts.set(sequence, last + 1)
+  }
+}

@@ -1,0 +1,64 @@
+/** The cluster of a walk, and the wait between one node and the next. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
+import { type Client } from '../../src/app/sdk/client.ts'
+import { quietClient } from '../chaos/clients/quiet-client.ts'
+import { until } from '../chaos/until.ts'
+import { Load } from './load.ts'
+import { type Build, commandOf } from './releases.ts'
+
+export interface Scene {
+  /** A folder for the walk's own files. */
+  readonly parent: string
+  /** The folder of the cluster. */
+  readonly dir: string
+  readonly cluster: LocalCluster
+  readonly client: Client
+  readonly load: Load
+}
+
+const wholeMsMax = 90_000
+
+/** Has a build make a cluster of three brokers, and walks. A walk that fails leaves the logs of the nodes, and says where. */
+export async function onCluster<T>(
+  { build, isSplit }: { readonly build: Build; readonly isSplit: boolean },
+  walk: (scene: Scene) => Promise<T>,
+): Promise<T> {
+  const parent = await mkdtemp(join(tmpdir(), 'sluice-rolling-'))
+  const dir = join(parent, 'cluster')
+  const cluster = new LocalCluster(dir)
+  let result: T
+  try {
+    await commandOf(build, [
+      ...['cluster', 'up', '--dir', dir, '--nodes', '3', '--ports', 'auto'],
+      ...(isSplit ? ['--split-roles'] : []),
+      ...build.set.flatMap((setting) => ['--set', setting]),
+    ])
+    await using client = quietClient({ bootstrap: (await cluster.status()).bootstrap }, 'operator')
+    using load = new Load(parent)
+    result = await walk({ parent, dir, cluster, client, load })
+  } catch (cause) {
+    await cluster.down().catch(() => undefined)
+    throw new Error(`${String(cause)}\nThe logs of the nodes are in ${dir}`, { cause })
+  }
+  await cluster.wipe()
+  await rm(parent, { recursive: true, force: true })
+  return result
+}
+
+/** Waits until every broker serves and every replica is in sync. Rejects at once when a node has ended. */
+export async function awaitWhole(cluster: LocalCluster, { admin }: Client): Promise<void> {
+  await until('every broker serves and every replica is in sync', wholeMsMax, async () => {
+    const ended = (await cluster.status()).nodes.find(({ state }) => state !== 'running')
+    if (ended !== undefined)
+      throw new Error(`node ${ended.id} has ended: see ${ended.dir}/node.log`)
+    const { brokers, topics } = await admin.describeCluster({ topics: 'all', timeoutMs: 5000 })
+    const partitions = topics.flatMap((topic) => topic.partitions)
+    const isWhole =
+      brokers.every(({ isFenced }) => !isFenced) &&
+      partitions.every(({ isr, replicas }) => isr.length === replicas.length)
+    return isWhole || undefined
+  })
+}

@@ -1,0 +1,139 @@
+/**
+ * One walk: a cluster of an older version becomes this one node by node, goes back, and comes again, while programs of all
+ * versions work. Then its features are raised, and the programs are upgraded too. It rejects at the first thing that is wrong.
+ */
+import assert from 'node:assert/strict'
+import { type Client } from '../../src/app/sdk/client.ts'
+import { metadataVersionMax } from '../../src/core/metadata/features.ts'
+import { SluiceError } from '../../src/engine/client/errors.ts'
+import { until } from '../chaos/until.ts'
+import { loadTopic } from './load.ts'
+import { nextNode } from './orders.ts'
+import { type Build, commandOf, thisBuild } from './releases.ts'
+import { awaitWhole, onCluster, type Scene } from './scene.ts'
+
+export interface UpgradeWalk {
+  readonly from: Build
+  /** See `orders.ts`. */
+  readonly order: string
+  /** A program runs for each of them. */
+  readonly programs: readonly Build[]
+  /** Without it the cluster only goes up once, and the programs stay as they are. */
+  readonly isWhole: boolean
+  readonly tell: (line: string) => void
+}
+
+type Walk = UpgradeWalk & Scene
+
+const answerMsMax = 60_000
+const newest = { 'metadata.version': metadataVersionMax }
+
+/** Resolves with the number of records. */
+export async function walkUpgrade(walk: UpgradeWalk): Promise<number> {
+  const shape = { build: walk.from, isSplit: walk.order.includes('b') }
+  return onCluster(shape, async (scene) => steps({ ...walk, ...scene }))
+}
+
+async function steps(walk: Walk): Promise<number> {
+  const { from, programs, isWhole, cluster, client, load, tell } = walk
+  const { bootstrap } = await cluster.status()
+  const work = async (sdkOf: (build: Build) => Build): Promise<void> => {
+    for (const build of programs)
+      await load.start({ name: build.name, root: sdkOf(build).root, client: { bootstrap } })
+  }
+  /** Gives the programs all jobs that they and nodes of this build can do. */
+  const begin = async (nodes: Build): Promise<void> => {
+    for (const { name, jobs } of programs)
+      load.begin(
+        name,
+        jobs.filter((job) => nodes.jobs.includes(job)),
+      )
+    await load.goesOn()
+  }
+  await client.admin.createTopic(loadTopic, { partitions: 3, replicationFactor: 3 })
+  await work((build) => build)
+  await begin(from)
+  await roll(walk, { to: thisBuild, triesToRaise: true })
+  if (isWhole) {
+    await useWhatIsNew(client)
+    await roll(walk, { to: from, killsFirst: true })
+    await roll(walk, { to: thisBuild, killsFirst: true })
+  }
+  const raised = await commandOf(thisBuild, [
+    'features',
+    'upgrade',
+    '--bootstrap',
+    bootstrap,
+    '--json',
+  ])
+  assert.partialDeepStrictEqual(JSON.parse(raised), newest)
+  tell(`  metadata.version is ${metadataVersionMax}`)
+  await begin(thisBuild)
+  const recordCount = await load.finish()
+  if (!isWhole) return recordCount
+  // The groups, stores and changelogs of the old programs go to programs of this version.
+  await work(() => thisBuild)
+  await begin(thisBuild)
+  return load.finish()
+}
+
+/** Gives each node the version `to`. With `killsFirst` the first one ends as in a crash, so the other version recovers its logs. */
+async function roll(
+  walk: Walk,
+  how: {
+    readonly to: Build
+    readonly killsFirst?: true
+    readonly triesToRaise?: true
+  },
+): Promise<void> {
+  const { order, dir, cluster, client, load, tell } = walk
+  let { nodes: left } = await cluster.status()
+  const done: number[] = []
+  for (const letter of order) {
+    const node = nextNode(letter, left, await activeController(client))
+    assert(node !== undefined, `no node is left for the letter ${letter}`)
+    left = left.filter((other) => other !== node)
+    const isInTheWay = how.triesToRaise === true && left.length === 0
+    if (isInTheWay) await refusesToRaise(walk, node.id, await activeController(client))
+    if (how.killsFirst === true && done.length === 0) await cluster.kill(node.id)
+    else await cluster.stop(node.id)
+    if (isInTheWay) await refusesToRaise(walk, node.id, await activeController(client, node.id))
+    await commandOf(how.to, ['cluster', 'start', String(node.id), '--dir', dir])
+    await awaitWhole(cluster, client)
+    await load.goesOn()
+    done.push(node.id)
+  }
+  tell(`  nodes ${done.join(', ')} run ${how.to.name}`)
+}
+
+async function activeController({ admin }: Client, stoppedId?: number): Promise<number> {
+  return until('a controller is active', answerMsMax, async () => {
+    const { leaderId } = await admin.describeQuorum()
+    return leaderId === stoppedId ? undefined : leaderId
+  })
+}
+
+/** One node is still old, running or not. A controller of this version names it; an old one does not know the level. */
+async function refusesToRaise(
+  { client, tell }: Walk,
+  oldId: number,
+  activeId: number,
+): Promise<void> {
+  const refusal: unknown = await client.admin
+    .updateFeatures(newest)
+    .catch((cause: unknown) => cause)
+  assert(refusal instanceof SluiceError, `the level was raised while node ${oldId} is old`)
+  tell(`  refused: ${refusal.message.split('\n')[0] ?? ''}`)
+  if (activeId !== oldId)
+    assert.match(refusal.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
+}
+
+/** Before the features are raised, everything that is new is refused, or is nothing that old nodes stumble over. */
+async function useWhatIsNew({ admin }: Client): Promise<void> {
+  await admin.createTopic('made-by-new', { config: { 'segment.jitter.ms': '5' } })
+  await admin.createTopic('deleted-by-new')
+  await admin.deleteTopic('deleted-by-new')
+  await assert.rejects(admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 }), {
+    code: 'UNSUPPORTED_VERSION',
+  })
+}
