@@ -10,6 +10,7 @@ export const scenarios = {
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
+  later: async () => (await import('./later/run-later-seed.ts')).runLaterSeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>
 
 export type Scenario = keyof typeof scenarios

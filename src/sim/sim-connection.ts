@@ -269,7 +269,8 @@ export class SimConnection {
     this.#serving.set(id, controller)
     const hello = this.#to.hello
     const context = {
-      principal: anonymous,
+      // There are no logins here: a client whose id is `User:ann` counts as that user.
+      principal: hello.clientId.startsWith('User:') ? hello.clientId : anonymous,
       listener: server.options.endpoint.listener,
       clientId: hello.clientId,
       peer: this.#clientHost,

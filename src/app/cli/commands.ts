@@ -44,6 +44,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'groups of consumers, their lag and offsets',
     load: async () => import('./group.ts'),
   },
+  queue: {
+    summary: 'records that wait for their time, and dead letters',
+    load: async () => import('./queue.ts'),
+  },
   user: { summary: 'users who can log in', load: async () => import('./user.ts') },
   acl: { summary: 'who may do what', load: async () => import('./acl.ts') },
   cert: {

@@ -10,6 +10,7 @@ import { compressionNames, type CompressionName } from '../../core/record/compre
 import { SluiceError } from '../../engine/client/errors.ts'
 import { serde } from '../../engine/client/serde.ts'
 import { type Producer } from '../../engine/client/producer.ts'
+import { type ProducerRecord } from '../../engine/client/records.ts'
 import { type TopicHandle } from '../../engine/client/topic-handle.ts'
 import { AckedLog } from './acked-log.ts'
 import { withClient } from './connect.ts'
@@ -19,7 +20,8 @@ import { type RecordToSend } from './json-record.ts'
 import { type InputRecord, RecordInput, type RecordOptions } from './record-input.ts'
 import { checkInputs } from './record-lines.ts'
 import { requireTopic, rulesOf, type TopicRules } from './topic-rules.ts'
-import { collect, Shell, wholeNumber } from './shell.ts'
+import { collect, durationMs, Shell, wholeNumber } from './shell.ts'
+import { instantOf } from './times.ts'
 
 interface ProduceOptions extends RecordOptions {
   readonly acks: string
@@ -27,6 +29,8 @@ interface ProduceOptions extends RecordOptions {
   readonly rate?: string
   readonly ackedLog?: string
   readonly transactionalId?: string
+  readonly delay?: string
+  readonly at?: string
 }
 
 /** The parts of one run of the command. */
@@ -36,12 +40,16 @@ interface ProduceCommand {
   readonly topic: TopicHandle<Uint8Array | undefined, Uint8Array | undefined>
   readonly report: ProduceReport
   readonly input: RecordInput
+  /** When records are due; empty for records that are not for later. */
+  readonly due: Due
   readonly ackedLog: AckedLog | undefined
   /** Asks for the topic's rules once, when a record first needs them. */
   readonly rules: () => Promise<TopicRules>
   /** Aborted when no more records are to be sent. */
   readonly stop: AbortSignal
 }
+
+type Due = Pick<ProducerRecord<unknown, unknown>, 'delayMs' | 'deliverAtMs'>
 
 /** A run whose input has ended. */
 interface Finished extends Pick<ProduceCommand, 'shell' | 'report' | 'ackedLog'> {
@@ -64,6 +72,7 @@ Examples:
   echo 'ann:-' | sluice produce users --key-separator : --null-marker -     deletes the key of a compacted topic
   sluice produce orders a.txt b.txt --compression zstd --rate 1000
   sluice consume orders --format json > dump; sluice produce copy --format json dump
+  echo 'call ann' | sluice produce reminders --delay 10m     until then: sluice queue list reminders
   sluice produce pictures --format file a.png b.png
   sluice produce orders orders.txt --transactional-id import-7     all of the file, or nothing
   seq 100000 | sluice produce numbers --acked-log acked.txt     lines: partition offset line-number`
@@ -90,6 +99,8 @@ export function addCommand(program: Command): void {
         .choices([...compressionNames])
         .default('none'),
     )
+    .option('--delay <duration>', 'the records appear in the topic so much later: 30s, 10m, 7d')
+    .option('--at <time>', 'they appear at this time: 2030-01-31T08:00+01:00, UTC without a zone')
     .option('--rate <records-per-second>', 'not faster than this')
     .option('--acked-log <file>', 'append a line for every acknowledged record')
     .option('--transactional-id <id>', 'all records in one transaction: they count together or not')
@@ -122,6 +133,7 @@ async function produce(
   if (options.acks !== 'all' && transactionalId !== undefined)
     throw new CommandError('USAGE', '--transactional-id needs --acks all.')
   const input = new RecordInput(options)
+  const due = dueOf(options)
   await checkInputs(files)
   shell.catchInterrupt()
   const report = new ProduceReport(shell.options.timeoutMs, { isMixed: options.format === 'json' })
@@ -142,7 +154,17 @@ async function produce(
     })
     let asked: Promise<TopicRules> | undefined
     const rules = async (): Promise<TopicRules> => (asked ??= rulesOf(client, name))
-    const run: ProduceCommand = { shell, producer, topic, report, input, ackedLog, rules, stop }
+    const run: ProduceCommand = {
+      shell,
+      producer,
+      topic,
+      report,
+      input,
+      due,
+      ackedLog,
+      rules,
+      stop,
+    }
     const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> =>
       sendAndSettle({ ...run, producer: writer }, input.read(files, stop), perSecond)
     const failure = await (transactionalId === undefined
@@ -249,7 +271,9 @@ function keyless({ topic }: ProduceCommand): SluiceError {
 }
 
 /** Remarks on records that were sent but are probably not what the user wants. */
-async function remarkOn({ shell, input, report, rules }: ProduceCommand): Promise<void> {
+async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): Promise<void> {
+  if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
+    shell.note(`${new Date(due.deliverAtMs).toISOString()} is over: the records appear at once.`)
   for (const remark of input.remarks()) shell.note(remark)
   const { oldestMs } = input
   if (oldestMs === undefined || report.sentCount === 0) return
@@ -263,10 +287,10 @@ async function remarkOn({ shell, input, report, rules }: ProduceCommand): Promis
 function send(run: ProduceCommand, number: number, record: RecordToSend): void {
   const sentAtMs = performance.now()
   run.report.sent()
-  run.producer.send(run.topic, record).then(
+  run.producer.send(run.topic, isLater(run) ? { ...record, ...run.due } : record).then(
     (placed) => {
       run.report.acknowledged(performance.now() - sentAtMs)
-      run.ackedLog?.write(`${placed.partition} ${placed.offset} ${number}`)
+      run.ackedLog?.write(`${placed.partition} ${placed.scheduleId ?? placed.offset} ${number}`)
     },
     (cause: unknown) => {
       run.report.failed(cause, { line: number, latencyMs: performance.now() - sentAtMs })
@@ -289,6 +313,24 @@ function finish({ shell, report, ackedLog, failure }: Finished): void {
   }
   if (lost !== undefined && !shell.options.json) shell.note(lost.message)
   throw first
+}
+
+function dueOf({ delay, at, acks }: ProduceOptions): Due {
+  if (delay === undefined && at === undefined) return {}
+  if (acks !== 'all') throw new CommandError('USAGE', '--delay and --at need --acks all.')
+  if (delay !== undefined && at !== undefined)
+    throw new CommandError('USAGE', 'Records are due after --delay or --at a time, not both.')
+  if (delay !== undefined) return { delayMs: durationMs(delay, '--delay') }
+  const deliverAtMs = instantOf(at ?? '')
+  if (deliverAtMs !== undefined) return { deliverAtMs }
+  throw new CommandError(
+    'USAGE',
+    `--at takes a time such as 2030-01-31T08:00+01:00, not '${at ?? ''}'.`,
+  )
+}
+
+function isLater({ due }: Pick<ProduceCommand, 'due'>): boolean {
+  return due.delayMs !== undefined || due.deliverAtMs !== undefined
 }
 
 function acksOf(text: string): Acks {

@@ -117,10 +117,10 @@ function emphasized(text: string): string {
   return styleText('bold', text, { stream: process.stdout })
 }
 
-/** Milliseconds of `500ms`, `30s`, `5m`, or of a plain number. */
+/** Milliseconds of `500ms`, `30s`, `5m`, `2h`, `7d`, or of a plain number. */
 export function durationMs(text: string, what: string): number {
-  const [, digits = '', unit = 'ms'] = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text) ?? []
-  const factor = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }[unit]
+  const [, digits = '', unit = 'ms'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
+  const factor = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }[unit]
   if (digits === '' || factor === undefined)
     throw new CommandError('USAGE', `${what} takes a duration such as 500ms or 30s, not '${text}'.`)
   const ms = Number(digits) * factor

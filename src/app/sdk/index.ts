@@ -61,8 +61,10 @@ export { type Producer } from '../../engine/client/producer.ts'
 export {
   type CallOptions,
   type HeadersInput,
+  type LaterRecord,
   type ProducerOptions,
   type ProducerRecord,
+  type ScheduledResult,
   type SendResult,
 } from '../../engine/client/records.ts'
 export {
@@ -77,6 +79,19 @@ export {
   type QuotaOwner,
   type Quotas,
 } from '../../engine/client/quota-admin.ts'
+export {
+  type ChangeOptions,
+  type ScheduledAdmin,
+  type ScheduledCounts,
+  type ScheduledRecord,
+} from '../../engine/client/scheduled-admin.ts'
+export {
+  type DeadLetter,
+  type DeadLetterAdmin,
+  type DeadLetterChoice,
+  type DeadLetterList,
+  type RetriedLetters,
+} from '../../engine/client/dead-letter-admin.ts'
 export { type Transaction } from '../../engine/client/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'

@@ -5,6 +5,8 @@
 import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ErrorCode, type ItemError, type Outcome } from '../api/error-code.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
+import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Acl, type AskedOperation, clusterName, type Resource } from '../security/acl.ts'
 import { type Authorizer } from './authorizer.ts'
 
@@ -77,6 +79,8 @@ const deeds: { readonly [A in ApiName]?: DeedsOf<A> } = {
     partitions.map(({ topicId, partition, before }) =>
       onTopic('delete', nameOf(topicId) ?? topicId, `partition ${partition} before ${before}`),
     ),
+  'change-scheduled': ({ partition, action, ids, topic = scheduledTopic }) =>
+    ids.map((id) => onTopic('delete', topic, `${action} ${scheduleIdOf(partition, id)}`)),
   'delete-groups': ({ groupIds }) =>
     groupIds.map((name) => ({ operation: 'delete', resource: { type: 'group', name } })),
   'delete-offsets': ({ groupId: name }) => [

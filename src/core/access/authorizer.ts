@@ -6,6 +6,7 @@
 import { type TopicId } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { type ErrorCode, refuse, type Refusal } from '../api/error-code.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import {
   type Acl,
@@ -115,6 +116,12 @@ export class Access {
 
   /** Why the caller may not do something; undefined when it may. */
   refusal(operation: AskedOperation, resource: Resource): Refusal | undefined {
+    if (resource.name === scheduledTopic && resource.type === 'topic') {
+      if (this.#mayPassThrough(operation, resource)) return undefined
+      // It has the records of all topics: reading it takes the right with which one could grant oneself all others.
+      const refusal = this.refusal('alter', { type: 'cluster', name: clusterName })
+      if (operation === 'read' && refusal !== undefined) return refusal
+    }
     const verdict = this.#index.decide(this.caller, operation, resource)
     if (verdict === 'allowed') return undefined
     if (verdict === 'none' && this.#options.allowsUnlisted) return undefined
@@ -147,8 +154,17 @@ export class Access {
   /** Why the caller may not have a topic made by using it; undefined when it may, or the topic is there. */
   refusalToCreate(name: string): Refusal | undefined {
     if (this.#options.image().topicIds.has(name)) return undefined
+    if (name === scheduledTopic) return this.refusal('write', { type: 'topic', name })
     const onCluster = this.refusal('create', { type: 'cluster', name: clusterName })
     return onCluster && this.refusal('create', { type: 'topic', name })
+  }
+
+  /** Records for later need no right on `__scheduled`, only that on their own topic, which its leader checks. */
+  #mayPassThrough(operation: AskedOperation, resource: Resource): boolean {
+    if (operation !== 'write' && operation !== 'describe') return false
+    return (
+      this.maySome(operation, 'topic') && !this.#index.forbids(this.caller, operation, resource)
+    )
   }
 }
 

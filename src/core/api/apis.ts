@@ -45,6 +45,7 @@ import {
 import { alterReassignments, listReassignments } from './reassignments.ts'
 import { registerBroker, unregisterBroker } from './register-broker.ts'
 import { replicaFetch } from './replica-fetch.ts'
+import { changeScheduled, listScheduled } from './scheduled.ts'
 import {
   alterUsers,
   checkRights,
@@ -93,6 +94,8 @@ export const apis = {
   'list-transactions': listTransactions,
   'abort-transaction': abortTransaction,
   'write-transaction-markers': writeTransactionMarkers,
+  'list-scheduled': listScheduled,
+  'change-scheduled': changeScheduled,
   'replica-fetch': replicaFetch,
   metadata,
   'create-topics': createTopics,

@@ -6,7 +6,14 @@ export const offsetsTopic = '__consumer_offsets'
 /** Keeps transactions. */
 export const transactionsTopic = '__transaction_state'
 
-const internalTopics: ReadonlySet<string> = new Set([offsetsTopic, transactionsTopic])
+/** Keeps records for later. Producers write to it too, but the broker makes its own records of theirs. */
+export const scheduledTopic = '__scheduled'
+
+const internalTopics: ReadonlySet<string> = new Set([
+  offsetsTopic,
+  transactionsTopic,
+  scheduledTopic,
+])
 
 /** Whether clients may only read a topic of this name. */
 export function isInternalTopic(name: string): boolean {

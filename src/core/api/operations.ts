@@ -27,6 +27,7 @@ export type ServiceName =
   | 'Log'
   | 'Groups'
   | 'Transactions'
+  | 'Scheduled'
   | 'Replication'
   | 'Cluster'
   | 'Quorum'
@@ -93,6 +94,9 @@ const operations = {
   },
   'abort-transaction': { service: 'Transactions', answeredBy: 'transaction-coordinator' },
   'write-transaction-markers': { service: 'Transactions', answeredBy: 'partition-leader' },
+
+  'list-scheduled': { service: 'Scheduled', answeredBy: 'partition-leader', isRead: true },
+  'change-scheduled': { service: 'Scheduled', answeredBy: 'partition-leader' },
 
   'replica-fetch': { service: 'Replication', answeredBy: 'partition-leader' },
 

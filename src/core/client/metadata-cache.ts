@@ -69,6 +69,11 @@ export class MetadataCache {
     return this.#topics.get(name)?.value
   }
 
+  /** The metadata offset of the answer that `topic` is from; 0 without one. */
+  offsetOf(name: string): number {
+    return this.#topics.get(name)?.at ?? 0
+  }
+
   /** Nobody uses the topic any more: it is not asked for again. */
   forget(name: string): void {
     this.#topics.delete(name)

@@ -10,6 +10,7 @@
  * Invariants: batches leave in the order they were opened, retries first; a run is contiguous in one chunk;
  * runs are in flight to one broker at a time; an empty queue holds no memory.
  */
+import { type Due } from '../api/scheduled.ts'
 import { assert, present } from '../../base/assert.ts'
 import { type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { BatchWriter, type RecordHeader } from '../record/batch-writer.ts'
@@ -45,6 +46,8 @@ export interface RecordInput {
   readonly timestampMs: number
   /** `recordBytesMax` of the record. The caller computes it once: it is a good part of what a small record costs. */
   readonly bytesMax: number
+  /** Set on a record for later until the producer has readdressed it to `__scheduled`. */
+  readonly due?: Due | undefined
 }
 
 /** Consecutive batches of one partition and their bytes. */

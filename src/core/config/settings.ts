@@ -6,6 +6,7 @@ import { accessSettings } from './access-settings.ts'
 import { boolean, choice, int, list, number, text, type ValuesOf } from './define.ts'
 import { httpSettings } from './http-settings.ts'
 import { securitySettings } from './security-settings.ts'
+import { scheduleSettings } from './schedule-settings.ts'
 import { throttleSettings } from './throttle-settings.ts'
 import { type SettingValue } from './value.ts'
 
@@ -263,6 +264,7 @@ export const settings = {
     { min: 1024, also: -1 },
   ),
   ...throttleSettings,
+  ...scheduleSettings,
   'log.dir.ballast.bytes': int(
     'static',
     16 * mib,

@@ -58,6 +58,13 @@ export class AclIndex {
     return hasEntries ? 'denied' : 'none'
   }
 
+  /** Whether an entry forbids it: `decide` also denies what no entry allows. */
+  forbids(caller: Caller, operation: AskedOperation, { type, name }: Resource): boolean {
+    return this.#about(type, name)
+      .flat()
+      .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
+  }
+
   /** An entry that allows the caller to do something. */
   allowing(caller: Caller, operation: AskedOperation, { type, name }: Resource): Acl | undefined {
     return this.#about(type, name)

@@ -21,6 +21,7 @@ import { type Bell } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
+import { type Schedules } from '../schedule/schedules.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type Enlist } from '../term/enlist.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
@@ -28,6 +29,7 @@ import { ControllerLink } from './controller-link.ts'
 import { CopyThrottle } from './copy-throttle.ts'
 import { IsrChanges } from './isr-changes.ts'
 import { enlist } from './enlist.ts'
+import { makeSchedules } from './make-schedules.ts'
 import { PeerLinks } from './peer-links.ts'
 import { Peers } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
@@ -59,6 +61,7 @@ export interface BrokerParts extends Ground, Leading, FollowingParts {
   readonly repacker: Repacker
   readonly times: TimeLookup
   readonly producerIds: ProducerIds
+  readonly schedules: Schedules
   /** The leader of the metadata quorum, as far as this node knows. */
   readonly leadership: () => Leadership
   /** Rings when `leadership` changed. */
@@ -122,7 +125,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
   const controllerMoved = quorum.leadershipChanged
   const enlistHere: Enlist = async (request, deadlineAtMs) =>
     enlist({ clock: ports.clock, ...ground }, request, deadlineAtMs)
-  return {
+  const parts: Omit<BrokerParts, 'schedules'> = {
     ...ground,
     ...leading,
     ...makeFollowing(options, ground, leading),
@@ -142,6 +145,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
     controllerMoved,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
+  return { ...parts, schedules: makeSchedules(parts, options.authorizer) }
 }
 
 function makeGround(options: OpenBroker): Ground {

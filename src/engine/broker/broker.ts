@@ -15,6 +15,7 @@ import { Compactions } from '../partitions/compactions.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { keepUp } from '../partitions/log-upkeep.ts'
 import { machineLog } from '../partitions/machine-log.ts'
+import { type Metric } from '../ports/telemetry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Coordinator } from '../term/coordinator.ts'
 import { type MachinePlan } from '../term/seat.ts'
@@ -164,6 +165,11 @@ export class Broker {
     return groupProgress(this.#parts, this.#parts.groups)
   }
 
+  /** Metrics of the records for later whose partitions this broker leads. */
+  scheduleMetrics(): readonly Metric[] {
+    return this.#parts.schedules.metrics()
+  }
+
   /** The replicas hosted here, for the simulator's checks and for tools. */
   hosted(): Iterable<HostedPartition> {
     return this.#parts.partitions.all()
@@ -273,6 +279,7 @@ export class Broker {
     const { standing, replicas } = this.#parts
     await standing.changed.until(() => standing.isServing(), { signal })
     await replicas.removeStrays(this.#options.settings['file.delete.delay.ms'], signal)
+    if (!signal.aborted) await this.#parts.schedules.removeStrays(this.#options.directories.paths())
   }
 }
 

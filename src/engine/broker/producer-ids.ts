@@ -37,7 +37,7 @@ export class ProducerIds {
   }
 
   /** A producer id that nobody has. */
-  async take(context: RequestContext): Promise<Outcome<number>> {
+  async take(context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>): Promise<Outcome<number>> {
     const { clock, controllerMoved } = this.#parts
     for (;;) {
       if (this.#next < this.#end) return { ok: true, value: this.#next++ }

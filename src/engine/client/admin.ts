@@ -32,6 +32,7 @@ import { untilAnswered } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { errorOfRefusal, SluiceError } from './errors.ts'
+import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { askDeletions, type Deletion } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminParts } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
@@ -40,6 +41,7 @@ import { refuseForeign } from './option-names.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from './records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
+import { ScheduledAdmin, ScheduledCalls } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type NamedPlace, type NamedTopic, nameOf, placeOf } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
@@ -71,6 +73,10 @@ export class Admin {
   readonly users: UserAdmin
   /** What users, client ids and addresses may use of each broker. */
   readonly quotas: QuotaAdmin
+  /** Records that wait for their time. */
+  readonly scheduled: ScheduledAdmin
+  /** Records that were set aside, with a way back. */
+  readonly deadLetters: DeadLetterAdmin
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
 
@@ -81,6 +87,9 @@ export class Admin {
     this.acls = new AclAdmin(cluster, timeoutMs)
     this.users = new UserAdmin(cluster, timeoutMs)
     this.quotas = new QuotaAdmin(cluster, timeoutMs)
+    const scheduled = new ScheduledCalls(cluster, timeoutMs)
+    this.scheduled = new ScheduledAdmin(scheduled)
+    this.deadLetters = new DeadLetterAdmin(cluster, scheduled, timeoutMs)
     this.transactions = new TransactionAdmin(cluster, timeoutMs)
     const listOffsets: GroupAdminParts['listOffsets'] = async (...call) => this.listOffsets(...call)
     this.groups = new GroupAdmin({ cluster, timeoutMs, listOffsets })

@@ -3,6 +3,7 @@
  * coordinator. What was refused for a passing reason is asked again until the deadline. So is a change whose answer
  * was lost, where a second try does no harm (`isRepeatable`); else the error says that it may have happened (`outcome`).
  */
+import { type TopicDescription } from '../../core/api/metadata.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../core/api/error-code.ts'
 import { operationOf, type AnyBrokerApi } from '../../core/api/operations.ts'
@@ -90,6 +91,19 @@ async function askInTurn<A extends AnyBrokerApi>(
     await sleep(clock, pauseMs, deadline.signal)
     cluster.refreshSoon()
   }
+}
+
+/** The topic of a name; undefined when there is none. Asking does not have it made. */
+export async function existingTopic(
+  cluster: ClusterView,
+  name: string,
+  deadline: Deadline,
+): Promise<TopicDescription | undefined> {
+  const request = { topics: [name], createsNothing: true } as const
+  const [topic] = (await askAnyBroker(cluster, 'metadata', request, { deadline })).topics
+  if (topic?.error === undefined) return topic
+  if (topic.error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined
+  throw new SluiceError(topic.error.code, topic.error.message)
 }
 
 type BrokerAnswer<T> =

@@ -5,6 +5,7 @@ import { type RecordInput } from '../../core/client/partition-queue.ts'
 import { recordBytesMax, type RecordHeader } from '../../core/record/batch-writer.ts'
 import { inflatedBytesMax } from '../../core/record/compression.ts'
 import { SluiceError } from './errors.ts'
+import { dueOf } from './later.ts'
 import { type HeadersInput, type ProducerRecord } from './records.ts'
 import { type TopicHandle } from './topic-handle.ts'
 
@@ -51,6 +52,8 @@ export function encodeRecord<K, V>(
     headers: list,
     timestampMs: timestampMs ?? wallMs,
     bytesMax,
+    due:
+      record.delayMs === undefined && record.deliverAtMs === undefined ? undefined : dueOf(record),
   }
 }
 

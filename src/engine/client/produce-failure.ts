@@ -3,6 +3,7 @@
  * that users see.
  */
 import { isRetriable, outcomeOf, type ErrorCode } from '../../core/api/error-code.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type PartitionQueue, type PendingBatch } from '../../core/client/partition-queue.ts'
 import { wantsMetadata } from '../../core/client/retry-policy.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
@@ -46,7 +47,7 @@ export const sequenceCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailu
 ])
 
 /** Refusals that may be the fault of one record: the others of its batch are sent without it. */
-export const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code']>([
+const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code']>([
   'CORRUPT_MESSAGE',
   'INVALID_RECORD',
   'INVALID_TIMESTAMP',
@@ -54,6 +55,12 @@ export const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure
   'RECORD_LIST_TOO_LARGE',
   'UNSUPPORTED_COMPRESSION_TYPE',
 ])
+
+/** Whether one record may be why its batch was refused. Records for later share batches, whatever their topics. */
+export function mayBeOfRecord(queue: PartitionQueue<Delivery>, { code }: SendFailure): boolean {
+  if (code === 'TOPIC_AUTHORIZATION_FAILED') return queue.topic === scheduledTopic
+  return recordCodes.has(code)
+}
 
 /** A partition as people write it. */
 export function nameOf(queue: PartitionQueue<Delivery>): string {

@@ -37,8 +37,8 @@ import {
   failureOf,
   failureOfCode,
   gap,
+  mayBeOfRecord,
   nameOf,
-  recordCodes,
   sequenceCodes,
 } from './produce-failure.ts'
 import { type FullProducerOptions } from './records.ts'
@@ -318,7 +318,7 @@ export class ProduceSender {
     const nowMs = clock.nowMs()
     const first = present(run.batches[0], 'a run with a batch')
     const isProven = failure.code !== 'CORRUPT_MESSAGE' || run.queue.failureCount >= corruptTriesMax
-    const isOfRecord = recordCodes.has(failure.code) && isProven
+    const isOfRecord = mayBeOfRecord(run.queue, failure) && isProven
     if (isOfRecord && !this.#isStopped) {
       const isTooLarge = failure.code.endsWith('_TOO_LARGE')
       if (this.accumulator.cut(run, { isTooLarge, nowMs })) return

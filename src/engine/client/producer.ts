@@ -12,13 +12,16 @@ import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.ts'
 import { partlyDone, partlyRefused, SluiceError, sluiceErrorOf } from './errors.ts'
+import { LaterRecords } from './later.ts'
 import { OldRecords } from './old-records.ts'
 import { type ConfirmRight, ProduceSender } from './produce-sender.ts'
 import {
   type CallOptions,
   type FullProducerOptions,
+  type LaterRecord,
   type NotInferred,
   type ProducerRecord,
+  type ScheduledResult,
   type SendResult,
 } from './records.ts'
 import { putterOf, type TakenCount } from './send-many.ts'
@@ -69,6 +72,7 @@ export class Producer {
   readonly #waiting: WaitingCalls
   readonly #why = (): unknown => this.#cluster.waits.reason()
   readonly #old: OldRecords
+  readonly #later: LaterRecords
   #turnBytes = 0
   #turnWallMs: number | undefined
   #isTurnDue = false
@@ -105,6 +109,7 @@ export class Producer {
       timeoutMs: options.deliveryTimeoutMs,
       onKnown: this.#admit.bind(this),
     })
+    this.#later = new LaterRecords(cluster, this.#lines, options)
     this.#lifecycle.spawn('admit', async (signal) => this.#admitAsRoomComes(signal))
   }
 
@@ -131,11 +136,22 @@ export class Producer {
   /**
    * Sends one record; resolves with its place when it is acknowledged. Calls of one turn of the
    * event loop share batches, so many sends may be under way at once. To a topic given by its name, keys
-   * and values are bytes or text.
+   * and values are bytes or text. With `deliverAtMs` or `delayMs` the record is for later: the call resolves when
+   * the cluster keeps it, with its `scheduleId`.
    *
    * @throws SluiceError as the class says; after `signal` aborts or `timeoutMs` (default
    * `deliveryTimeoutMs`) the record may still be written.
    */
+  send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
+    topic: TopicHandle<K, V> | string,
+    record: LaterRecord<NotInferred<K>, NotInferred<V>>,
+    options?: CallOptions,
+  ): Promise<ScheduledResult>
+  send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
+    topic: TopicHandle<K, V> | string,
+    record: ProducerRecord<NotInferred<K>, NotInferred<V>>,
+    options?: CallOptions,
+  ): Promise<SendResult>
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a record: async would add a second
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
@@ -361,7 +377,7 @@ export class Producer {
     this.#wait(line, { proceed, done: () => undefined, fail: delivery.reject, bytes, movedAtMs })
   }
 
-  /** False when there is no memory; a record that makes no sense rejects here and counts as handed over. */
+  /** False when there is no memory, or `__scheduled` is being looked up; a record that makes no sense rejects here and counts as handed over. */
   #append(
     queues: TopicQueues<Delivery>,
     input: RecordInput,
@@ -371,6 +387,10 @@ export class Producer {
     let partition: number | undefined
     try {
       partition = partitionFor(input.key, explicit, queues.name, queues.partitionCount)
+      if (input.due !== undefined) {
+        const to = this.#later.route({ topic: queues, partition, input, delivery }, input.due)
+        return to !== undefined && this.#append(to.topic, to.input, to.partition, to.delivery)
+      }
     } catch (cause) {
       this.#cluster.refreshSoon() // it may have been added just now
       if (delivery === undefined) throw cause
@@ -439,23 +459,11 @@ export class Producer {
     for (const call of line.waiting) {
       if (line.queues === undefined) return
       const bytesBefore = this.#turnBytes
-      const progress = this.#proceed(line, call, line.queues)
+      const progress = this.#lines.proceed(line, call, line.queues)
       if (this.#turnBytes !== bytesBefore) call.movedAtMs = nowMs
       if (progress === 'turn-over') this.#admitSoon()
       if (progress !== 'done') return
     }
-  }
-
-  #proceed(line: TopicLine, call: WaitingCall, queues: TopicQueues<Delivery>): Progress {
-    try {
-      const progress = call.proceed(queues)
-      if (progress !== 'done') return progress
-      call.done()
-    } catch (cause) {
-      call.fail(sluiceErrorOf(cause, `sending to ${line.name}`))
-    }
-    this.#lines.leave(line, call)
-    return 'done'
   }
 
   async #admitAsRoomComes(signal: AbortSignal): Promise<void> {
@@ -463,24 +471,8 @@ export class Producer {
     while (!signal.aborted) {
       await this.#sender.progressed.wait(this.#waiting.count > 0 ? { signal, timeout } : { signal })
       if (this.#waiting.count === 0) continue
-      this.#failLate()
+      this.#lines.failLate()
       this.#admit()
-    }
-  }
-
-  /** Fails calls that got no memory for as long as a record may take in all. */
-  #failLate(): void {
-    const limitMs = this.#options.deliveryTimeoutMs
-    const lateMs = this.#cluster.ports.clock.nowMs() - limitMs
-    for (const line of this.#lines.all()) {
-      for (const call of line.waiting) {
-        if (call.movedAtMs > lateMs) break
-        this.#lines.leave(line, call)
-        const cause = this.#cluster.waits.reason()
-        const because = cause === undefined ? '' : `: ${cause.message}`
-        const message = `no memory for records within ${limitMs} ms${because}`
-        call.fail(new SluiceError('TIMED_OUT', message, { cause }))
-      }
     }
   }
 

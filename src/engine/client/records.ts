@@ -23,14 +23,32 @@ export interface ProducerRecord<K, V> {
   readonly timestampMs?: number
   /** Overrides the choice by key. */
   readonly partition?: number
+  /**
+   * The record appears in its topic at this time, in ms since the Unix epoch, by the brokers' clocks; at once if that
+   * is over. The cluster keeps it until then. Without `timestampMs` it gets the time of its delivery.
+   */
+  readonly deliverAtMs?: number | undefined
+  /** As `deliverAtMs`: so many ms after the cluster took the record, whatever clocks do meanwhile. */
+  readonly delayMs?: number | undefined
 }
 
-/** Where a record was written. With acks=0 the offset is not known and -1. */
+/** A record to send for later. */
+export type LaterRecord<K, V> = ProducerRecord<K, V> &
+  ({ readonly deliverAtMs: number } | { readonly delayMs: number })
+
+/** Where a record was written. With acks=0, and for a record for later, the offset is not known and -1. */
 export interface SendResult {
   readonly partition: PartitionIndex
   readonly offset: Offset | -1
   /** The broker's time in ms since the Unix epoch, where the topic has `message.timestamp.type=LogAppendTime`. */
   readonly logAppendTimeMs?: number
+  /** Names a record for later, for `admin.scheduled.cancel`. */
+  readonly scheduleId?: string
+}
+
+/** A record for later is kept by the cluster. */
+export interface ScheduledResult extends SendResult {
+  readonly scheduleId: string
 }
 
 /** How a call may end early. */

@@ -3,16 +3,18 @@ import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
-import { type SluiceError, sluiceErrorOf } from './errors.ts'
+import { SluiceError, sluiceErrorOf } from './errors.ts'
 import { type ProduceSender } from './produce-sender.ts'
 import { awaitTopic } from './topic-lookup.ts'
-import { type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
+import { type Progress, type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
 
 /** A topic that a producer writes to. */
 export interface TopicLine {
   readonly name: string
   queues: TopicQueues<Delivery> | undefined
   isResolving: boolean
+  /** Why the topic was given up, and when. */
+  failure?: { readonly error: SluiceError; readonly atMs: number }
   /** In the order of the calls. */
   readonly waiting: Set<WaitingCall>
 }
@@ -21,7 +23,7 @@ interface TopicLinesParts {
   readonly sender: ProduceSender
   readonly waiting: WaitingCalls
   readonly lifecycle: Lifecycle
-  /** For how long a topic is looked for. */
+  /** For how long a topic is looked for, and a call waits for memory. */
   readonly timeoutMs: number
   /** Called when a topic is known or given up. */
   readonly onKnown: () => void
@@ -63,6 +65,35 @@ export class TopicLines {
     if (waiting.remove(line.waiting, call)) sender.progressed.ring()
   }
 
+  /** Lets a call that waits hand over what it can; one that is done, or fails, leaves its line. */
+  proceed(line: TopicLine, call: WaitingCall, queues: TopicQueues<Delivery>): Progress {
+    try {
+      const progress = call.proceed(queues)
+      if (progress !== 'done') return progress
+      call.done()
+    } catch (cause) {
+      call.fail(sluiceErrorOf(cause, `sending to ${line.name}`))
+    }
+    this.leave(line, call)
+    return 'done'
+  }
+
+  /** Fails calls that got no memory for as long as a record may take in all. */
+  failLate(): void {
+    const limitMs = this.#parts.timeoutMs
+    const lateMs = this.#cluster.ports.clock.nowMs() - limitMs
+    for (const line of this.#lines.values()) {
+      for (const call of line.waiting) {
+        if (call.movedAtMs > lateMs) break
+        this.leave(line, call)
+        const cause = this.#cluster.waits.reason()
+        const because = cause === undefined ? '' : `: ${cause.message}`
+        const message = `no memory for records within ${limitMs} ms${because}`
+        call.fail(new SluiceError('TIMED_OUT', message, { cause }))
+      }
+    }
+  }
+
   /** All calls that wait fail, and no topic is in use any more. */
   end(error: SluiceError): void {
     for (const line of this.#lines.values()) {
@@ -77,7 +108,9 @@ export class TopicLines {
       try {
         await this.#resolve(line, signal)
       } catch (cause) {
-        this.#fail(line, sluiceErrorOf(cause, `looking for topic ${line.name}`))
+        const error = sluiceErrorOf(cause, `looking for topic ${line.name}`)
+        line.failure = { error, atMs: this.#cluster.ports.clock.nowMs() }
+        this.#fail(line, error)
         this.#forget(line)
       } finally {
         line.isResolving = false

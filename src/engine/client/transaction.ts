@@ -13,8 +13,10 @@ import { SluiceError, errorOfRefusal, sluiceErrorOf } from './errors.ts'
 import { type TransactionalOffsets } from './group/transactional-offsets.ts'
 import {
   type CallOptions,
+  type LaterRecord,
   type NotInferred,
   type ProducerRecord,
+  type ScheduledResult,
   type SendResult,
 } from './records.ts'
 import { type TopicHandle } from './topic-handle.ts'
@@ -60,7 +62,17 @@ export class Transaction {
     return this.#isUsed
   }
 
-  /** As `Producer.send`; nobody but readers of uncommitted records sees it before the transaction commits. */
+  /** As `Producer.send`; nobody but readers of uncommitted records sees it before the transaction commits. A record for later comes only if it does. */
+  send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
+    topic: TopicHandle<K, V> | string,
+    record: LaterRecord<NotInferred<K>, NotInferred<V>>,
+    options?: CallOptions,
+  ): Promise<ScheduledResult>
+  send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
+    topic: TopicHandle<K, V> | string,
+    record: ProducerRecord<NotInferred<K>, NotInferred<V>>,
+    options?: CallOptions,
+  ): Promise<SendResult>
   async send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
     record: ProducerRecord<NotInferred<K>, NotInferred<V>>,

@@ -100,6 +100,7 @@ export async function brokerMetrics(
     ...partitionMetrics(hosted),
     ...topicMetrics(hosted),
     ...(await diskMetrics(broker, image)),
+    ...broker.scheduleMetrics(),
     ...groupMetrics(await broker.groupProgress()),
   ]
 }

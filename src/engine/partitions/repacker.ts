@@ -45,6 +45,8 @@ export interface RepackFor {
   readonly config: () => TopicConfig
   /** On the monotonic clock: after it nobody waits. */
   readonly deadlineAtMs: number
+  /** Where a partition takes records only at its own pace: resolves when it is ready for the next. */
+  readonly hasRoom?: () => Promise<void>
 }
 
 /** A batch of an entry, as refusals name it. */
@@ -117,6 +119,7 @@ export class Repacker {
     work: (config: TopicConfig) => Promise<T>,
   ): Promise<T | undefined> {
     await before?.catch(() => undefined) // it was its own caller's to hear of
+    if (partition.hasRoom !== undefined) await partition.hasRoom()
     return this.#clock.nowMs() < partition.deadlineAtMs ? work(partition.config()) : undefined
   }
 

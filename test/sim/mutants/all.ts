@@ -2,6 +2,7 @@
 import { controllerMutants } from './controller.ts'
 import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
+import { laterMutants } from './later.ts'
 import { logLifeMutants } from './log-life.ts'
 import { type Mutant } from './mutant.ts'
 import { raftMutants } from './raft.ts'
@@ -28,6 +29,7 @@ export const kinds: readonly (readonly Mutant[])[] = [
   groupMutants,
   transactionMutants,
   streamsMutants,
+  laterMutants,
 ]
 
 /** All of them, for `npm run sim -- --mutants`. */

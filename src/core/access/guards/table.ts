@@ -7,6 +7,7 @@ import * as cluster from './cluster.ts'
 import * as groups from './groups.ts'
 import { type Guard, needsCluster, needsTransaction, open } from './guard.ts'
 import * as log from './log.ts'
+import * as scheduled from './scheduled.ts'
 import * as transactions from './transactions.ts'
 
 const describesCluster = needsCluster('describe')
@@ -43,6 +44,9 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'list-transactions': transactions.listTransactions,
   'abort-transaction': needsTransaction,
   'write-transaction-markers': transactions.writeMarkers,
+
+  'list-scheduled': scheduled.list,
+  'change-scheduled': scheduled.change,
 
   'replica-fetch': isNode,
 

@@ -25,7 +25,7 @@ import { nodeId } from '../../../base/id.ts'
 import { replan } from '../cluster/departure.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { checkConfig, refuseTogether, settingOf } from './check.ts'
+import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Altered = AlterConfigsResponse['resources'][number]
@@ -77,7 +77,10 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
       ...(value !== undefined && { value }),
     })
   }
-  const refusal = resource.type === 'topic' ? refuseTogether(after) : undefined
+  const refusal =
+    resource.type === 'topic'
+      ? (refuseTogether(after) ?? refuseLosing(resource.name, after))
+      : undefined
   if (refusal !== undefined) return refusal
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)

@@ -1,6 +1,7 @@
 /** Checks whether a config of a topic, a broker or the cluster may be set, and gives its canonical text. */
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
+import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
 import { idleKafkaKey, isIdleAtRunTime } from '../../config/kafka-keys.ts'
@@ -92,6 +93,18 @@ export function refuseTogether(
   return refuse(
     'INVALID_CONFIG',
     `min.compaction.lag.ms is ${min}, more than max.compaction.lag.ms, which is ${max}: lower the one or raise the other.`,
+  )
+}
+
+/** Refuses configs with which `__scheduled` would lose records that wait: retention must never reach it. */
+export function refuseLosing(
+  topic: string,
+  configs: Readonly<Record<string, string | undefined>>,
+): Refusal | undefined {
+  if (topic !== scheduledTopic || configs['cleanup.policy'] === 'compact') return undefined
+  return refuse(
+    'INVALID_CONFIG',
+    `${topic} keeps records until their time, however long that is: its cleanup.policy is compact.`,
   )
 }
 

@@ -1,4 +1,5 @@
 /** What a cluster has that nodes of a lower `metadata.version` do not know. While it has any of it, the level is not lowered. */
+import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isLaterQuota } from '../../config/client-quotas.ts'
 import { extensionsLevel, movesLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
@@ -14,6 +15,11 @@ interface Use {
 }
 
 const uses: readonly Use[] = [
+  {
+    level: extensionsLevel,
+    isIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    message: `Records were sent for later, and older nodes do not know their topic ${scheduledTopic}: the level stays.`,
+  },
   {
     level: movesLevel,
     isIn: (image) => partitionsWhere(image, isMoving).length > 0,

@@ -7,7 +7,7 @@ import {
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { dynamicSetting, isCordoned, topicResource } from '../../config/effective-config.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
-import { checkConfig, refuseTogether } from '../config/check.ts'
+import { checkConfig, refuseLosing, refuseTogether } from '../config/check.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { type SoftFacts } from '../soft-facts.ts'
@@ -48,6 +48,7 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
     refuseName(topic.name) ??
     refuseExisting(view, topic.name) ??
     refuseMixture(topic) ??
+    refuseLosing(topic.name, topic.configs) ??
     refusePartitionCount(partitionCount) ??
     refuseRequestSize(facts.addedCount + partitionCount)
   if (refusal !== undefined) return refusal

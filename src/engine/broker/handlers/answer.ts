@@ -73,6 +73,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'list-transactions': ofTransactions('list-transactions'),
   'abort-transaction': ofTransactions('abort-transaction'),
   'write-transaction-markers': writeTransactionMarkers,
+  'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
+  'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
   'replica-fetch': replicaFetch,
   metadata,
   'describe-configs': describeConfigs,

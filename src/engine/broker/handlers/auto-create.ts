@@ -1,12 +1,15 @@
 /**
  * `auto.create.topics.enable`: when a client asks for the metadata of a topic that does not exist, the active
- * controller makes it with the cluster's defaults. Internal topics are made by the parts that use them.
+ * controller makes it with the cluster's defaults. Internal topics are made by the parts that use them; producers
+ * use `__scheduled`, so that one is made in the same way, whatever the setting says.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
+import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type MetadataRequest } from '../../../core/api/metadata.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
+import { knowsExtensions } from '../../../core/metadata/features.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
@@ -14,17 +17,37 @@ import { forward } from './forward.ts'
 const learnMsMax = 2000
 const internalPrefix = '__'
 
-/** The topics of a request that are to be made; none when the setting is off. */
+/** The topics of a request that are to be made. */
 export function topicsToCreate(
   parts: BrokerParts,
   { topics, createsNothing }: MetadataRequest,
-): readonly string[] {
+): readonly NewTopic[] {
   if (typeof topics === 'string' || createsNothing === true) return []
   const image = parts.metadata.current()
   const missing = topics.filter((name) => !image.topicIds.has(name))
   const isOn = (): boolean => dynamicSetting(image, parts.viewer, 'auto.create.topics.enable')
-  if (missing.length === 0 || !isOn()) return []
-  return [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
+  const isWanted = missing.includes(scheduledTopic) && knowsExtensions(image)
+  const own = isWanted ? [newScheduledTopic(parts)] : []
+  if (missing.length === 0 || !isOn()) return own
+  const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
+  return [...own, ...names.map((name) => ({ name, configs: {} }))]
+}
+
+function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): NewTopic {
+  const brokerCount = metadata.current().brokers.size
+  return {
+    name: scheduledTopic,
+    partitionCount: settings['scheduled.topic.num.partitions'],
+    replicationFactor: Math.min(settings['scheduled.topic.replication.factor'], brokerCount),
+    configs: {
+      'cleanup.policy': 'compact',
+      'segment.bytes': '104857600',
+      // The limit that counts is that of each record's own topic.
+      'max.message.bytes': '16777216',
+      // A shipment that was sent must not be forgotten in a power loss: its records would go again.
+      flush: 'ack',
+    },
+  }
 }
 
 /** Makes topics and waits until this broker knows them. Returns why some were not made, by name. */

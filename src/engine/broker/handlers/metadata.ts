@@ -1,6 +1,7 @@
 /** Describes the cluster as this broker's newest image has it. Refused until that image is known to be up to date. */
 import { partitionIndex } from '../../../base/id.ts'
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
+import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import {
   type BrokerDescription,
   type MetadataRequest,
@@ -8,6 +9,7 @@ import {
   type TopicDescription,
 } from '../../../core/api/metadata.ts'
 import { isCordoned } from '../../../core/config/effective-config.ts'
+import { refuseExtension } from '../../../core/metadata/features.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
@@ -25,9 +27,8 @@ export async function metadata(
   request: MetadataRequest,
   context: RequestContext,
 ): Promise<Outcome<MetadataResponse>> {
-  const names = knowsPresent(parts) ? topicsToCreate(parts, request) : []
-  if (names.length === 0) return describe(parts, request, context)
-  const topics = names.map((name) => ({ name, configs: {} }))
+  const topics = knowsPresent(parts) ? topicsToCreate(parts, request) : []
+  if (topics.length === 0) return describe(parts, request, context)
   const refused = await createTopics(parts, topics, context)
   const outcome = describe(parts, request, context)
   if (!outcome.ok || refused.size === 0) return outcome
@@ -80,7 +81,10 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     if (topic !== undefined) return describeTopic(topic)
     const message = `there is no topic ${name}`
     // A producer waits for a topic that may come, and not for one that cannot.
-    const error = refuseName(name) ?? ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
+    const tooNew =
+      name === scheduledTopic ? refuseExtension(image, 'A record for later') : undefined
+    const error =
+      refuseName(name) ?? tooNew ?? ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
     return { name, error: { code: error.code, message: error.message }, partitions: [] }
   })
 }

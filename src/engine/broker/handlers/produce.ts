@@ -13,6 +13,7 @@ import {
   type ItemError,
   type Outcome,
 } from '../../../core/api/error-code.ts'
+import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import {
   type Acks,
   type PartitionProduce,
@@ -45,6 +46,7 @@ interface ProduceRun {
   readonly parts: BrokerParts
   readonly acks: Acks
   readonly deadlineAtMs: number
+  readonly caller: RequestContext
 }
 
 /** An entry with its answer. One that was appended gets another answer if the append fails later. */
@@ -62,7 +64,7 @@ export async function produce(
     return refuse('THROTTLED', 'too many requests wait at this broker; nothing was appended')
   }
   const { acks, transactionalId, addsPartitions = false } = request
-  const run: ProduceRun = { parts, acks, deadlineAtMs: context.deadlineAtMs }
+  const run: ProduceRun = { parts, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
   const entries = request.partitions.map((entry): AnsweredEntry | Promise<AnsweredEntry> => {
     const hosted = parts.partitions.find(entry)
     if (hosted !== undefined && parts.entrance.mustWait(hosted, entry.records, transactionalId)) {
@@ -83,7 +85,7 @@ function mustBeRepacked(
   hosted: HostedPartition,
   { records }: PartitionProduce,
 ): boolean {
-  return run.parts.repacker.mustWait(repackFor(run, hosted), records)
+  return isScheduled(hosted) || run.parts.repacker.mustWait(repackFor(run, hosted), records)
 }
 
 /** Places and settles an entry after the transaction's coordinator has added the partition to the transaction. */
@@ -114,13 +116,22 @@ async function placeInTransaction(
   })
 }
 
-function repackFor({ deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
-  return { key: hosted.key, config: () => hosted.config(), deadlineAtMs }
+function repackFor({ parts, deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
+  const { key } = hosted
+  if (!isScheduled(hosted)) return { key, config: () => hosted.config(), deadlineAtMs }
+  // Records for later are read one by one, and get their keys only then (`core/schedule/admit.ts`).
+  const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
+  const hasRoom = async (): Promise<void> => parts.schedules.hasRoom(hosted.partition, deadlineAtMs)
+  return { key, config: () => ({ ...hosted.config(), ...opened }), deadlineAtMs, hasRoom }
+}
+
+function isScheduled(hosted: HostedPartition): boolean {
+  return hosted.isInternal && hosted.topicName === scheduledTopic
 }
 
 /** Appends an entry, or refuses it. */
-function place({ parts, acks }: ProduceRun, entry: PartitionProduce): AnsweredEntry {
-  const outcome = appendEntry(parts, acks, entry)
+function place(run: ProduceRun, entry: PartitionProduce): AnsweredEntry {
+  const outcome = appendEntry(run, entry)
   if ('code' in outcome) return { answer: answerOf(entry, { error: outcome }) }
   return { answer: answerOf(entry, { append: outcome }), append: outcome }
 }
@@ -182,13 +193,12 @@ async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promi
 
 /** Checks and appends one entry, synchronously. */
 function appendEntry(
-  parts: BrokerParts,
-  acks: Acks,
+  { parts, acks, caller }: ProduceRun,
   entry: PartitionProduce,
 ): Appended | ItemError {
   const hosted = parts.partitions.find(entry)
   if (hosted === undefined) return notHosted(parts, entry)
-  if (hosted.isInternal)
+  if (hosted.isInternal && !isScheduled(hosted))
     return refusal('INVALID_TOPIC_EXCEPTION', `${nameOf(hosted)} is written by coordinators only`)
   const refused = parts.appender.refusal(hosted)
   if (refused !== undefined) return refusal(refused.code, refused.message)
@@ -204,7 +214,10 @@ function appendEntry(
     const isrCount = leader.registration().isr.length
     return refusal('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
   }
-  return append(parts, { hosted, leader, records: entry.records })
+  if (!isScheduled(hosted)) return append(parts, { hosted, leader, records: entry.records })
+  const entries = parts.schedules.admit(hosted.partition, entry.records, caller)
+  if (!entries.ok) return refusal(entries.code, entries.message)
+  return append(parts, { hosted, leader, records: entries.value })
 }
 
 /**

@@ -36,6 +36,8 @@ interface StageOptions {
   readonly settings?: Readonly<Record<string, string>>
   /** Log directories of every broker. */
   readonly directories?: readonly string[]
+  /** How far the wall clocks of two nodes are apart at most, in ms. Default: two minutes. */
+  readonly wallSkewMsMax?: number
 }
 
 const host = openSimHost()
@@ -44,13 +46,18 @@ const host = openSimHost()
 export async function onCluster(
   nodeCount: number,
   work: (stage: Stage) => Promise<void>,
-  { isSplit = false, settings = {}, directories = ['/data'] }: StageOptions = {},
+  {
+    isSplit = false,
+    settings = {},
+    directories = ['/data'],
+    wallSkewMsMax = 120_000,
+  }: StageOptions = {},
 ): Promise<void> {
   const scheduler = new SimScheduler({ seed: `client/${nodeCount}`, host })
   const violations: Violation[] = []
   const cluster = new SimCluster(
     scheduler,
-    shapeOf(nodeCount, { isSplit, settings, directories }),
+    shapeOf(nodeCount, { isSplit, settings, directories, wallSkewMsMax }),
     {
       violate: (violation) => violations.push(violation),
       onAnswer: () => undefined,
@@ -107,7 +114,7 @@ function stageOf(cluster: SimCluster): Stage {
 
 function shapeOf(
   nodeCount: number,
-  { isSplit, settings, directories }: Required<StageOptions>,
+  { isSplit, settings, directories, wallSkewMsMax }: Required<StageOptions>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({
@@ -122,6 +129,7 @@ function shapeOf(
       ...settings,
     },
     directories,
+    wallSkewMsMax,
     delays: { usualMs: 0.2, slowChance: 0, slowMsMax: 0 },
   }
 }

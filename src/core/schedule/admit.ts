@@ -1,0 +1,100 @@
+/**
+ * Turns the batches that a producer sent to `__scheduled` into batches of entries, in the turn of their append.
+ * Each record becomes one entry, keyed by the offset that it is about to get, with the sender as the broker knows
+ * it. Producers, sequences and transactions stay as they came, so retries and markers work as in every log.
+ */
+import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
+import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
+import { refuse, type Outcome } from '../api/error-code.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
+import { wishOf } from '../api/scheduled.ts'
+import {
+  baseSequence,
+  batchBytes,
+  isTransactional,
+  producerEpoch,
+  producerId,
+} from '../record/batch-header.ts'
+import { readRecords, type RecordView } from '../record/batch-reader.ts'
+import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
+import { encodeEntry, type Entry, type Sender } from './entry.ts'
+import { type Judge } from './judge.ts'
+import { entryKey, type Stamp } from './records.ts'
+
+export interface Admission {
+  readonly judge: Judge
+  readonly sender: Sender
+  readonly now: Stamp
+  /** The offset that the first record gets. */
+  readonly endOffset: Offset
+}
+
+/** The batches to append in place of sound, uncompressed ones; or why one of their records is refused. */
+export function admit(batches: Uint8Array, admission: Admission): Outcome<Uint8Array> {
+  try {
+    return entryBatches(batches, admission)
+  } catch (cause) {
+    if (!(cause instanceof MalformedBytesError)) throw cause
+    return refuse('INVALID_RECORD', `a record cannot be read (${cause.message}): encode it anew`)
+  }
+}
+
+function entryBatches(bytes: Uint8Array, admission: Admission): Outcome<Uint8Array> {
+  const batches: Uint8Array[] = []
+  const timestampMs = admission.now.timeOfDayMs
+  let id: number = admission.endOffset
+  for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
+    const records: RecordToEncode[] = []
+    for (const record of readRecords(bytes, at)) {
+      const entry = entryOf(record, admission)
+      if (!entry.ok) return entry
+      records.push({ key: entryKey(id++), value: encodeEntry(entry.value), timestampMs })
+    }
+    const producer = {
+      id: producerId(bytes, at),
+      epoch: producerEpoch(bytes, at),
+      baseSequence: baseSequence(bytes, at),
+    }
+    const unstamped = { baseOffset: offset(0), leaderEpoch: epoch(0) }
+    batches.push(
+      encodeBatch({ records, producer, isTransactional: isTransactional(bytes, at), ...unstamped }),
+    )
+  }
+  return { ok: true, value: concatBytes(batches) }
+}
+
+function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome<Entry> {
+  const [first, ...headers] = record.headers()
+  const wish = wishOf(first)
+  if (wish === undefined || wish.ms < 0) {
+    const message = `${scheduledTopic} takes only records for later: send them to their own topic, with deliverAtMs or delayMs`
+    return refuse('INVALID_TOPIC_EXCEPTION', message)
+  }
+  if (wish.metadataOffset > judge.image.offset)
+    return refuse('NOT_READY', `this broker knows less of ${wish.topic} than the producer does`)
+  const topic = judge.writable(sender, wish.topic)
+  if (!topic.ok) return topic
+  if (topic.value.partitions[wish.partition] === undefined)
+    return refuse('INVALID_RECORD', `${wish.topic} has no partition ${wish.partition}`)
+  const waitMs = wish.kind === 'delay' ? wish.ms : Math.max(0, wish.ms - now.timeOfDayMs)
+  if (waitMs > judge.delayMsMax()) {
+    const message = `a record for ${wish.topic} is due in ${waitMs} ms, and scheduled.delay.max.ms is ${judge.delayMsMax()}: times are in milliseconds; send it later or raise that`
+    return refuse('INVALID_RECORD', message)
+  }
+  const entry: Entry = {
+    topicId: topic.value.id,
+    partition: partitionIndex(wish.partition),
+    kind: wish.kind,
+    // The elapsed time is rounded down: one more ms, and no delay is shorter than it says.
+    dueMs: wish.kind === 'delay' ? now.elapsedMs + waitMs + 1 : wish.ms,
+    topic: wish.topic,
+    principal: sender.principal,
+    peer: sender.peer,
+    reason: '',
+    timestampMs: wish.keepsTimestamp ? record.timestampMs : -1,
+    key: record.key(),
+    value: record.value(),
+    headers,
+  }
+  return judge.recordRefusal(entry, now.timeOfDayMs + waitMs) ?? { ok: true, value: entry }
+}

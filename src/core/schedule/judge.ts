@@ -1,0 +1,124 @@
+/**
+ * Decides whether a record may go to its topic, by one metadata image. The leader asks when a producer sends the
+ * record and again when it is due, since topics, settings and rights change meanwhile. It also decides what a
+ * caller may do to an entry.
+ */
+import { partitionIndex } from '../../base/id.ts'
+import { type Authorizer } from '../access/authorizer.ts'
+import { refuse, type Outcome, type Refusal } from '../api/error-code.ts'
+import { isInternalTopic } from '../api/internal-topics.ts'
+import { partitionOfKey } from '../client/murmur2.ts'
+import { dynamicSetting, topicConfig, type ConfigViewer } from '../config/effective-config.ts'
+import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
+import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
+import { batchHeaderBytes } from '../record/batch-header.ts'
+import { recordBytesMax } from '../record/batch-writer.ts'
+import { type AskedOperation } from '../security/acl.ts'
+import { type Entry, type Sender } from './entry.ts'
+
+export interface JudgeFacts {
+  readonly image: MetadataImage
+  readonly viewer: ConfigViewer
+  /** Absent: everybody may do everything. */
+  readonly authorizer: Authorizer | undefined
+}
+
+export class Judge {
+  readonly image: MetadataImage
+  readonly #facts: JudgeFacts
+  readonly #configs = new Map<string, TopicConfig>()
+
+  constructor(facts: JudgeFacts) {
+    this.image = facts.image
+    this.#facts = facts
+  }
+
+  delayMsMax(): number {
+    return dynamicSetting(this.image, this.#facts.viewer, 'scheduled.delay.max.ms')
+  }
+
+  config(topic: string): TopicConfig {
+    const config = this.#configs.get(topic) ?? topicConfig(this.image, this.#facts.viewer, topic)
+    this.#configs.set(topic, config)
+    return config
+  }
+
+  /** Why a caller lacks a right on a topic; undefined when it has it. */
+  rightRefusal(caller: Sender, operation: AskedOperation, topic: string): Refusal | undefined {
+    const access = this.#facts.authorizer?.accessOf(caller.principal, caller.peer)
+    if (access === undefined) return undefined
+    const id = this.image.topicIds.get(topic)
+    if (id !== undefined) return access.refusalAt(operation, id)
+    return access.refusal(operation, { type: 'topic', name: topic })
+  }
+
+  /** The topic that has a name now, if the caller may write to it. */
+  writable(caller: Sender, name: string): Outcome<TopicImage> {
+    const refusal = this.rightRefusal(caller, 'write', name)
+    if (refusal !== undefined) return refusal
+    if (isInternalTopic(name))
+      return refuse('INVALID_RECORD', `${name} is written by the cluster only`)
+    const id = this.image.topicIds.get(name)
+    const topic = id === undefined ? undefined : this.image.topics.get(id)
+    if (topic !== undefined) return { ok: true, value: topic }
+    return refuse('INVALID_RECORD', `there is no topic ${name}: create it first`)
+  }
+
+  /** Why an entry's topic would not take its record at that time of day; undefined when it would. */
+  recordRefusal(entry: Entry, atMs: number): Refusal | undefined {
+    const { topic, key, timestampMs } = entry
+    const config = this.config(topic)
+    const bytesMax = config['max.message.bytes']
+    if (batchHeaderBytes + recordBytesMax(key, entry.value, entry.headers) > bytesMax) {
+      const message = `a record for ${topic} has more than its max.message.bytes, ${bytesMax}, before compression: send less or raise it`
+      return refuse('MESSAGE_TOO_LARGE', message)
+    }
+    if (key === undefined && isCompacted(config))
+      return refuse('INVALID_RECORD', `${topic} is compacted and takes no record without a key`)
+    if (timestampMs === -1 || config['message.timestamp.type'] === 'LogAppendTime') return undefined
+    const behindMs = config['message.timestamp.before.max.ms']
+    const isOld = behindMs !== -1 && timestampMs < atMs - behindMs
+    if (!isOld && timestampMs <= atMs + config['message.timestamp.after.max.ms']) return undefined
+    const setting = `message.timestamp.${isOld ? 'before' : 'after'}.max.ms`
+    const message = `the timestamp of a record is too far from the time of its delivery for ${topic}: send it without one, or raise ${setting}`
+    return refuse('INVALID_TIMESTAMP', message)
+  }
+
+  /** Why an entry that is due becomes a dead letter; undefined when it is delivered. */
+  deathOf(entry: Entry, timeOfDayMs: number): string | undefined {
+    if (!this.image.topics.has(entry.topicId)) return goneReason(this.image, entry.topic)
+    const refusal =
+      this.rightRefusal(entry, 'write', entry.topic) ?? this.recordRefusal(entry, timeOfDayMs)
+    return refusal?.message
+  }
+
+  /** Why a caller may not cancel or retry an entry: its sender may, and whoever may delete records of its topic. */
+  changeRefusal(caller: Sender, entry: Entry): Refusal | undefined {
+    if (caller.principal === entry.principal) return undefined
+    return this.rightRefusal(caller, 'delete', entry.topic)
+  }
+
+  /** The entry as the caller's own, due now, for the topic that has its topic's name now. */
+  retried(caller: Sender, entry: Entry, timeOfDayMs: number): Outcome<Entry> {
+    const found = this.writable(caller, entry.topic)
+    if (!found.ok) return found
+    const refusal = this.recordRefusal(entry, timeOfDayMs)
+    if (refusal !== undefined) return refusal
+    const { id: topicId, partitions } = found.value
+    const { key } = entry
+    // A topic that was made again may have another number of partitions.
+    const partition =
+      topicId !== entry.topicId && key !== undefined
+        ? partitionOfKey(key, partitions.length)
+        : entry.partition % partitions.length
+    const { principal, peer } = caller
+    const target = { topicId, partition: partitionIndex(partition) }
+    const due = { kind: 'at', dueMs: timeOfDayMs, reason: '' } as const
+    return { ok: true, value: { ...entry, ...target, ...due, principal, peer } }
+  }
+}
+
+/** The reason of dead letters whose topic is gone. */
+export function goneReason(image: MetadataImage, topic: string): string {
+  return `the topic ${topic} was deleted${image.topicIds.has(topic) ? ' and made again' : ''}`
+}

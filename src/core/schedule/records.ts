@@ -1,0 +1,81 @@
+/**
+ * The records of a partition of `__scheduled`, and their bytes. The log is compacted, so each record is the
+ * whole state of its key. The index keeps them as rows under the same keys.
+ */
+import { ByteReader, ByteWriter } from '../../base/bytes.ts'
+import { offset, type Offset } from '../../base/id.ts'
+import { type KeyedRecord, type RecordCodec } from '../term/machine.ts'
+import { readTarget, writeTarget, type Target } from './entry.ts'
+
+/**
+ * Entries that go to one target together, as one batch with sequence 0 under this producer and epoch. Whoever
+ * sends it again sends it under the same, and the target drops what it has.
+ */
+export interface Shipment extends Target {
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly ids: readonly Offset[]
+}
+
+/** The two clocks of a partition, read at one moment by its leader. */
+export interface Stamp {
+  readonly elapsedMs: number
+  readonly timeOfDayMs: number
+}
+
+export type ScheduleRecord =
+  /** The id is the offset at which the entry was first written. Without bytes: it was delivered or cancelled. */
+  | { readonly type: 'entry'; readonly id: Offset; readonly bytes: Uint8Array | undefined }
+  | { readonly type: 'shipment'; readonly shipment: Shipment }
+  | { readonly type: 'shipment-ended'; readonly target: Target }
+  | { readonly type: 'stamp'; readonly stamp: Stamp }
+
+/** The first byte of a key. Those from `position` on are in the index alone. */
+export const keyTypes = { entry: 1, shipment: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
+
+export function entryKey(id: number): Uint8Array {
+  return new ByteWriter(9).uint8(keyTypes.entry).int64(id).finish()
+}
+
+export const scheduleCodec: RecordCodec<ScheduleRecord> = { encode, decode }
+
+function encode(record: ScheduleRecord): KeyedRecord {
+  switch (record.type) {
+    case 'entry':
+      return { key: entryKey(record.id), ...(record.bytes && { value: record.bytes }) }
+    case 'shipment': {
+      const { producerId, producerEpoch, ids } = record.shipment
+      const writer = new ByteWriter().int64(producerId).int16(producerEpoch).varint(ids.length)
+      for (const id of ids) writer.varint(id)
+      return { key: shipmentKey(record.shipment), value: writer.finish() }
+    }
+    case 'shipment-ended':
+      return { key: shipmentKey(record.target) }
+    case 'stamp': {
+      const { elapsedMs, timeOfDayMs } = record.stamp
+      const value = new ByteWriter(16).int64(elapsedMs).int64(timeOfDayMs).finish()
+      return { key: Uint8Array.of(keyTypes.stamp), value }
+    }
+  }
+}
+
+function shipmentKey(target: Target): Uint8Array {
+  return writeTarget(new ByteWriter(21).uint8(keyTypes.shipment), target).finish()
+}
+
+function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
+  if (key === undefined) return undefined
+  const keys = new ByteReader(key, 1)
+  if (key[0] === keyTypes.entry) return { type: 'entry', id: offset(keys.int64()), bytes: value }
+  if (key[0] === keyTypes.shipment) {
+    const target = readTarget(keys)
+    if (value === undefined) return { type: 'shipment-ended', target }
+    const reader = new ByteReader(value)
+    const producer = { producerId: reader.int64(), producerEpoch: reader.int16() }
+    const ids = Array.from({ length: reader.count(1) }, () => offset(reader.varint()))
+    return { type: 'shipment', shipment: { ...target, ...producer, ids } }
+  }
+  if (key[0] !== keyTypes.stamp || value === undefined) return undefined
+  const reader = new ByteReader(value)
+  return { type: 'stamp', stamp: { elapsedMs: reader.int64(), timeOfDayMs: reader.int64() } }
+}

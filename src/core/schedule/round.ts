@@ -1,0 +1,170 @@
+/**
+ * One round of a leader's decisions: which shipments have ended, which entries are cancelled or retried, which go
+ * next. The records of a round are one batch, and the next round begins when that is committed and replayed. So
+ * every decision is made from committed state alone.
+ *
+ * Invariants:
+ * - An entry is in one shipment at most, and nobody changes it there: it may be in its topic already.
+ * - A target has one shipment at most, so the epochs that it sees of a producer only grow.
+ */
+import { type Offset } from '../../base/id.ts'
+import { type ItemError, type Refusal } from '../api/error-code.ts'
+import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
+import { decodeEntry, encodeEntry, targetKey, type Entry, type Sender } from './entry.ts'
+import { type Judge } from './judge.ts'
+import { type ScheduleRecord, type Shipment, type Stamp } from './records.ts'
+import { timeFor } from './schedule-clock.ts'
+import { type Lane, type LaneRow, type Schedule } from './schedule.ts'
+
+/** Most entries in one shipment. */
+export const shipmentCountMax = 1000
+/** A round takes no more work once it has touched so many entries, or bytes of them. */
+const roundCountMax = 4000
+const roundBytesMax = 4 * 1024 * 1024
+/** Shipments are smaller when many are under way, since each is in memory: 16 have 512 KiB each, 256 have 32 KiB. */
+const shipmentBytesMax = 512 * 1024
+const shippingBytes = 8 * 1024 * 1024
+
+/** An entry with its id. */
+export interface Kept {
+  readonly id: Offset
+  readonly entry: Entry
+}
+
+export class Round {
+  readonly records: ScheduleRecord[] = []
+  /** How many entries became dead letters, by reason. */
+  readonly deaths = new Map<string, { readonly topic: string; count: number }>()
+  readonly #schedule: Schedule
+  readonly #judge: Judge
+  readonly #now: Stamp
+  readonly #changed = new Set<Offset>()
+  readonly #loaded = new Set<string>()
+  #entryBytes = 0
+
+  constructor(schedule: Schedule, judge: Judge, now: Stamp) {
+    this.#schedule = schedule
+    this.#judge = judge
+    this.#now = now
+  }
+
+  isFull(): boolean {
+    return this.#changed.size >= roundCountMax || this.#entryBytes >= roundBytesMax
+  }
+
+  /** Ends a shipment: its entries are deleted or, with a reason, become dead letters. */
+  end(shipment: Shipment, entries: readonly Kept[], reason: string | undefined): void {
+    this.records.push({ type: 'shipment-ended', target: shipment })
+    for (const kept of entries) {
+      if (reason === undefined) this.#write(kept.id, undefined)
+      else this.#bury(kept, reason)
+    }
+  }
+
+  /** Cancels or retries the entry that the index has under an id. */
+  change(
+    {
+      action,
+      topic,
+      caller,
+    }: Pick<ChangeScheduledRequest, 'action' | 'topic'> & { readonly caller: Sender },
+    id: Offset,
+    bytes: Uint8Array | undefined,
+  ): ScheduledChange {
+    if (bytes === undefined) return { isDone: false }
+    this.#entryBytes += bytes.length
+    const entry = decodeEntry(bytes)
+    if (topic !== undefined && topic !== entry.topic) return { isDone: false }
+    const refusal = this.#judge.changeRefusal(caller, entry)
+    if (refusal !== undefined) return { isDone: false, error: itemErrorOf(refusal) }
+    if (this.#schedule.shipments.get(targetKey(entry))?.ids.includes(id) === true)
+      return { isDone: false }
+    if (action === 'cancel') {
+      this.#write(id, undefined)
+      return { isDone: true }
+    }
+    const retried = this.#judge.retried(caller, entry, this.#now.timeOfDayMs)
+    if (!retried.ok) return { isDone: false, error: itemErrorOf(retried) }
+    this.#write(id, retried.value)
+    return { isDone: true }
+  }
+
+  /** Whether this round has changed an entry: the index does not show that yet. */
+  hasChanged(id: Offset): boolean {
+    return this.#changed.has(id)
+  }
+
+  /** The lanes that may have entries to ship, the longest overdue first. */
+  dueLanes(): readonly Lane[] {
+    const lanes = [...this.#schedule.lanes.values()].filter((lane) => this.#dueInMs(lane) <= 0)
+    return lanes.sort((left, right) => this.#dueInMs(left) - this.#dueInMs(right))
+  }
+
+  /** How long it is until a lane may have entries to ship. */
+  nextDueInMs(): number {
+    let leastMs = Infinity
+    for (const lane of this.#schedule.lanes.values())
+      leastMs = Math.min(leastMs, this.#dueInMs(lane))
+    return leastMs
+  }
+
+  /** The ids of the first of a lane's due rows, as many as fit into one shipment. */
+  pick(lane: Lane, rows: readonly LaneRow[]): readonly Offset[] {
+    if (this.#loaded.has(lane.targetKey)) return []
+    const shipmentCount = this.#schedule.shipments.size + this.#loaded.size + 1
+    const batchBytesMax = this.#judge.config(lane.topic)['max.message.bytes']
+    // Half of what the topic takes leaves room for the header of the batch, and for a codec that adds bytes.
+    let leftBytes = Math.min(shipmentBytesMax, shippingBytes / shipmentCount, batchBytesMax / 2)
+    const ids: Offset[] = []
+    for (const { id, entryBytes } of rows) {
+      if (this.#changed.has(id)) continue
+      leftBytes -= entryBytes
+      if (leftBytes < 0 && ids.length > 0) break
+      this.#entryBytes += entryBytes
+      ids.push(id)
+    }
+    return ids
+  }
+
+  /** Makes a shipment of picked entries. Those that may not go to their topic become dead letters. */
+  ship(
+    lane: Lane,
+    entries: readonly Kept[],
+    producer: Pick<Shipment, 'producerId' | 'producerEpoch'>,
+  ): void {
+    const ids: Offset[] = []
+    for (const kept of entries) {
+      const reason = this.#judge.deathOf(kept.entry, this.#now.timeOfDayMs)
+      if (reason === undefined) ids.push(kept.id)
+      else this.#bury(kept, reason)
+    }
+    if (ids.length === 0) return
+    for (const id of ids) this.#changed.add(id)
+    this.#loaded.add(lane.targetKey)
+    const { topicId, partition } = lane
+    this.records.push({ type: 'shipment', shipment: { topicId, partition, ...producer, ids } })
+  }
+
+  #dueInMs(lane: Lane): number {
+    if (lane.kind === 'dead' || this.#schedule.shipments.has(lane.targetKey)) return Infinity
+    return lane.first.dueMs - timeFor(lane.kind, this.#now)
+  }
+
+  #bury({ id, entry }: Kept, reason: string): void {
+    this.#write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })
+    const deaths = this.deaths.get(reason) ?? { topic: entry.topic, count: 0 }
+    deaths.count += 1
+    this.deaths.set(reason, deaths)
+  }
+
+  #write(id: Offset, entry: Entry | undefined): void {
+    const bytes = entry && encodeEntry(entry)
+    this.#entryBytes += bytes?.length ?? 0
+    this.#changed.add(id)
+    this.records.push({ type: 'entry', id, bytes })
+  }
+}
+
+function itemErrorOf({ code, message }: Refusal): ItemError {
+  return { code, message }
+}

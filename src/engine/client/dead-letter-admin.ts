@@ -1,0 +1,253 @@
+/**
+ * Lists dead letters by reason, puts them back and deletes them. A topic has two kinds: records for later that could
+ * not be delivered to it, which the cluster keeps; and, if it is the `deadLetter` of a consumer, a queue or a streams
+ * application, its own records (`letter-topic.ts`). Every call takes both.
+ */
+import { type ScheduledEntry, scheduleIdOf } from '../../core/api/scheduled.ts'
+import { producerDefaults } from '../../core/config/client-defaults.ts'
+import { existingTopic } from './ask-any-broker.ts'
+import { type ClusterView } from './cluster-view.ts'
+import { SluiceError } from './errors.ts'
+import { LetterTopic, type TopicLetter } from './letter-topic.ts'
+import { Producer } from './producer.ts'
+import { type CallOptions } from './records.ts'
+import { type ScheduledCalls } from './scheduled-admin.ts'
+import { nameOf, type NamedTopic } from './topic-handle.ts'
+import { deadlineOf, type Deadline } from './waiting.ts'
+
+/** A record that was set aside. */
+export interface DeadLetter {
+  /** The `scheduleId` of a record for later, `2-1517`; or partition and offset in a topic of dead letters, `0@17`. */
+  readonly id: string
+  readonly reason: string
+  /** Its timestamp in a topic of dead letters; for a record for later, when it became one. In ms since the Unix epoch. */
+  readonly atMs: number
+  /** The topic into which `retry` puts it. */
+  readonly topic: string
+  /** The group or application that gave it up; undefined for a record for later. */
+  readonly group: string | undefined
+  /** Key and value are cut after 1024 bytes. */
+  readonly key: Uint8Array | undefined
+  readonly value: Uint8Array | undefined
+  /** Length of the whole value. */
+  readonly valueBytes: number
+}
+
+/** The dead letters of a topic. */
+export interface DeadLetterList {
+  readonly count: number
+  /** The most frequent first. Of more than 1000 different reasons, the later ones count as `(other reasons)`. */
+  readonly reasons: readonly { readonly reason: string; readonly count: number }[]
+  /** The first `countMax` that were found. */
+  readonly letters: readonly DeadLetter[]
+}
+
+/** Which dead letters of a topic are meant; without a field, all. */
+export interface DeadLetterChoice {
+  /** Those whose reason contains this text. */
+  readonly reason?: string | undefined
+  /** Those with these ids. */
+  readonly ids?: readonly string[] | undefined
+}
+
+/** What `retry` has done. */
+export interface RetriedLetters {
+  readonly count: number
+  /** Letters that stay: they were too large for their topic and have only the place of their record, not its bytes. */
+  readonly incompleteCount: number
+}
+
+type Found =
+  | { readonly type: 'scheduled'; readonly letter: DeadLetter }
+  | {
+      readonly type: 'topic'
+      readonly letter: DeadLetter
+      readonly of: TopicLetter
+      readonly topic: LetterTopic
+    }
+
+const shownBytesMax = 1024
+const reasonCountMax = 1000
+const listedCountDefault = 100
+/** Letters are dealt with in pieces of so many, or so many bytes. */
+const pieceCountMax = 1000
+const pieceBytesMax = 4 * 1024 * 1024
+
+/**
+ * Made by its client as `client.admin.deadLetters`. Every call takes `signal`, and `timeoutMs` for each of its
+ * requests; it needs the right to read the topic, and rejects with `SluiceError`.
+ *
+ * @example
+ * const { reasons } = await client.admin.deadLetters.list('jobs.dead')
+ * await client.admin.deadLetters.retry('jobs.dead', { reason: 'timed out' })
+ */
+export class DeadLetterAdmin {
+  readonly #cluster: ClusterView
+  readonly #scheduled: ScheduledCalls
+  readonly #timeoutMs: number
+
+  constructor(cluster: ClusterView, scheduled: ScheduledCalls, timeoutMs: number) {
+    this.#cluster = cluster
+    this.#scheduled = scheduled
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Counts the dead letters of a topic by reason, and shows `countMax` of them, by default 100. It reads all of them. */
+  async list(
+    topic: NamedTopic,
+    options: DeadLetterChoice & CallOptions & { readonly countMax?: number } = {},
+  ): Promise<DeadLetterList> {
+    const { countMax = listedCountDefault } = options
+    const counts = new Map<string, number>()
+    const letters: DeadLetter[] = []
+    let count = 0
+    for await (const piece of this.#pieces(nameOf(topic), options)) {
+      for (const { letter } of piece) {
+        const isKnown = counts.has(letter.reason) || counts.size < reasonCountMax
+        const reason = isKnown ? letter.reason : '(other reasons)'
+        counts.set(reason, (counts.get(reason) ?? 0) + 1)
+        if (count++ < countMax) letters.push(letter)
+      }
+    }
+    const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
+    return { count, reasons: reasons.sort((left, right) => right.count - left.count), letters }
+  }
+
+  /**
+   * Puts dead letters back into the topics that they came from or were meant for, with their keys, values and own
+   * headers. Every group that reads such a topic gets them. A record for later arrives once. A letter of a topic is
+   * written first and then noted as settled: if the call ends between the two, the next one writes it again.
+   */
+  async retry(
+    topic: NamedTopic,
+    options: DeadLetterChoice & CallOptions = {},
+  ): Promise<RetriedLetters> {
+    return this.#change(nameOf(topic), 'retry', options)
+  }
+
+  /** Gives dead letters up, and resolves with their number. Those of a topic stay in its log until its retention takes them. */
+  async delete(topic: NamedTopic, options: DeadLetterChoice & CallOptions = {}): Promise<number> {
+    return (await this.#change(nameOf(topic), 'cancel', options)).count
+  }
+
+  async #change(
+    name: string,
+    action: 'retry' | 'cancel',
+    options: DeadLetterChoice & CallOptions,
+  ): Promise<RetriedLetters> {
+    const deliveryTimeoutMs = options.timeoutMs ?? this.#timeoutMs
+    const producer = new Producer(this.#cluster, { ...producerDefaults, deliveryTimeoutMs })
+    let [count, incompleteCount] = [0, 0]
+    try {
+      for await (const piece of this.#pieces(name, options)) {
+        const ids = piece.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
+        count += (await this.#scheduled.change(action, ids, { ...options, topic: name })).doneCount
+        const all = piece.filter((found) => found.type === 'topic')
+        const chosen = all.filter(({ of }) => action === 'cancel' || !of.facts.has('lacks'))
+        incompleteCount += all.length - chosen.length
+        const topic = chosen[0]?.topic
+        if (topic === undefined) continue
+        const letters = chosen.map(({ of }) => of)
+        await topic.prepare()
+        if (action === 'retry') await this.#putBack(producer, { topic, letters }, options)
+        else await topic.settle(producer, 'delete', letters)
+        count += letters.length
+      }
+      return { count, incompleteCount }
+    } finally {
+      await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
+    }
+  }
+
+  /** Settles the letters that were written, also when others were not. */
+  async #putBack(
+    producer: Producer,
+    { topic, letters }: { readonly topic: LetterTopic; readonly letters: readonly TopicLetter[] },
+    options: CallOptions,
+  ): Promise<void> {
+    const partitionCounts = new Map<string, number>()
+    for (const name of new Set(letters.map(({ facts }) => facts.get('topic') ?? ''))) {
+      const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
+      const message = `dead letters came from ${name}, which is not there any more: create it, or delete them`
+      if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
+      partitionCounts.set(name, origin.partitions.length)
+    }
+    const sent = letters.map(async ({ record, facts, headers }) => {
+      const [to, partition] = [facts.get('topic') ?? '', Number(facts.get('partition'))]
+      const isThere = partition < (partitionCounts.get(to) ?? 0)
+      const { key, value } = record.raw()
+      return producer.send(to, { key, value, headers, ...(isThere && { partition }) })
+    })
+    const outcomes = await Promise.allSettled(sent)
+    const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')
+    await topic.settle(producer, 'retry', written)
+    await Promise.all(sent)
+  }
+
+  async *#pieces(
+    name: string,
+    options: DeadLetterChoice & CallOptions,
+  ): AsyncGenerator<readonly Found[]> {
+    const isChosen = chooser(options)
+    const keeperCount = await this.#scheduled.partitionCount(options)
+    for (let keptIn = 0; keptIn < keeperCount; keptIn++) {
+      for await (const page of this.#scheduled.deadPages(name, keptIn, options)) {
+        const letters = page.map((entry) => scheduledLetter(entry, name, keptIn))
+        yield letters.filter(isChosen).map((letter) => ({ type: 'scheduled', letter }))
+      }
+    }
+    const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const topic = await LetterTopic.open(parts, name)
+    if (topic === undefined) return
+    let piece: Found[] = []
+    let bytes = 0
+    for await (const of of topic.letters()) {
+      const letter = topicLetter(of)
+      if (!isChosen(letter)) continue
+      piece.push({ type: 'topic', letter, of, topic })
+      bytes += letter.valueBytes
+      if (piece.length < pieceCountMax && bytes < pieceBytesMax) continue
+      yield piece
+      piece = []
+      bytes = 0
+    }
+    yield piece
+  }
+
+  #deadline(options: CallOptions): Deadline {
+    return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
+  }
+}
+
+/** Refuses options that it does not know: a misspelt choice would mean all letters. */
+function chooser(options: DeadLetterChoice): (letter: DeadLetter) => boolean {
+  const { reason = '', ids } = options
+  const known = ['reason', 'ids', 'countMax', 'signal', 'timeoutMs']
+  const unknown = Object.keys(options).find((name) => !known.includes(name))
+  if (unknown !== undefined || typeof (ids as unknown) === 'string') {
+    const message = `dead letters are chosen by { reason: 'text' } or { ids: ['0@17'] }, not by ${unknown ?? 'one id'}`
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
+  const chosen = ids && new Set(ids)
+  return (letter) => letter.reason.includes(reason) && (chosen?.has(letter.id) ?? true)
+}
+
+function scheduledLetter(entry: ScheduledEntry, topic: string, keptIn: number): DeadLetter {
+  const { reason = '', atMs, key, value, valueBytes } = entry
+  const id = scheduleIdOf(keptIn, entry.id)
+  return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
+}
+
+function topicLetter({ record, facts }: TopicLetter): DeadLetter {
+  const { key, value } = record.raw()
+  return {
+    id: `${record.partition}@${record.offset}`,
+    reason: facts.get('reason') ?? '',
+    atMs: record.timestampMs,
+    topic: facts.get('topic') ?? '',
+    group: facts.get('group'),
+    key: key && new Uint8Array(key.subarray(0, shownBytesMax)),
+    value: value && new Uint8Array(value.subarray(0, shownBytesMax)),
+    valueBytes: value?.length ?? 0,
+  }
+}

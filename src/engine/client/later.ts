@@ -1,0 +1,117 @@
+/**
+ * Records for later, in a producer. Such a record waits in the line of its own topic like any other and gets its
+ * partition there; then it goes into the queue of `__scheduled` instead, with a header that says where and when it
+ * is due. So batches, retries, `flush` and transactions are those of every record.
+ */
+import { partitionIndex } from '../../base/id.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { scheduleIdOf, wishHeader, type Due } from '../../core/api/scheduled.ts'
+import { utf8 } from '../../base/bytes.ts'
+import { type TopicQueues } from '../../core/client/accumulator.ts'
+import { partitionOfKey } from '../../core/client/murmur2.ts'
+import { type RecordInput } from '../../core/client/partition-queue.ts'
+import { recordBytesMax } from '../../core/record/batch-writer.ts'
+import { type ClusterView } from './cluster-view.ts'
+import { type Delivery } from './deliveries.ts'
+import { SluiceError } from './errors.ts'
+import { type FullProducerOptions, type ProducerRecord } from './records.ts'
+import { type TopicLine, type TopicLines } from './topic-lines.ts'
+
+/** A record with the queue that it goes into. */
+export interface Routed {
+  readonly topic: TopicQueues<Delivery>
+  readonly partition: number | undefined
+  readonly input: RecordInput
+  readonly delivery: Delivery | undefined
+}
+
+/** When `__scheduled` cannot be had, the records that come in this time fail without another look. */
+const failureMs = 1000
+/** A time of day below this is in seconds, or is a delay: it lies before September 2001. */
+const timeOfDayMsMin = 1e12
+
+/** When a record is due that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
+export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
+  const { deliverAtMs, delayMs } = record
+  if (deliverAtMs !== undefined && delayMs !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', 'a record has deliverAtMs or delayMs, not both')
+  const keepsTimestamp = record.timestampMs !== undefined
+  const given: unknown = deliverAtMs ?? delayMs // plain JavaScript may hand over anything
+  const ms = typeof given === 'number' ? Math.ceil(given) : NaN
+  const shown = typeof given === 'number' ? String(given) : `a value of type ${typeof given}`
+  if (deliverAtMs === undefined) {
+    // A delay that was computed, `end - Date.now()`, may be just over.
+    if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
+    throw new SluiceError('INVALID_ARGUMENT', `delayMs is a number of milliseconds, not ${shown}`)
+  }
+  if (Number.isSafeInteger(ms) && ms >= timeOfDayMsMin) return { kind: 'at', ms, keepsTimestamp }
+  const message = `deliverAtMs is a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a wait from now, give delayMs`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+export class LaterRecords {
+  readonly #cluster: ClusterView
+  readonly #lines: TopicLines
+  readonly #options: Pick<FullProducerOptions, 'acks'>
+  #line: TopicLine | undefined
+  /** Counts records without a key, which go to the partitions of their topic in turn. */
+  #turn: number | undefined
+
+  constructor(cluster: ClusterView, lines: TopicLines, options: Pick<FullProducerOptions, 'acks'>) {
+    this.#cluster = cluster
+    this.#lines = lines
+    this.#options = options
+  }
+
+  /** The record as it goes to `__scheduled`; undefined while that topic is looked up. Throws `SluiceError`. */
+  route(record: Routed, due: Due): Routed | undefined {
+    const scheduled = this.#queues()
+    if (scheduled === undefined) return undefined
+    const { name: topic, partitionCount } = record.topic
+    const { key, value, headers: own, timestampMs } = record.input
+    const partition = record.partition ?? this.#nextTurn() % partitionCount
+    const metadataOffset = this.#cluster.cache.offsetOf(topic)
+    const headers = [wishHeader({ ...due, topic, partition, metadataOffset }), ...own]
+    // All records for one partition wait in one place, so they arrive in the order of their times.
+    const keeperCount = scheduled.partitionCount
+    return {
+      topic: scheduled,
+      partition: (partitionOfKey(utf8(topic), keeperCount) + partition) % keeperCount,
+      input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
+      delivery: record.delivery && this.#withId(record.delivery, partition),
+    }
+  }
+
+  #queues(): TopicQueues<Delivery> | undefined {
+    const { acks } = this.#options
+    if (acks !== 'all') {
+      const message = `a record for later needs a producer with acks: 'all', not ${acks}`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+    if (this.#line?.queues !== undefined) return this.#line.queues
+    const failure = this.#line?.failure
+    if (failure !== undefined && this.#cluster.ports.clock.nowMs() - failure.atMs < failureMs)
+      throw failure.error
+    this.#line = this.#lines.of(scheduledTopic)
+    return this.#line.queues
+  }
+
+  #nextTurn(): number {
+    this.#turn = (this.#turn ?? Math.floor(this.#cluster.ports.entropy.random() * 1e6)) + 1
+    return this.#turn
+  }
+
+  #withId({ resolve, reject }: Delivery, target: number): Delivery {
+    return {
+      resolve: ({ partition, offset }) => {
+        const scheduleId = scheduleIdOf(partition, offset)
+        resolve({ partition: partitionIndex(target), offset: -1, scheduleId })
+      },
+      reject: (error) => {
+        // Its topic may have been made again, with other partitions.
+        this.#cluster.refreshSoon()
+        reject(error)
+      },
+    }
+  }
+}

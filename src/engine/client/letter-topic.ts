@@ -1,0 +1,168 @@
+/**
+ * Reads a topic of dead letters, as `consumer.run`, queues and streams write them, for `admin.deadLetters`. No record
+ * can be taken out of a log. So letters that were retried or deleted are noted in a second topic, `TOPIC.settled`,
+ * and left out from then on; other readers of the topic still see them.
+ */
+import { textOf, utf8 } from '../../base/bytes.ts'
+import { type TopicDescription } from '../../core/api/metadata.ts'
+import { consumerDefaults } from '../../core/config/client-defaults.ts'
+import { type RecordHeader } from '../../core/record/batch-writer.ts'
+import { askAnyBroker, existingTopic } from './ask-any-broker.ts'
+import { type ClusterView } from './cluster-view.ts'
+import { type ConsumedRecord } from './consumed-record.ts'
+import { Consumer } from './consumer.ts'
+import { errorOfRefusal, SluiceError } from './errors.ts'
+import { type Producer } from './producer.ts'
+import { before, type Deadline } from './waiting.ts'
+
+/** A dead letter in its topic. */
+export interface TopicLetter {
+  readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
+  /** What its headers `dead-letter-*` say: `reason`, `topic`, `partition`, `group`, … */
+  readonly facts: ReadonlyMap<string, string>
+  /** The headers of the record before it became a letter. */
+  readonly headers: readonly RecordHeader[]
+}
+
+/** A record of `TOPIC.settled`, as JSON: `{"topicId":"…","action":"retry","partition":0,"ranges":[[3,5]]}` for offsets 3 and 4. */
+interface Settled {
+  readonly topicId: string
+  readonly action: string
+  readonly partition: number
+  readonly ranges: readonly Range[]
+}
+
+type Range = [from: number, to: number]
+
+export interface LetterTopicParts {
+  readonly cluster: ClusterView
+  /** The deadline of one request. */
+  readonly deadline: () => Deadline
+}
+
+const prefix = 'dead-letter-'
+
+export class LetterTopic {
+  readonly #parts: LetterTopicParts
+  readonly #topic: TopicDescription
+  readonly #settledName: string
+  #hasSettled = false
+
+  private constructor(parts: LetterTopicParts, topic: TopicDescription) {
+    this.#parts = parts
+    this.#topic = topic
+    this.#settledName = `${topic.name}.settled`
+  }
+
+  /** Undefined when there is no such topic. */
+  static async open(parts: LetterTopicParts, name: string): Promise<LetterTopic | undefined> {
+    const topic = await existingTopic(parts.cluster, name, parts.deadline())
+    return topic && new LetterTopic(parts, topic)
+  }
+
+  /** The letters that are not settled. A topic whose first record is no letter has none, and is read no further. */
+  async *letters(): AsyncGenerator<TopicLetter> {
+    let settled: Map<number, Range[]> | undefined
+    for await (const record of this.#read(this.#topic.name)) {
+      const letter = letterOf(record)
+      if (letter === undefined && settled === undefined) return
+      settled ??= await this.#settled()
+      // Each partition comes in the order of its offsets, and its ranges lie in the opposite one.
+      const ranges = settled.get(record.partition) ?? []
+      while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()
+      if (letter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity)) yield letter
+    }
+  }
+
+  /** Makes sure that letters can be settled, before anything is done to them. */
+  async prepare(): Promise<void> {
+    if (this.#hasSettled) return
+    const configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
+    const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
+    const { cluster, deadline } = this.#parts
+    const request = { topics, validateOnly: false }
+    const made = await askAnyBroker(cluster, 'create-topics', request, { deadline: deadline() })
+    const error = made.topics[0]?.error
+    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
+      throw errorOfRefusal({ ok: false, ...error })
+    this.#hasSettled = true
+  }
+
+  /** Notes that letters, which `letters` gave in this order, are dealt with. */
+  async settle(producer: Producer, action: string, letters: readonly TopicLetter[]): Promise<void> {
+    const byPartition = new Map<number, Range[]>()
+    for (const { partition, offset } of letters.map(({ record }) => record)) {
+      const ranges = byPartition.get(partition) ?? []
+      byPartition.set(partition, ranges)
+      const last = ranges.at(-1)
+      if (last?.[1] === offset) last[1] += 1
+      else ranges.push([offset, offset + 1])
+    }
+    const sent = Array.from(byPartition, async ([partition, ranges]) => {
+      const settled: Settled = { topicId: this.#topic.id ?? '', action, partition, ranges }
+      return producer.send(this.#settledName, { value: utf8(JSON.stringify(settled)) })
+    })
+    await Promise.all(sent)
+  }
+
+  /** The settled offsets of each partition, the range that begins last first. */
+  async #settled(): Promise<Map<number, Range[]>> {
+    const { cluster, deadline } = this.#parts
+    const byPartition = new Map<number, Range[]>()
+    this.#hasSettled = (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
+    if (!this.#hasSettled) return byPartition
+    for await (const record of this.#read(this.#settledName)) {
+      const { topicId, partition, ranges } = settledOf(record)
+      if (topicId !== this.#topic.id) continue
+      const known = byPartition.get(partition) ?? []
+      known.push(...ranges)
+      byPartition.set(partition, known)
+    }
+    for (const ranges of byPartition.values()) ranges.sort(([left], [right]) => right - left)
+    return byPartition
+  }
+
+  /** Rejects with `TIMED_OUT` when no record comes for as long as a request may take. */
+  async *#read(name: string): AsyncGenerator<TopicLetter['record']> {
+    const { cluster, deadline } = this.#parts
+    const { clock } = cluster.ports
+    const consumer = new Consumer(cluster, { ...consumerDefaults, from: 'earliest' })
+    const batches = consumer.batches(name, { until: 'end' })
+    const why = (): unknown => cluster.waits.reason()
+    try {
+      for (;;) {
+        const ending = { clock, what: `reading ${name}`, outcome: 'refused', why } as const
+        const next = await before(batches.next(), deadline(), ending)
+        if (next.done === true) return
+        yield* next.value
+      }
+    } finally {
+      await consumer.close()
+    }
+  }
+}
+
+/** A record that was a dead letter more than once has the headers of each time; the last ones count. */
+function letterOf(record: TopicLetter['record']): TopicLetter | undefined {
+  const { headers } = record
+  const from = headers.findLastIndex(({ name }) => name === `${prefix}reason`)
+  if (from === -1) return undefined
+  const facts = new Map<string, string>()
+  for (const { name, value } of headers.slice(from))
+    if (name.startsWith(prefix) && value !== undefined)
+      facts.set(name.slice(prefix.length), textOf(value))
+  const own = headers.filter(({ name }, index) => index < from || !name.startsWith(prefix))
+  return { record, facts, headers: own }
+}
+
+function settledOf({ topic, offset, value }: TopicLetter['record']): Settled {
+  try {
+    const settled = JSON.parse(textOf(value ?? new Uint8Array(0))) as Settled // decoder: checked below
+    if (settled.ranges.every(([from, to]) => Number.isInteger(from) && Number.isInteger(to)))
+      return settled
+  } catch {
+    // The error below says it.
+  }
+  const message = `${topic} is to note which dead letters are dealt with, but has another record at offset ${offset}: give that topic another name`
+  throw new SluiceError('DESERIALIZATION_FAILED', message)
+}

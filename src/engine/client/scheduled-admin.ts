@@ -1,0 +1,277 @@
+/** The calls that concern records for later. Each partition of `__scheduled` keeps its own, so lists ask all of them. */
+import { present } from '../../base/assert.ts'
+import { offset, type Offset } from '../../base/id.ts'
+import { type Apis } from '../../core/api/apis.ts'
+import { outcomeOf, type Outcome } from '../../core/api/error-code.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import {
+  scheduledCountMax,
+  scheduleIdOf,
+  type ChangeScheduledRequest,
+  type ListScheduledRequest,
+  type ScheduledEntry,
+  type ScheduledTopicCounts,
+} from '../../core/api/scheduled.ts'
+import { existingTopic } from './ask-any-broker.ts'
+import { askLeaders, untilAnswered } from './ask-leaders.ts'
+import { type ClusterView } from './cluster-view.ts'
+import { errorOfRefusal, SluiceError, sluiceErrorOf } from './errors.ts'
+import { type CallOptions } from './records.ts'
+import { nameOf, type NamedTopic } from './topic-handle.ts'
+import { awaitTopic } from './topic-lookup.ts'
+import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
+
+/** How many records for later the cluster keeps for a topic. */
+export interface ScheduledCounts {
+  readonly topic: string
+  /** Records that wait for their time. Those of open transactions are not counted. */
+  readonly waitingCount: number
+  /** Records that could not be delivered: `admin.deadLetters` has them. */
+  readonly deadCount: number
+}
+
+/** A record that waits for its time. */
+export interface ScheduledRecord {
+  readonly scheduleId: string
+  readonly topic: string
+  readonly partition: number
+  /** When it is due, in ms since the Unix epoch. */
+  readonly deliverAtMs: number
+  /** Who sent it. */
+  readonly principal: string
+  /** Key and value are cut after 1024 bytes. */
+  readonly key: Uint8Array | undefined
+  readonly value: Uint8Array | undefined
+  /** Length of the whole value. */
+  readonly valueBytes: number
+}
+
+/** Options of a call that changes a record for later. */
+export interface ChangeOptions extends CallOptions {
+  /** A record for another topic is left alone: a guard against ids that were mistyped. */
+  readonly topic?: NamedTopic
+}
+
+type ScheduledApi = 'list-scheduled' | 'change-scheduled'
+
+const attemptMs = 5000
+const listedCountDefault = 100
+
+/**
+ * Made by its client as `client.admin.scheduled`. Every call takes `signal` and `timeoutMs`, and rejects with
+ * `SluiceError`.
+ *
+ * @example
+ * const { scheduleId } = await producer.send(reminders, { value, delayMs: 3_600_000 })
+ * await client.admin.scheduled.cancel(scheduleId)
+ */
+export class ScheduledAdmin {
+  readonly #calls: ScheduledCalls
+
+  constructor(calls: ScheduledCalls) {
+    this.#calls = calls
+  }
+
+  /** The topics for which records wait or are dead letters, by name. */
+  async counts(options: CallOptions = {}): Promise<readonly ScheduledCounts[]> {
+    const lists = await this.#calls.listAll({ isDead: false, countMax: 0 }, options)
+    const sums = new Map<string, ScheduledTopicCounts>()
+    for (const { topic, waitingCount, deadCount } of lists.flatMap(({ topics }) => topics)) {
+      const sum = sums.get(topic) ?? { waitingCount: 0, deadCount: 0 }
+      sums.set(topic, {
+        topic,
+        waitingCount: sum.waitingCount + waitingCount,
+        deadCount: sum.deadCount + deadCount,
+      })
+    }
+    return [...sums.values()].sort((left, right) => (left.topic < right.topic ? -1 : 1))
+  }
+
+  /** The records of a topic that are due next: `countMax` of them, by default 100, at most 1000. Needs the right to read it. */
+  async list(
+    of: NamedTopic,
+    options: CallOptions & { readonly countMax?: number } = {},
+  ): Promise<readonly ScheduledRecord[]> {
+    const topic = nameOf(of)
+    const { countMax = listedCountDefault } = options
+    if (!Number.isInteger(countMax) || countMax < 0 || countMax > scheduledCountMax) {
+      const message = `countMax is a whole number from 0 to ${scheduledCountMax}, not ${countMax}`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+    const lists = await this.#calls.listAll({ topic, isDead: false, countMax }, options)
+    const records = lists.flatMap(({ entries }, keptIn) =>
+      entries.map(({ id, atMs, partition, principal, key, value, valueBytes }) => {
+        const scheduleId = scheduleIdOf(keptIn, id)
+        return {
+          scheduleId,
+          topic,
+          partition,
+          deliverAtMs: atMs,
+          principal,
+          key,
+          value,
+          valueBytes,
+        }
+      }),
+    )
+    return records.sort((left, right) => left.deliverAtMs - right.deliverAtMs).slice(0, countMax)
+  }
+
+  /**
+   * Deletes a record that waits, or its dead letter. True: it will never arrive. False: it is too late, the record
+   * was delivered or cancelled before. Its sender may do this, and whoever has the right to delete on its topic.
+   *
+   * @throws SluiceError `UNKNOWN_OUTCOME` when the record is gone and a try without an answer may have cancelled it.
+   */
+  async cancel(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
+    const { doneCount, isSure } = await this.#calls.change('cancel', [scheduleId], options)
+    if (doneCount > 0 || isSure) return doneCount > 0
+    const message = `the record ${scheduleId} waits no more, and an answer was lost: either this call cancelled it, or it was delivered`
+    throw new SluiceError('UNKNOWN_OUTCOME', message, { isRetriable: false })
+  }
+
+  /** Makes a record due now, with the caller's rights; false when it waits no more. */
+  async deliverNow(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
+    const { doneCount } = await this.#calls.change('retry', [scheduleId], options)
+    return doneCount > 0
+  }
+}
+
+/** The requests behind `admin.scheduled` and `admin.deadLetters`. */
+export class ScheduledCalls {
+  readonly #cluster: ClusterView
+  readonly #timeoutMs: number
+
+  constructor(cluster: ClusterView, timeoutMs: number) {
+    this.#cluster = cluster
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** The answer of each partition; none in a cluster to which nothing was ever sent for later. */
+  async listAll(
+    request: Omit<ListScheduledRequest, 'partition'>,
+    options: CallOptions,
+  ): Promise<readonly Apis['list-scheduled']['response'][]> {
+    const deadline = this.#deadline(options)
+    const lists = Array.from({ length: await this.partitionCount(options) }, async (_, keptIn) =>
+      this.#ask('list-scheduled', { keptIn, request, deadline }),
+    )
+    return (await Promise.all(lists)).map(({ response }) => response)
+  }
+
+  /** Partitions of `__scheduled`; asking does not make the topic. */
+  async partitionCount(options: CallOptions): Promise<number> {
+    const known = this.#cluster.cache.topic(scheduledTopic)?.partitions.length ?? 0
+    if (known > 0) return known
+    try {
+      const topic = await existingTopic(this.#cluster, scheduledTopic, this.#deadline(options))
+      return topic?.partitions.length ?? 0
+    } catch (cause) {
+      if (cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION') return 0
+      throw cause
+    }
+  }
+
+  /** The dead letters of a topic that one partition keeps, oldest first, a page at a time. */
+  async *deadPages(
+    topic: string,
+    keptIn: number,
+    options: CallOptions,
+  ): AsyncGenerator<readonly ScheduledEntry[]> {
+    for (let after: ListScheduledRequest['after']; ;) {
+      const request = { topic, isDead: true, countMax: scheduledCountMax, ...(after && { after }) }
+      const deadline = this.#deadline(options)
+      const { entries } = (await this.#ask('list-scheduled', { keptIn, request, deadline }))
+        .response
+      const last = entries.at(-1)
+      if (last === undefined) return
+      yield entries
+      after = { atMs: last.atMs, id: last.id }
+    }
+  }
+
+  /** Rejects with the first refusal. `isSure`: no try went without an answer. */
+  async change(
+    action: ChangeScheduledRequest['action'],
+    scheduleIds: readonly string[],
+    options: ChangeOptions,
+  ): Promise<{ readonly doneCount: number; readonly isSure: boolean }> {
+    const byPartition = new Map<number, Offset[]>()
+    for (const { keptIn, id } of scheduleIds.map(placeOf))
+      byPartition.set(keptIn, [...(byPartition.get(keptIn) ?? []), id])
+    const only = options.topic === undefined ? {} : { topic: nameOf(options.topic) }
+    let [doneCount, isSure] = [0, true]
+    for (const [keptIn, ids] of byPartition) {
+      while (ids.length > 0) {
+        const request = { action, ids: ids.slice(0, scheduledCountMax), ...only }
+        const deadline = this.#deadline(options)
+        const asked = await this.#ask('change-scheduled', { keptIn, request, deadline })
+        const { changes } = asked.response
+        const error = changes.find((change) => change.error !== undefined)?.error
+        if (error !== undefined) throw errorOfRefusal({ ok: false, ...error })
+        doneCount += changes.filter(({ isDone }) => isDone).length
+        isSure &&= asked.isSure
+        ids.splice(0, Math.max(1, changes.length))
+      }
+    }
+    return { doneCount, isSure }
+  }
+
+  async #ask<A extends ScheduledApi>(
+    api: A,
+    call: {
+      readonly keptIn: number
+      readonly request: Omit<Apis[A]['request'], 'partition'>
+      readonly deadline: Deadline
+    },
+  ): Promise<{ readonly response: Apis[A]['response']; readonly isSure: boolean }> {
+    const cluster = this.#cluster
+    const { keptIn, deadline } = call
+    const inquiry = { topic: scheduledTopic, partition: keptIn }
+    const tries = { isSure: true }
+    const askOnce = async (): Promise<readonly Outcome<Apis[A]['response']>[]> => {
+      const outcomes = await askLeaders(cluster, [inquiry], {
+        onFault: 'UNKNOWN_OUTCOME',
+        ask: async (leader) => {
+          const request = { ...call.request, partition: keptIn } as Apis[A]['request'] // the one field that was left out
+          const timeoutMs = Math.min(attemptMs, leftMs(cluster.ports.clock, deadline))
+          const how = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+          return { ok: true, value: [await cluster.request(leader, api, request, how)] }
+        },
+      })
+      tries.isSure &&= outcomes.every((each) => each.ok || outcomeOf(each.code) === 'refused')
+      return outcomes
+    }
+    cluster.use(scheduledTopic)
+    try {
+      const known = cluster.cache.topic(scheduledTopic)
+      const { partitions } =
+        known?.id === undefined ? await awaitTopic(cluster, scheduledTopic, deadline) : known
+      if (keptIn >= partitions.length) throw notAnId(`${keptIn}-…`)
+      const [response] = (await untilAnswered(cluster, [inquiry], deadline, askOnce)).values()
+      return { response: present(response, 'the answer of a leader'), isSure: tries.isSure }
+    } catch (cause) {
+      const error = sluiceErrorOf(cause, 'asking for records for later')
+      if (api === 'list-scheduled' || (tries.isSure && error.code !== 'CANCELLED')) throw error
+      throw new SluiceError(error.code, error.message, { outcome: 'unknown', cause })
+    } finally {
+      cluster.release(scheduledTopic)
+    }
+  }
+
+  #deadline(options: CallOptions): Deadline {
+    if (this.#cluster.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
+    return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
+  }
+}
+
+function placeOf(scheduleId: unknown): { readonly keptIn: number; readonly id: Offset } {
+  const match = typeof scheduleId === 'string' ? /^(\d{1,4})-(\d{1,15})$/.exec(scheduleId) : null
+  if (match === null) throw notAnId(String(scheduleId))
+  return { keptIn: Number(match[1]), id: offset(Number(match[2])) }
+}
+
+function notAnId(given: string): SluiceError {
+  const message = `${given} is no scheduleId of this cluster: send gives one, such as 2-1517, for a record with deliverAtMs or delayMs`
+  return new SluiceError('INVALID_ARGUMENT', message)
+}

@@ -1,0 +1,126 @@
+/**
+ * Sends one shipment to the leader of its target, again and again until the target has it or refuses it for good.
+ * Every try, of this broker or of one that led before it, has the same producer, epoch and sequence, so the target
+ * appends one of them at most.
+ */
+import { present } from '../../base/assert.ts'
+import { epoch, offset, type NodeId } from '../../base/id.ts'
+import { isRetriable, outcomeOf, type ItemError } from '../../core/api/error-code.ts'
+import { encodeBatch } from '../../core/record/batch-writer.ts'
+import { goneReason } from '../../core/schedule/judge.ts'
+import { type Shipment } from '../../core/schedule/records.ts'
+import { type Kept } from '../../core/schedule/round.ts'
+import { Backoff } from '../runtime/retry.ts'
+import { type ScheduleParts } from './schedule-parts.ts'
+
+export interface Cargo {
+  readonly shipment: Shipment
+  readonly entries: readonly Kept[]
+  /** An earlier leader made the shipment, and may have sent it. */
+  readonly isInherited: boolean
+  readonly timeOfDayMs: () => number
+}
+
+/** How a shipment ended: without a reason, its records are in their topic. */
+export interface ShipmentEnd {
+  readonly reason?: string
+}
+
+const requestTimeoutMs = 10_000
+const pauses = { initialMs: 10, maxMs: 1000 }
+/** A shipment that has not arrived after so long is told of, once. */
+const patienceMs = 10_000
+
+/** Undefined when `signal` aborted first. */
+export async function deliver(
+  parts: ScheduleParts,
+  cargo: Cargo,
+  signal: AbortSignal,
+): Promise<ShipmentEnd | undefined> {
+  const { clock, entropy, telemetry } = parts.ports
+  const { topic } = present(cargo.entries[0], 'a shipment with an entry').entry
+  const { topicId, partition, ids } = cargo.shipment
+  const backoff = new Backoff(pauses, entropy)
+  let tellAtMs = clock.nowMs() + patienceMs
+  let mayHaveArrived = cargo.isInherited
+  while (!signal.aborted) {
+    const image = parts.metadata.current()
+    if (!image.topics.has(topicId)) return { reason: goneReason(image, topic) }
+    const error = await sendOnce(parts, cargo, signal)
+    // A later epoch at the target is of a later shipment, and that is made only after this one has ended.
+    if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
+    if (isFinal(error, cargo)) {
+      const doubt = mayHaveArrived ? ' (an earlier try may have arrived)' : ''
+      return { reason: `${error.message}${doubt}` }
+    }
+    mayHaveArrived ||= outcomeOf(error.code) === 'unknown'
+    if (clock.nowMs() >= tellAtMs) {
+      tellAtMs = Infinity
+      const why = { topic, partition, count: ids.length, code: error.code, reason: error.message }
+      telemetry.log('warn', 'scheduled-records-late', why)
+    }
+    if (image !== parts.metadata.current()) continue
+    await parts.metadata.published.wait({ signal, timeout: { clock, ms: backoff.nextMs() } })
+  }
+  return undefined
+}
+
+/** Whether the target would refuse the records however often they came. */
+function isFinal({ code }: ItemError, { entries }: Cargo): boolean {
+  // The time of delivery is refused only while the clocks of two brokers differ.
+  if (code === 'INVALID_TIMESTAMP') return entries.some(({ entry }) => entry.timestampMs !== -1)
+  const isOfBrokers = code.endsWith('_AUTHORIZATION_FAILED') || code.startsWith('SASL_')
+  return !isRetriable(code) && outcomeOf(code) === 'refused' && !isOfBrokers
+}
+
+/** Undefined when the target has the records. The wait for an answer ends when another broker leads. */
+async function sendOnce(
+  parts: ScheduleParts,
+  cargo: Cargo,
+  signal: AbortSignal,
+): Promise<ItemError | undefined> {
+  const { topicId, partition } = cargo.shipment
+  const { metadata } = parts
+  const leaderNow = (): NodeId | undefined =>
+    metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
+  const leader = leaderNow()
+  if (leader === undefined)
+    return { code: 'LEADER_NOT_AVAILABLE', message: 'the partition has no leader' }
+  const over = new AbortController()
+  const end = (): void => {
+    over.abort()
+  }
+  signal.addEventListener('abort', end)
+  const partitions = [{ topicId, partition, records: batchOf(cargo) }]
+  const options = { timeoutMs: requestTimeoutMs, signal: over.signal }
+  const moved = metadata.published.until(() => leaderNow() !== leader, { signal: over.signal })
+  try {
+    const answer = await Promise.race([
+      parts.produce(leader, { acks: 'all', partitions }, options),
+      moved.then(() => undefined),
+    ])
+    if (answer?.ok === false) return answer
+    const produced = answer?.value.partitions[0]
+    if (produced !== undefined) return produced.error
+    return { code: 'REQUEST_TIMED_OUT', message: `broker ${leader} does not answer` }
+  } finally {
+    signal.removeEventListener('abort', end)
+    end()
+  }
+}
+
+/** Made anew for each try: a leader keeps the bytes that it appends. */
+function batchOf({ shipment, entries, timeOfDayMs }: Cargo): Uint8Array {
+  const nowMs = timeOfDayMs()
+  return encodeBatch({
+    records: entries.map(({ entry: { key, value, headers, timestampMs } }) => ({
+      ...(key && { key }),
+      ...(value && { value }),
+      headers,
+      timestampMs: timestampMs === -1 ? nowMs : timestampMs,
+    })),
+    producer: { id: shipment.producerId, epoch: shipment.producerEpoch, baseSequence: 0 },
+    baseOffset: offset(0),
+    leaderEpoch: epoch(0),
+  })
+}

@@ -1,0 +1,69 @@
+/** Lists what the index of one partition of `__scheduled` has, for operators. It runs beside replays. */
+import { offset } from '../../base/id.ts'
+import {
+  scheduledCountMax,
+  type ListScheduledRequest,
+  type ScheduledEntry,
+  type ScheduledTopicCounts,
+} from '../../core/api/scheduled.ts'
+import { decodeEntry } from '../../core/schedule/entry.ts'
+import { type Stamp } from '../../core/schedule/records.ts'
+import { timeFor } from '../../core/schedule/schedule-clock.ts'
+import { comparePlaces, type Lane, type LanePlace } from '../../core/schedule/schedule.ts'
+import { type ScheduleIndex } from './schedule-index.ts'
+
+/** Keys and values in a list are cut after so many bytes. */
+const shownBytesMax = 1024
+
+/** The counts of each topic that has entries in these lanes. */
+export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[] {
+  const counts = new Map<string, ScheduledTopicCounts>()
+  for (const { topic, kind, count } of lanes) {
+    const { waitingCount = 0, deadCount = 0 } = counts.get(topic) ?? {}
+    const dead = kind === 'dead' ? count : 0
+    counts.set(topic, {
+      topic,
+      waitingCount: waitingCount + count - dead,
+      deadCount: deadCount + dead,
+    })
+  }
+  return [...counts.values()]
+}
+
+/** The earliest entries of the request's topic. */
+export async function listEntries(
+  index: ScheduleIndex,
+  { topic, isDead, after, countMax: asked }: ListScheduledRequest,
+  now: Stamp,
+): Promise<readonly ScheduledEntry[]> {
+  const countMax = Math.min(asked, scheduledCountMax)
+  const lanes = [...index.schedule.lanes.values()].filter(
+    (lane) => lane.topic === topic && (lane.kind === 'dead') === isDead,
+  )
+  let earliest: readonly LanePlace[] = []
+  for (const lane of lanes) {
+    const from = after === undefined ? lane.first : { dueMs: after.atMs, id: offset(after.id + 1) }
+    const shiftMs = now.timeOfDayMs - timeFor(lane.kind, now)
+    const rows = await index.rows(lane, from, countMax)
+    const places = rows.map(({ dueMs, id }) => ({ dueMs: Math.max(0, dueMs + shiftMs), id }))
+    earliest = [...earliest, ...places].sort(comparePlaces).slice(0, countMax)
+  }
+  const entries: ScheduledEntry[] = []
+  for (const { id, dueMs } of earliest) {
+    const bytes = await index.entryBytes(id)
+    const entry = bytes && decodeEntry(bytes)
+    if (entry === undefined || (entry.kind === 'dead') !== isDead) continue
+    const { partition, principal, reason, key, value } = entry
+    entries.push({
+      id,
+      partition,
+      atMs: dueMs,
+      principal,
+      ...(isDead && { reason }),
+      ...(key && { key: new Uint8Array(key.subarray(0, shownBytesMax)) }),
+      ...(value && { value: new Uint8Array(value.subarray(0, shownBytesMax)) }),
+      valueBytes: value?.length ?? 0,
+    })
+  }
+  return entries
+}

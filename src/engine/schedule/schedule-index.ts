@@ -1,0 +1,284 @@
+/**
+ * The index of one replica of a partition of `__scheduled`: the rows of `core/schedule` in a LevelDB of their own,
+ * and the offset up to which they are the replay of the log. A restart reads only the log behind that offset.
+ * The log has all that the index has, so after any `StorageFault` its owner deletes it and replays the log.
+ *
+ * Invariant: each write takes the position row of the write before it away and puts its own. Most writes are not
+ * synced; if a power loss takes one and leaves a later one, two such rows are left, and the index is not believed.
+ */
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
+import { epoch as epochOf, offset, type Epoch, type Offset } from '../../base/id.ts'
+import {
+  baseOffset,
+  batchBytes,
+  isControl,
+  isTransactional,
+  leaderEpoch,
+  nextOffset,
+  producerId,
+} from '../../core/record/batch-header.ts'
+import { readRecords } from '../../core/record/batch-reader.ts'
+import { markerKind } from '../../core/record/transaction-marker.ts'
+import { decodeEntry, placingOf } from '../../core/schedule/entry.ts'
+import {
+  entryKey,
+  keyTypes,
+  scheduleCodec,
+  type ScheduleRecord,
+  type Stamp,
+} from '../../core/schedule/records.ts'
+import { type Kept } from '../../core/schedule/round.ts'
+import {
+  laneEnd,
+  laneRowKey,
+  laneRowOf,
+  RowDraft,
+  Schedule,
+  type Lane,
+  type LanePlace,
+  type LaneRow,
+} from '../../core/schedule/schedule.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type KeyRange, type KeyValueStore } from '../ports/key-value-store.ts'
+import { type Ports } from '../ports/ports.ts'
+import { sleep } from '../runtime/sleep.ts'
+
+export interface OpenIndex {
+  readonly ports: Pick<Ports, 'clock' | 'files' | 'stores' | 'telemetry'>
+  readonly path: string
+  /** Called with each stamp that is replayed, and without a place with the one that the index has when it opens. */
+  readonly onStamp: (stamp: Stamp, place?: { readonly at: Offset; readonly epoch: Epoch }) => void
+}
+
+/** The index is synced so often: compaction keeps the tombstones of the log behind that point. */
+const syncMs = 10_000
+/** Rows are read without a promise each; the event loop turns after so many of them, or of their bytes. */
+const turnRowCount = 256
+const turnBytes = 1024 * 1024
+/** A write is made once it has so many changes. */
+const writeCountMin = 8192
+
+interface Position {
+  readonly end: Offset
+  /** Leader epoch of the last record that was replayed. */
+  readonly epoch: Epoch | undefined
+}
+
+export class ScheduleIndex {
+  readonly schedule = new Schedule()
+  readonly path: string
+  readonly #options: OpenIndex
+  readonly #store: KeyValueStore
+  #position: Position = { end: offset(0), epoch: undefined }
+  #writeCount = 0
+  #synced = { end: offset(0), atMs: -Infinity }
+  #unturned = { rowCount: 0, bytes: 0 }
+
+  private constructor(options: OpenIndex, store: KeyValueStore) {
+    this.path = options.path
+    this.#options = options
+    this.#store = store
+  }
+
+  /** Opens the index, or makes an empty one. Rejects with `StorageFault`. */
+  static async open(options: OpenIndex): Promise<ScheduleIndex> {
+    const { ports, path } = options
+    const create = !(await ports.files.exists(path))
+    if (create) await ports.files.makeDirectory(path.slice(0, path.lastIndexOf('/')))
+    const index = new ScheduleIndex(options, await ports.stores.open(path, { create }))
+    try {
+      await index.#load()
+      return index
+    } catch (cause) {
+      await index.close()
+      throw cause
+    }
+  }
+
+  /** How far the rows are the replay of the log. */
+  position(): Position {
+    return this.#position
+  }
+
+  /** How far they are so after a power loss, too. */
+  syncedEnd(): Offset {
+    return this.#synced.end
+  }
+
+  async close(): Promise<void> {
+    await this.#store.close()
+  }
+
+  /** Replays committed batches; those before `position` are passed over. */
+  async replay(slices: readonly Uint8Array[]): Promise<void> {
+    let draft = new RowDraft()
+    let position = this.#position
+    for (const batch of slices.flatMap(batchesOf)) {
+      const end = nextOffset(batch, 0)
+      if (end <= position.end) continue
+      if (isControl(batch, 0)) draft = await this.#endTransaction(batch, draft, position)
+      else await this.#replayBatch(batch, draft)
+      position = { end, epoch: leaderEpoch(batch, 0) }
+      if (draft.changes.length >= writeCountMin) draft = await this.#write(draft, position)
+    }
+    if (position !== this.#position) await this.#write(draft, position)
+  }
+
+  /** The first rows of a lane, from a place on. */
+  async rows(lane: Lane, from: LanePlace, countMax: number): Promise<readonly LaneRow[]> {
+    const range = { from: laneRowKey(lane, from), to: laneEnd(lane.key) }
+    return (await this.#store.scan(range, countMax)).map(laneRowOf)
+  }
+
+  /** The bytes of an entry; undefined when there is none. */
+  async entryBytes(id: Offset): Promise<Uint8Array | undefined> {
+    if (this.#isTurnOver()) await sleep(this.#options.ports.clock, 0)
+    return this.#read(id)
+  }
+
+  /** The first rows of a lane that are due by `nowMs`. Notes where the lane begins. */
+  async dueRows(lane: Lane, nowMs: number, countMax: number): Promise<readonly LaneRow[]> {
+    const to = laneRowKey(lane, { dueMs: nowMs + 1, id: offset(0) })
+    const range = { from: laneRowKey(lane, lane.first), to }
+    const rows = (await this.#store.scan(range, countMax)).map(laneRowOf)
+    const [first] = rows.length > 0 ? rows : await this.rows(lane, lane.first, 1)
+    if (first === undefined) throw new StorageFault('corrupt', `${this.path} lacks rows of a lane`)
+    lane.first = first
+    return rows
+  }
+
+  /** Entries that a lane or a shipment names. */
+  async entries(ids: readonly Offset[]): Promise<readonly Kept[]> {
+    const kept: Kept[] = []
+    await this.#visit(ids, (id, bytes) => kept.push({ id, entry: decodeEntry(bytes) }))
+    if (kept.length < ids.length) throw new StorageFault('corrupt', `${this.path} lacks entries`)
+    return kept
+  }
+
+  async #visit(
+    ids: readonly Offset[],
+    visit: (id: Offset, bytes: Uint8Array) => unknown,
+  ): Promise<void> {
+    for (const id of ids) {
+      if (this.#isTurnOver()) await sleep(this.#options.ports.clock, 0)
+      const bytes = this.#read(id)
+      if (bytes !== undefined) visit(id, bytes)
+    }
+  }
+
+  #read(id: Offset): Uint8Array | undefined {
+    const bytes = this.#store.getNow(entryKey(id))
+    this.#unturned.rowCount += 1
+    this.#unturned.bytes += bytes?.length ?? 0
+    return bytes
+  }
+
+  #isTurnOver(): boolean {
+    if (this.#unturned.rowCount < turnRowCount && this.#unturned.bytes < turnBytes) return false
+    this.#unturned = { rowCount: 0, bytes: 0 }
+    return true
+  }
+
+  async #lookUp(ids: readonly Offset[], { placings }: RowDraft): Promise<void> {
+    const unknown = ids.filter((id) => !placings.has(id))
+    await this.#visit(unknown, (id, bytes) => placings.set(id, placingOf(bytes)))
+  }
+
+  async #replayBatch(batch: Uint8Array, draft: RowDraft): Promise<void> {
+    const from = baseOffset(batch, 0)
+    const records = this.#recordsOf(batch)
+    // An entry whose id lies in its own batch is new.
+    const changed = records.flatMap((one) => (one.type === 'entry' && one.id < from ? one.id : []))
+    await this.#lookUp(changed, draft)
+    if (isTransactional(batch, 0) && records.length > 0) {
+      const held = { producerId: producerId(batch, 0), from, to: nextOffset(batch, 0) }
+      this.schedule.hold(held, draft)
+    }
+    for (const record of records) {
+      this.schedule.replay(record, draft)
+      if (record.type === 'stamp')
+        this.#options.onStamp(record.stamp, { at: from, epoch: leaderEpoch(batch, 0) })
+    }
+  }
+
+  #recordsOf(batch: Uint8Array): readonly ScheduleRecord[] {
+    try {
+      return readRecords(batch, 0).flatMap((view) => {
+        const [key, value] = [view.key(), view.value()]
+        return scheduleCodec.decode({ ...(key && { key }), ...(value && { value }) }) ?? []
+      })
+    } catch (cause) {
+      if (!(cause instanceof MalformedBytesError)) throw cause
+      const where = { path: this.path, offset: baseOffset(batch, 0), cause }
+      this.#options.ports.telemetry.log('error', 'scheduled-batch-unreadable', where)
+      return []
+    }
+  }
+
+  /** A large transaction takes several writes. Each leaves the position before the marker, so a restart goes on. */
+  async #endTransaction(marker: Uint8Array, first: RowDraft, before: Position): Promise<RowDraft> {
+    const kind = markerKind(marker, 0)
+    let draft = first
+    for (;;) {
+      const held = this.schedule.firstHeld(producerId(marker, 0))
+      if (kind === undefined || held === undefined) return draft
+      const ids = Array.from({ length: held.to - held.from }, (_, at) => offset(held.from + at))
+      await this.#lookUp(ids, draft)
+      this.schedule.release(held, kind === 'commit', draft)
+      if (draft.changes.length >= writeCountMin) draft = await this.#write(draft, before)
+    }
+  }
+
+  /** Returns the draft of the next write. */
+  async #write(draft: RowDraft, position: Position): Promise<RowDraft> {
+    const nowMs = this.#options.ports.clock.nowMs()
+    const sync = nowMs - this.#synced.atMs >= syncMs
+    this.schedule.seal(draft)
+    draft.put(positionKey(this.#writeCount), undefined)
+    this.#writeCount += 1
+    const value = new ByteWriter(12).int64(position.end).int32(position.epoch ?? -1)
+    draft.put(positionKey(this.#writeCount), value.finish())
+    await this.#store.batch(draft.changes, { sync })
+    this.#position = position
+    if (sync) this.#synced = { end: position.end, atMs: nowMs }
+    return new RowDraft()
+  }
+
+  async #load(): Promise<void> {
+    const store = this.#store
+    const [row, another] = await store.scan(rangeOf(keyTypes.position), 2)
+    if (another !== undefined) throw new StorageFault('corrupt', `${this.path} has lost a write`)
+    if (row === undefined) return
+    const reader = new ByteReader(row.value)
+    const [end, epoch] = [offset(reader.int64()), reader.int32()]
+    this.#position = { end, epoch: epoch < 0 ? undefined : epochOf(epoch) }
+    this.#writeCount = new ByteReader(row.key, 1).int64()
+    this.#synced = { end, atMs: -Infinity }
+    for (const type of [keyTypes.shipment, keyTypes.held])
+      for (const each of await store.scan(rangeOf(type), Infinity)) this.schedule.restore(each)
+    for (let range = rangeOf(keyTypes.lane); ;) {
+      const [lane] = await store.scan(range, 1)
+      if (lane === undefined) break
+      this.schedule.restore(lane)
+      range = { ...range, from: laneEnd(lane.key) }
+    }
+    const [stamp] = await store.scan(rangeOf(keyTypes.stamp), 1)
+    const record = stamp && scheduleCodec.decode(stamp)
+    if (record?.type === 'stamp') this.#options.onStamp(record.stamp)
+  }
+}
+
+function positionKey(writeCount: number): Uint8Array {
+  return new ByteWriter(9).uint8(keyTypes.position).int64(writeCount).finish()
+}
+
+function rangeOf(type: number): KeyRange {
+  return { from: Uint8Array.of(type), to: Uint8Array.of(type + 1) }
+}
+
+function batchesOf(slice: Uint8Array): readonly Uint8Array[] {
+  const batches: Uint8Array[] = []
+  for (let at = 0; at < slice.length; at += batchBytes(slice, at))
+    batches.push(slice.subarray(at, at + batchBytes(slice, at)))
+  return batches
+}

@@ -1,0 +1,213 @@
+/**
+ * One replica of a partition of `__scheduled`. Every replica replays committed records into its index, so that a
+ * new leader has only the last few to replay; while it leads, a dispatcher delivers what is due.
+ *
+ * Invariant: one loop opens, replays and deletes the index and steps the dispatcher, so these never interleave.
+ */
+import { type Moment } from '../../base/ages.ts'
+import { offset, type Offset } from '../../base/id.ts'
+import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { type Stamp } from '../../core/schedule/records.ts'
+import { ScheduleClock } from '../../core/schedule/schedule-clock.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { Bell } from '../runtime/bell.ts'
+import { Backoff } from '../runtime/retry.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { Dispatcher, notLed } from './dispatcher.ts'
+import { ScheduleIndex } from './schedule-index.ts'
+import { type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
+
+/** The folder of a log directory that has the indexes, each under the number of its partition. */
+export const indexFolder = 'scheduled'
+
+/** The longest rests between two looks at the clocks. A leader's also bounds how late a clock's step is noticed. */
+const leaderRestMs = 1000
+const followerRestMs = 10_000
+const readAgainMs = 200
+const faultPauses = { initialMs: 100, maxMs: 10_000 }
+
+export class ScheduleReplica {
+  readonly log: ScheduleLog
+  readonly #parts: ScheduleParts
+  readonly #clock: ScheduleClock
+  readonly #woken = new Bell()
+  /** Rings after each turn of the loop. */
+  readonly #progressed = new Bell()
+  #isWoken = false
+  #index: ScheduleIndex | undefined
+  #dispatcher: Dispatcher | undefined
+  /** An index that reaches further than the log did when it came here is of an earlier replica. */
+  #firstEnd: Offset
+  /** Records from here on were written while this replica was in sync, so a moment before it got them. */
+  #freshFrom: Offset
+  /** An index that is to be deleted before one is opened. */
+  #condemned: string | undefined
+
+  constructor(parts: ScheduleParts, log: ScheduleLog) {
+    this.log = log
+    this.#parts = parts
+    this.#clock = new ScheduleClock(this.#moment())
+    this.#firstEnd = log.endOffset()
+    this.#freshFrom = log.endOffset()
+    log.keepFor(() => this.#index?.syncedEnd() ?? offset(0))
+    log.watch(() => {
+      this.#wake()
+    })
+  }
+
+  now(): Stamp {
+    return this.#clock.read(this.#moment())
+  }
+
+  /** The dispatcher while this broker leads and has loaded the partition, else why there is none. */
+  dispatcher(): Outcome<Dispatcher> {
+    const { partition } = this.log
+    const led = this.log.leadership()?.log
+    if (led === undefined) return notLed(partition)
+    const dispatcher = this.#dispatcher
+    if (dispatcher?.isOpen() === true && dispatcher.epoch === led.epoch)
+      return { ok: true, value: dispatcher }
+    return led.refusal() ?? refuse('NOT_READY', `__scheduled-${partition} is being loaded`)
+  }
+
+  /** As `dispatcher`, once the index has replayed the log up to `end`, or at the deadline. */
+  async caughtUp(end: number, deadlineAtMs: number): Promise<Outcome<Dispatcher>> {
+    const { clock } = this.#parts.ports
+    const isOver = (): boolean => {
+      const found = this.dispatcher()
+      return found.ok ? found.value.index.position().end >= end : found.code !== 'NOT_READY'
+    }
+    const timeout = { clock, ms: deadlineAtMs - clock.nowMs() }
+    if (await this.#progressed.until(isOver, { timeout, signal: this.#parts.background.signal }))
+      return this.dispatcher()
+    return refuse('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
+  }
+
+  /** Follows the log until `signal` aborts or the partition leaves this broker. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, entropy, telemetry } = this.#parts.ports
+    const backoff = new Backoff(faultPauses, entropy)
+    while (!signal.aborted && !this.log.isDropped()) {
+      this.#isWoken = false
+      try {
+        const ms = await this.#turn()
+        this.#progressed.ring()
+        if (ms === followerRestMs || this.#dispatcher !== undefined) backoff.reset()
+        if (ms <= 0) await sleep(clock, 0)
+        else await this.#woken.until(() => this.#isWoken, { signal, timeout: { clock, ms } })
+      } catch (cause) {
+        if (!(cause instanceof StorageFault)) throw cause
+        telemetry.log('warn', 'schedule-index-failed', { path: this.#path(), cause })
+        await this.#close({ condemns: true })
+        await sleep(clock, backoff.nextMs(), signal)
+      }
+    }
+    await this.#close({ condemns: this.log.isDropped() })
+    this.#progressed.ring()
+    await this.#deleteCondemned().catch(ignoreFault)
+  }
+
+  /** Resolves with the ms after which there may be more to do. */
+  async #turn(): Promise<number> {
+    const { log } = this
+    const index = this.#index ?? (await this.#open())
+    this.now()
+    if (!log.isInSync()) this.#freshFrom = log.endOffset()
+    const { end, epoch } = index.position()
+    const isOfLog = end <= this.#firstEnd && (log.goesOnFrom(end, epoch) || end === 0)
+    this.#firstEnd = offset(Number.MAX_SAFE_INTEGER)
+    if (!isOfLog || index.path !== this.#path()) {
+      await this.#close({ condemns: true })
+      return 0
+    }
+    this.#seat(index)
+    const dueInMs = (await this.#dispatcher?.step()) ?? Infinity
+    const from = offset(Math.max(end, log.startOffset()))
+    const upTo = log.highWatermark()
+    if (from >= upTo) return this.#dispatcher ? Math.min(dueInMs, leaderRestMs) : followerRestMs
+    const slices = await log.read(from, upTo)
+    await index.replay(slices)
+    if (index.position().end === end) return readAgainMs
+    this.#wake()
+    return Infinity
+  }
+
+  /** Begins or ends the dispatcher, as the leadership says. */
+  #seat(index: ScheduleIndex): void {
+    const { log } = this
+    const epoch = log.leadership()?.log.epoch
+    if (this.#dispatcher?.isEnded() === true || this.#dispatcher?.epoch !== epoch) this.#leave()
+    if (epoch === undefined || this.#dispatcher !== undefined) return
+    if (Math.max(index.position().end, log.startOffset()) < log.endOffset()) return
+    this.#clock.lead(epoch)
+    this.#dispatcher = new Dispatcher({
+      parts: this.#parts,
+      log,
+      index,
+      epoch,
+      now: () => this.now(),
+      stamp: () => this.#clock.stamp(this.#moment()),
+      wake: () => {
+        this.#wake()
+      },
+    })
+    const where = { partition: log.partition, epoch, offset: log.endOffset() }
+    this.#parts.ports.telemetry.log('info', 'schedule-active', where)
+  }
+
+  #leave(): void {
+    this.#dispatcher?.end()
+    this.#dispatcher = undefined
+  }
+
+  async #open(): Promise<ScheduleIndex> {
+    await this.#deleteCondemned()
+    await this.log.isKept()
+    this.#index = await ScheduleIndex.open({
+      ports: this.#parts.ports,
+      path: this.#path(),
+      onStamp: (stamp, place) => {
+        const isFresh = place !== undefined && place.at >= this.#freshFrom
+        this.#clock.learn(stamp, { epoch: place?.epoch, isFresh }, this.#moment())
+      },
+    })
+    return this.#index
+  }
+
+  async #close({ condemns }: { readonly condemns: boolean }): Promise<void> {
+    const index = this.#index
+    this.#leave()
+    this.#index = undefined
+    this.#freshFrom = this.log.endOffset()
+    if (condemns) this.#condemned ??= index?.path ?? this.#path()
+    await index?.close().catch(ignoreFault)
+  }
+
+  async #deleteCondemned(): Promise<void> {
+    const path = this.#condemned
+    if (path === undefined) return
+    const removed = this.#parts.ports.files.remove(path)
+    // One in a directory that the log has left is in nobody's way, and that disk may be broken.
+    await (path === this.#path() ? removed : removed.catch(ignoreFault))
+    this.#condemned = undefined
+  }
+
+  #path(): string {
+    return `${this.log.directory()}/${indexFolder}/${this.log.partition}`
+  }
+
+  #wake(): void {
+    this.#isWoken = true
+    this.#woken.ring()
+  }
+
+  #moment(): Moment {
+    const { clock } = this.#parts.ports
+    return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
+  }
+}
+
+/** For work on an index that is given up in any case. */
+export function ignoreFault(cause: unknown): void {
+  if (!(cause instanceof StorageFault)) throw cause
+}

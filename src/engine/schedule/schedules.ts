@@ -1,0 +1,152 @@
+/**
+ * The partitions of `__scheduled` that this broker hosts, for the rest of the broker: it lets records of producers
+ * in, and answers those who list, cancel and retry them. Nothing of it runs in a cluster without that topic.
+ */
+import { type PartitionIndex } from '../../base/id.ts'
+import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import {
+  type ChangeScheduledRequest,
+  type ChangeScheduledResponse,
+  type ListScheduledRequest,
+  type ListScheduledResponse,
+} from '../../core/api/scheduled.ts'
+import { admit } from '../../core/schedule/admit.ts'
+import { type Sender } from '../../core/schedule/entry.ts'
+import { timeFor } from '../../core/schedule/schedule-clock.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type Metric } from '../ports/telemetry.ts'
+import { notLed, type Dispatcher } from './dispatcher.ts'
+import { countsOf, listEntries } from './listing.ts'
+import { newJudge, type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
+import { ignoreFault, indexFolder, ScheduleReplica } from './schedule-replica.ts'
+
+/** Producers wait while the index is more records than this behind the log: rounds are replayed behind them. */
+const backlogCountMax = 2000
+
+export class Schedules {
+  readonly #parts: ScheduleParts
+  readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
+  /** Resolves when the last replica of a partition has let go of its index. */
+  readonly #runs = new Map<PartitionIndex, Promise<void>>()
+
+  constructor(parts: ScheduleParts) {
+    this.#parts = parts
+  }
+
+  /** This broker has a replica of a partition: an index follows its log from now on. */
+  host(log: ScheduleLog): void {
+    const { partition } = log
+    const replica = new ScheduleReplica(this.#parts, log)
+    this.#replicas.set(partition, replica)
+    this.#parts.background.spawn('schedule', async (signal) => {
+      const before = this.#runs.get(partition) ?? Promise.resolve()
+      const run = before.then(async () => replica.run(signal))
+      this.#runs.set(partition, run)
+      await run
+      if (this.#replicas.get(partition) === replica) this.#replicas.delete(partition)
+    })
+  }
+
+  /** Resolves when `admit` would take records, when it will not, or at the deadline. */
+  async hasRoom(partition: PartitionIndex, deadlineAtMs: number): Promise<void> {
+    const replica = this.#replicas.get(partition)
+    await replica?.caughtUp(replica.log.endOffset() - backlogCountMax, deadlineAtMs)
+  }
+
+  /** The batches that are appended in this turn in place of a producer's, or why none are. */
+  admit(partition: PartitionIndex, batches: Uint8Array, sender: Sender): Outcome<Uint8Array> {
+    const replica = this.#replicas.get(partition)
+    if (replica === undefined) return notLed(partition)
+    const dispatcher = replica.dispatcher()
+    if (!dispatcher.ok) return dispatcher
+    const place = { now: replica.now(), endOffset: replica.log.endOffset() }
+    return admit(batches, { judge: newJudge(this.#parts), sender, ...place })
+  }
+
+  async list(
+    request: ListScheduledRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ListScheduledResponse>> {
+    const found = await this.#upToDate(request.partition, context)
+    if (!found.ok) return found
+    const { index } = found.value.dispatcher
+    const judge = newJudge(this.#parts)
+    const topics = countsOf(index.schedule.lanes.values()).filter(
+      ({ topic }) => judge.rightRefusal(context, 'describe', topic) === undefined,
+    )
+    try {
+      const entries = await listEntries(index, request, found.value.replica.now())
+      return { ok: true, value: { topics, entries } }
+    } catch (cause) {
+      if (!(cause instanceof StorageFault)) throw cause
+      return refuse('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
+    }
+  }
+
+  async change(
+    request: ChangeScheduledRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ChangeScheduledResponse>> {
+    const found = await this.#upToDate(request.partition, context)
+    if (!found.ok) return found
+    const { deadlineAtMs } = context
+    return found.value.dispatcher.change({ ...request, caller: context, deadlineAtMs })
+  }
+
+  /** Deletes the indexes of partitions that left these log directories while the broker was down. */
+  async removeStrays(directories: readonly string[]): Promise<void> {
+    const { metadata, ports } = this.#parts
+    if (!metadata.current().topicIds.has(scheduledTopic)) return
+    for (const directory of directories) {
+      const folder = `${directory}/${indexFolder}`
+      for (const name of (await ports.files.list(folder).catch(ignoreFault)) ?? []) {
+        const isUsed = [...this.#replicas.values()].some(
+          ({ log }) => String(log.partition) === name && log.directory() === directory,
+        )
+        if (!isUsed) await ports.files.remove(`${folder}/${name}`).catch(ignoreFault)
+      }
+    }
+  }
+
+  /** Metrics of the partitions led here. */
+  metrics(): readonly Metric[] {
+    const lanes = [...this.#replicas.values()].flatMap((replica) => {
+      const found = replica.dispatcher()
+      if (!found.ok) return []
+      const now = replica.now()
+      return [...found.value.index.schedule.lanes.values()].map((lane) => {
+        const lateMs = lane.kind === 'dead' ? 0 : timeFor(lane.kind, now) - lane.first.dueMs
+        return { ...lane, lateMs }
+      })
+    })
+    if (lanes.length === 0) return []
+    const counts = countsOf(lanes)
+    const gauge = (name: string, help: string, samples: Metric['samples']): Metric => ({
+      name: `sluice_scheduled_${name}`,
+      help,
+      type: 'gauge',
+      samples,
+    })
+    const byTopic = (field: 'waitingCount' | 'deadCount'): Metric['samples'] =>
+      counts.map((each) => ({ labels: { topic: each.topic }, value: each[field] }))
+    const lateMs = lanes.reduce((most, lane) => Math.max(most, lane.lateMs), 0)
+    return [
+      gauge('waiting_records', 'Records that wait here for their time.', byTopic('waitingCount')),
+      gauge('dead_letters', 'Records for later that were not delivered.', byTopic('deadCount')),
+      gauge('late_seconds', 'How long the most overdue record is due.', [{ value: lateMs / 1000 }]),
+    ]
+  }
+
+  /** The leader's parts, once its index has all that was acknowledged before this call. */
+  async #upToDate(
+    partition: PartitionIndex,
+    { deadlineAtMs }: RequestContext,
+  ): Promise<Outcome<{ readonly replica: ScheduleReplica; readonly dispatcher: Dispatcher }>> {
+    const replica = this.#replicas.get(partition)
+    if (replica === undefined) return notLed(partition)
+    const found = await replica.caughtUp(replica.log.highWatermark(), deadlineAtMs)
+    return found.ok ? { ok: true, value: { replica, dispatcher: found.value } } : found
+  }
+}

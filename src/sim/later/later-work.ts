@@ -1,0 +1,298 @@
+/**
+ * Sends records for later to a cluster that is being broken: by time of day and by delay, alone and in transactions
+ * that commit or abort. Some are cancelled or hurried, and some become dead letters because their topic takes only
+ * small records for a while. When the faults are over the dead letters are retried, and everything that has to
+ * arrive must have arrived.
+ */
+import { textOf } from '../../base/bytes.ts'
+import { type Random } from '../../base/random.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { type Producer } from '../../engine/client/producer.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Violation } from '../checker/history.ts'
+import { LaterRules, type LaterFacts, type TimesJudged } from '../checker/later-rules.ts'
+import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
+import { type Guests } from '../cluster/guests.ts'
+import { SideWork } from '../cluster/side-work.ts'
+import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type WorkTopic } from '../cluster/workload.ts'
+import { expected } from '../transactions/writer.ts'
+
+/** The records for later of one seed. */
+export interface LaterPlan {
+  readonly jobs: WorkTopic
+  readonly hasTransactions: boolean
+  readonly hasDeaths: boolean
+  /** The longest wait of a record, and the longest pause between two sends, in ms. */
+  readonly waitMsMax: number
+  readonly pauseMsMax: number
+  /** Present when `__scheduled` is compacted all the time: how long its tombstones stay, in ms. */
+  readonly tombstoneMs?: number
+  readonly judged: TimesJudged
+}
+
+const lookAgainMs = 50
+const producerOptions = { deliveryTimeoutMs: 4000, requestTimeoutMs: 1000 }
+/** Makes a record larger than its topic takes at times. */
+const padding = ' '.repeat(1500)
+
+export class LaterWork implements Guests {
+  readonly topics: readonly WorkTopic[]
+  readonly #place: WorkloadPlace
+  readonly #plan: LaterPlan
+  readonly #rules: LaterRules
+  readonly #client: ClusterClient
+  readonly #wallMs: () => number
+  readonly #works: SideWork[] = []
+  readonly #pending = new Set<Promise<unknown>>()
+  /** Acknowledged records that nobody has cancelled or hurried, the newest last. */
+  readonly #waiting: { readonly scheduleId: string; readonly facts: LaterFacts }[] = []
+  readonly #readTo = new Map<number, number>()
+  readonly #stopReading = new AbortController()
+  #sentCount = 0
+  #missing: string | undefined = 'records are being sent'
+  #failure: { readonly cause: unknown } | undefined
+
+  constructor(place: WorkloadPlace, plan: LaterPlan) {
+    const { cluster } = place
+    const ports = cluster.clientPorts()
+    const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.topics = [plan.jobs]
+    this.#place = place
+    this.#plan = plan
+    this.#rules = new LaterRules(plan.judged)
+    this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
+    this.#wallMs = ports.clock.wallMs
+  }
+
+  start(): void {
+    const { hasTransactions, hasDeaths, pauseMsMax, tombstoneMs } = this.#plan
+    const plain = this.#client.producer(producerOptions)
+    const transactions = { transactionalId: 'later', transactionTimeoutMs: 3000 }
+    const transactional = this.#client.producer({ ...producerOptions, ...transactions })
+    this.#repeat('send', pauseMsMax, async (random) => this.#sendSome(plain, random))
+    this.#repeat('cancel', 3 * pauseMsMax, async (random) => this.#change(random))
+    if (hasTransactions)
+      this.#repeat('transact', 3 * pauseMsMax, async (random) =>
+        this.#transact(transactional, random),
+      )
+    if (hasDeaths) this.#repeat('limit', 1500, async (random) => this.#limit(random.chance(0.5)))
+    if (tombstoneMs !== undefined)
+      this.#repeat('compact', 1000, async () => this.#compact(tombstoneMs))
+    this.#read().catch((cause: unknown) => {
+      this.#failure ??= { cause }
+    })
+  }
+
+  finish(): void {
+    for (const work of this.#works) work.stop()
+    this.#spawn(this.#bringToEnd([...this.#pending]))
+  }
+
+  missing(): string | undefined {
+    if (this.#failure !== undefined) throw this.#failure.cause
+    const { jobs } = this.#plan
+    for (let partition = 0; partition < jobs.partitionCount; partition++) {
+      const end = this.#place.watch.highWatermarkOf(jobs.name, partition)
+      if ((this.#readTo.get(partition) ?? 0) < end) return `${jobs.name} is not read to its end`
+    }
+    return this.#missing
+  }
+
+  async close(): Promise<readonly Violation[]> {
+    const { cluster, watch } = this.#place
+    this.#stopReading.abort()
+    await this.#client.close()
+    const partitions = partitionsOf(watch.image()).filter(
+      ({ topic }) => topic === this.#plan.jobs.name,
+    )
+    const place = { cluster, partitions, compaction: undefined }
+    return [...(await checkFinalState(place, () => undefined)), ...this.#rules.finish()]
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    return { 'arrived later': this.#rules.arrivedCount() }
+  }
+
+  async #sendSome(producer: Producer, random: Random): Promise<void> {
+    for (let left = 1 + random.below(4); left > 0; left--) {
+      const { facts, sent } = this.#send(producer, random)
+      const noted = sent.then(
+        (scheduleId) => {
+          facts.fate = 'kept'
+          this.#waiting.push({ scheduleId, facts })
+        },
+        (cause: unknown) => {
+          expected(cause)
+          if (isRefused(cause)) Object.assign(facts, { fate: 'gone', why: 'it was refused' })
+        },
+      )
+      this.#spawn(noted)
+    }
+    return Promise.resolve()
+  }
+
+  #send(
+    producer: Pick<Producer, 'send'>,
+    random: Random,
+  ): { readonly facts: LaterFacts; readonly sent: Promise<string> } {
+    const { jobs, waitMsMax, hasDeaths } = this.#plan
+    const { scheduler } = this.#place.cluster
+    const name = `record-${this.#sentCount++}`
+    const partition = random.below(jobs.partitionCount)
+    const kind = random.chance(0.5) ? 'at' : 'delay'
+    // Many records share a time of day, so that their order says something.
+    const deliverAtMs = Math.ceil((this.#wallMs() + random.below(waitMsMax)) / 100) * 100
+    const delayMs = kind === 'at' ? deliverAtMs - this.#wallMs() : random.below(waitMsMax)
+    const line = kind === 'at' && !hasDeaths ? String(partition) : undefined
+    const earliestMs =
+      kind === 'at' ? Math.floor(scheduler.nowMs()) + delayMs : scheduler.nowMs() + delayMs
+    const facts = this.#rules.sending({ name, line, kind, earliestMs })
+    const record = { partition, value: hasDeaths && random.chance(0.3) ? name + padding : name }
+    const due = kind === 'at' ? { deliverAtMs } : { delayMs }
+    const sent = producer.send(jobs.name, { ...record, ...due }).then(({ scheduleId }) => {
+      const nowMs = scheduler.nowMs()
+      facts.latestMs = kind === 'at' ? Math.max(nowMs, earliestMs) : nowMs + delayMs
+      return scheduleId
+    })
+    return { facts, sent }
+  }
+
+  async #transact(producer: Producer, random: Random): Promise<void> {
+    const all: LaterFacts[] = []
+    const abort = new SluiceError('CANCELLED', 'the transaction is to abort')
+    try {
+      await producer.transaction(async (transaction) => {
+        for (let left = 1 + random.below(3); left > 0; left--) {
+          const { facts, sent } = this.#send(transaction, random)
+          all.push(facts)
+          facts.line = undefined
+          await sent
+          // It is due when its transaction has ended, however late that is.
+          facts.latestMs = Infinity
+          await sleep(this.#place.cluster.clock, random.below(300))
+        }
+        if (random.chance(0.4)) throw abort
+      })
+      for (const facts of all) facts.fate = 'kept'
+      this.#place.count('committed for later')
+    } catch (cause) {
+      if (cause !== abort) throw cause
+      for (const facts of all) Object.assign(facts, { fate: 'gone', why: 'it was aborted' })
+      this.#place.count('aborted for later')
+    }
+  }
+
+  /** Cancels or hurries one of the newest records, many of which are just about to be due. */
+  async #change(random: Random): Promise<void> {
+    const [chosen] = this.#waiting.splice(-1 - random.below(8), 1)
+    if (chosen === undefined) return
+    const { scheduleId, facts } = chosen
+    const { admin } = this.#client
+    facts.line = undefined
+    if (random.chance(0.25)) {
+      facts.earliestMs = -Infinity
+      await admin.scheduled.deliverNow(scheduleId)
+      return
+    }
+    facts.fate = 'unknown'
+    try {
+      const isCancelled = await admin.scheduled.cancel(scheduleId)
+      Object.assign(facts, { fate: isCancelled ? 'gone' : 'kept', why: 'it was cancelled' })
+      this.#place.count(isCancelled ? 'cancelled' : 'cancelled too late')
+    } catch (cause) {
+      if (isRefused(cause)) facts.fate = 'kept'
+      throw cause
+    }
+  }
+
+  async #limit(isStrict: boolean): Promise<void> {
+    const set = { 'max.message.bytes': isStrict ? '1024' : '1048576' }
+    await this.#client.admin.alterConfig({ type: 'topic', name: this.#plan.jobs.name }, set)
+  }
+
+  async #compact(tombstoneMs: number): Promise<void> {
+    const set = {
+      'segment.bytes': '16384',
+      'segment.ms': '200',
+      'min.cleanable.dirty.ratio': '0.01',
+      'delete.retention.ms': String(tombstoneMs),
+    }
+    await this.#client.admin.alterConfig({ type: 'topic', name: scheduledTopic }, set)
+  }
+
+  async #read(): Promise<void> {
+    const { signal } = this.#stopReading
+    const { clock, scheduler } = this.#place.cluster
+    const consumer = this.#client.consumer({ from: 'earliest', requestTimeoutMs: 1000 })
+    const readOn = async (): Promise<void> => {
+      for await (const record of consumer.subscribe(this.#plan.jobs.name, { signal })) {
+        const { topic, partition, offset } = record
+        const at = { partition: `${topic}-${partition}`, offset, nowMs: scheduler.nowMs() }
+        this.#rules.arrived(nameIn(record.value), at)
+        this.#readTo.set(partition, offset + 1)
+      }
+    }
+    while (!signal.aborted) {
+      await readOn().catch(expected)
+      await sleep(clock, lookAgainMs)
+    }
+  }
+
+  async #bringToEnd(works: readonly Promise<unknown>[]): Promise<void> {
+    await Promise.all(works)
+    this.#missing = 'the cluster does not say what waits'
+    for (let isOver = false; !isOver;) {
+      await sleep(this.#place.cluster.clock, 4 * lookAgainMs)
+      isOver = (await this.#isOver().catch(expected)) === true
+    }
+    this.#missing = undefined
+  }
+
+  /** Retries the dead letters, and looks whether anything is left. */
+  async #isOver(): Promise<boolean> {
+    const { admin } = this.#client
+    const { name } = this.#plan.jobs
+    if (this.#plan.hasDeaths) {
+      await this.#limit(false)
+      const { letters } = await admin.deadLetters.list(name, { countMax: Infinity })
+      for (const { value, reason } of letters) {
+        const facts = this.#rules.find(nameIn(value))
+        if (facts !== undefined && reason.includes('may have arrived')) facts.mayRepeat = true
+        this.#place.count('dead letters')
+      }
+      await admin.deadLetters.retry(name, { ids: letters.map(({ id }) => id) })
+    }
+    const awaited = this.#rules.awaited()
+    const [left] = await admin.scheduled.counts()
+    this.#missing = awaited === undefined ? JSON.stringify(left) : `${awaited} has not arrived`
+    return awaited === undefined && left === undefined && this.#pending.size === 1
+  }
+
+  #repeat(name: string, pauseMsMax: number, act: (random: Random) => Promise<void>): void {
+    const { scheduler, clock } = this.#place.cluster
+    const random = scheduler.random.fork(`later/${name}`)
+    const work = new SideWork({ act: async () => act(random) }, { random, pauseMsMax })
+    this.#works.push(work)
+    this.#spawn(work.run(clock))
+  }
+
+  #spawn(work: Promise<unknown>): void {
+    const watched: Promise<unknown> = work
+      .catch((cause: unknown) => {
+        this.#failure ??= { cause }
+      })
+      .finally(() => this.#pending.delete(watched))
+    this.#pending.add(watched)
+  }
+}
+
+function isRefused(cause: unknown): boolean {
+  return cause instanceof SluiceError && cause.outcome === 'refused'
+}
+
+function nameIn(value: Uint8Array | undefined): string {
+  return value === undefined ? 'a record without a value' : textOf(value).trim()
+}

@@ -1,0 +1,78 @@
+/** One seed of records for later: the faults of the cluster scenario while they are sent, cancelled, refused and retried. */
+import { type Random } from '../../base/random.ts'
+import { type TimesJudged } from '../checker/later-rules.ts'
+import { keepingShape, type ClusterShape, type FaultKind } from '../cluster/cluster-shape.ts'
+import { clusterScenario } from '../cluster/run-cluster-seed.ts'
+import { LaterWork, type LaterPlan } from './later-work.ts'
+
+interface LaterShape extends ClusterShape {
+  readonly later: LaterPlan
+}
+
+/** The scenario of records for later. */
+export const runLaterSeed = clusterScenario({
+  name: 'later',
+  shapeOf: laterShape,
+  guests: (place, shape) => new LaterWork(place, shape.later),
+})
+
+/** Faults after which every node still has the clocks that it had. */
+const keepClocks: readonly FaultKind[] = ['isolate', 'cut-one-way', 'pause', 'reset', 'slow-disk']
+
+function laterShape(random: Random): LaterShape {
+  const own = random.fork('later')
+  const isCalm = own.chance(0.15)
+  const shape = isCalm ? calmShape(keepingShape(random)) : keepingShape(random)
+  const wallSkewMsMax = isCalm || own.chance(0.7) ? 0 : 3000
+  const isCompacted = own.chance(0.5)
+  return {
+    ...shape,
+    wallSkewMsMax,
+    settings: {
+      ...shape.settings,
+      'scheduled.topic.num.partitions': String(1 + own.below(2)),
+      'transaction.state.log.num.partitions': '1',
+      ...(isCompacted && { 'log.cleaner.backoff.ms': '100' }),
+    },
+    partitionCounts: [],
+    producerCount: 0,
+    later: {
+      jobs: { name: 'jobs', partitionCount: 1 + own.below(3) },
+      hasTransactions: own.chance(0.6),
+      hasDeaths: !isCalm && own.chance(0.5),
+      waitMsMax: [100, 1000, 4000][own.below(3)] ?? 1000,
+      pauseMsMax: 30 + own.below(200),
+      ...(isCompacted && { tombstoneMs: own.below(500) }),
+      judged: timesJudged(shape, { isCalm, isSkewed: wallSkewMsMax > 0 }),
+    },
+  }
+}
+
+/** Nothing fails, and disks and wires are fast: records have to be on time. Clocks may jump all the same. */
+function calmShape(drawn: ClusterShape): ClusterShape {
+  const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = { ...drawn }
+  delete shape.rot
+  return {
+    ...shape,
+    faultKinds: [],
+    directories: ['/data'],
+    hasReassignments: false,
+    hasVoterChanges: false,
+    delays: { usualMs: 1, slowChance: 0, slowMsMax: 0 },
+    resetChance: 0,
+    diskSlowness: 1,
+  }
+}
+
+function timesJudged(
+  { clockPauseMs, faultKinds }: ClusterShape,
+  { isCalm, isSkewed }: { readonly isCalm: boolean; readonly isSkewed: boolean },
+): TimesJudged {
+  const both = ['at', 'delay'] as const
+  const jumps = clockPauseMs !== undefined
+  // A node that starts has only its clock to go by.
+  const isTrue = !isSkewed && (!jumps || faultKinds.every((kind) => keepClocks.includes(kind)))
+  // While a clock is set back, the time of day has not come.
+  const late = jumps ? (['delay'] as const) : both
+  return { early: isTrue ? both : [], late: isCalm ? late : [] }
+}

@@ -1,0 +1,51 @@
+/** `sluice produce --delay` and `sluice queue` on a node of its own process, and the programs of their page. */
+import { format } from 'node:util'
+import { expect, test, vi } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { asFiles, snippetsOf } from '../snippets.ts'
+
+test('records for later are sent, listed, hurried, deleted and put back', async () => {
+  await using running = await startTemporaryCluster({ nodeCount: 1 })
+  const { bootstrap } = running
+  const on = async (...args: string[]): ReturnType<typeof sluice> =>
+    sluice([...args, '--bootstrap', bootstrap], { input: 'call ann\ncall bob\n' })
+  await using client = new Client({ bootstrap })
+  const { admin } = client
+
+  const printed: string[] = []
+  vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
+  const page = snippetsOf('src/app/sdk/LATER.md').join('\n').replace('127.0.0.1:7092', bootstrap)
+  await asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
+  expect(printed).toEqual(['true', 'your tea is ready', '[]'])
+
+  await admin.createTopic('calls', { partitions: 1 })
+  expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
+  const { stdout } = await on('queue', 'list', 'calls')
+  expect(stdout).toContain('2 records wait for calls.')
+  const [ann = '', bob = ''] = stdout.match(/^\d+-\d+(?= .* call )/gm) ?? []
+  expect((await on('queue', 'retry', 'calls', ann)).stdout).toBe('1 record sent again.\n')
+  const first = await client.consumer({ from: 'earliest' }).subscribe('calls').next()
+  expect(first.value).toMatchObject({ value: new TextEncoder().encode('call ann') })
+  const late = await on('queue', 'delete', 'calls', ann, bob)
+  expect(late).toMatchObject({ status: 1, stdout: '1 record deleted.\n' })
+  expect(late.stderr).toContain('1 of 2 ids not found')
+
+  await client.producer().send('calls', { value: 'too late', delayMs: 2000 })
+  await admin.deleteTopic('calls')
+  await vi.waitFor(async () => {
+    expect(await admin.scheduled.counts()).toMatchObject([{ deadCount: 1 }])
+  }, 20_000)
+  expect(JSON.parse((await on('queue', 'list', 'calls', '--json')).stdout)).toMatchObject({
+    waiting: { count: 0 },
+    dead: {
+      reasons: [{ reason: 'the topic calls was deleted' }],
+      letters: [{ value: 'too late' }],
+    },
+  })
+  const unasked = await on('queue', 'delete', 'calls', '--all')
+  expect(unasked.stderr).toContain('This deletes 1 dead letter of calls: add --yes.')
+  await admin.createTopic('calls')
+  expect((await on('queue', 'retry', 'calls', '--all')).stdout).toBe('1 record sent again.\n')
+})

@@ -1,0 +1,64 @@
+/** A simulated cluster with a topic `jobs` and a reader of it, for tests of records for later. */
+import { textOf } from '../../../../src/base/bytes.ts'
+import { type ClusterClient } from '../../../../src/engine/client/client.ts'
+import { type Producer } from '../../../../src/engine/client/producer.ts'
+import { onCluster, type Stage } from '../client/cluster.ts'
+
+/** A record as the reader got it. */
+export interface Arrival {
+  readonly value: string
+  readonly partition: number
+  readonly timestampMs: number
+  /** By the time of the simulation. */
+  readonly atMs: number
+}
+
+export interface ScheduleStage extends Stage {
+  readonly client: ClusterClient
+  readonly producer: Producer
+  readonly arrivals: readonly Arrival[]
+  readonly values: () => readonly string[]
+  readonly wallMs: () => number
+  /** Sets the clocks of all nodes so many ms ahead. */
+  readonly setClocks: (aheadMs: number) => void
+}
+
+/** `__scheduled` has one partition, unless `settings` say otherwise. */
+export async function onSchedule(
+  nodeCount: number,
+  work: (stage: ScheduleStage) => Promise<void>,
+  settings: Readonly<Record<string, string>> = {},
+): Promise<void> {
+  const all = {
+    'scheduled.topic.num.partitions': '1',
+    'transaction.state.log.num.partitions': '1',
+    ...settings,
+  }
+  const run = async (stage: Stage): Promise<void> => {
+    const { cluster } = stage
+    const client = stage.newClient()
+    await client.admin.createTopic('jobs', { partitions: 2 })
+    const arrivals: Arrival[] = []
+    const read = async (): Promise<void> => {
+      for await (const record of client.consumer({ from: 'earliest' }).subscribe('jobs')) {
+        const { partition, timestampMs, value = new Uint8Array(0) } = record
+        arrivals.push({ value: textOf(value), partition, timestampMs, atMs: stage.nowMs() })
+      }
+    }
+    const reading = read().catch(() => undefined)
+    await work({
+      ...stage,
+      client,
+      producer: client.producer(),
+      arrivals,
+      values: () => arrivals.map(({ value }) => value),
+      wallMs: cluster.clock.wallMs,
+      setClocks: (aheadMs) => {
+        for (const { machine } of cluster.nodes) machine.wallSkewMs = aheadMs
+      },
+    })
+    await client.close()
+    await reading
+  }
+  await onCluster(nodeCount, run, { settings: all, wallSkewMsMax: 0 })
+}

@@ -1,0 +1,209 @@
+/** Records for later that are refused when they are sent, or become dead letters when they are due. */
+import { expect, test } from 'vitest'
+import { type ProducerRecord } from '../../../../src/engine/client/records.ts'
+import { type NewAcl } from '../../../../src/engine/client/security-admin.ts'
+import { onSchedule } from './on-schedule.ts'
+
+const dayMs = 86_400_000
+const secured = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+
+function right(user: string, operation: NewAcl['operation'], name: string): NewAcl {
+  return { principal: `User:${user}`, operation, resourceType: 'topic', name }
+}
+
+test('a record that can never arrive is refused when it is sent, with the reason, and costs only itself', async () => {
+  await onSchedule(1, async ({ client, producer, wallMs, sleep, values }) => {
+    await client.admin.createTopic('small', { config: { 'max.message.bytes': '1024' } })
+    await client.admin.createTopic('table', { config: { 'cleanup.policy': 'compact' } })
+    await client.admin.createTopic('fresh', {
+      config: { 'message.timestamp.before.max.ms': '60000' },
+    })
+    const cases: readonly [string, object, string, string][] = [
+      ['jobs', { delayMs: NaN }, 'INVALID_ARGUMENT', 'not NaN'],
+      ['jobs', { delayMs: Infinity }, 'INVALID_ARGUMENT', 'not Infinity'],
+      ['jobs', { delayMs: '5000' }, 'INVALID_ARGUMENT', 'of type string'],
+      ['jobs', { deliverAtMs: new Date(wallMs()) }, 'INVALID_ARGUMENT', 'date.getTime()'],
+      ['jobs', { deliverAtMs: wallMs() / 1000 + 60 }, 'INVALID_ARGUMENT', 'in milliseconds'],
+      ['jobs', { deliverAtMs: wallMs(), delayMs: 1 }, 'INVALID_ARGUMENT', 'not both'],
+      ['jobs', { delayMs: 1, partition: 2 }, 'INVALID_ARGUMENT', 'partitions 0 to 1'],
+      ['jobs', { delayMs: wallMs() }, 'INVALID_RECORD', 'scheduled.delay.max.ms'],
+      ['jobs', { deliverAtMs: wallMs() + 400 * dayMs }, 'INVALID_RECORD', 'scheduled.delay.max.ms'],
+      ['small', { delayMs: 1, value: 'x'.repeat(2000) }, 'MESSAGE_TOO_LARGE', 'max.message.bytes'],
+      ['table', { delayMs: 1 }, 'INVALID_RECORD', 'without a key'],
+      ['fresh', { delayMs: dayMs, timestampMs: wallMs() }, 'INVALID_TIMESTAMP', 'before.max.ms'],
+      ['nowhere', { delayMs: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION', 'nowhere'],
+    ]
+    await producer.send('jobs', { value: 'first', delayMs: 0 })
+    const refusals = cases.map(async ([topic, fields], index) => {
+      const good = producer.send('jobs', { value: `${index}`, delayMs: 1 })
+      const record = { value: 'bad', ...fields } as ProducerRecord<string, string>
+      const refusal = await producer.send(topic, record).catch((cause: unknown) => cause)
+      await good
+      return refusal
+    })
+    const expected = cases.map(([, , code, words]) => ({
+      code,
+      outcome: 'refused',
+      message: expect.stringContaining(words) as unknown,
+    }))
+    expect(await Promise.all(refusals)).toMatchObject(expected)
+    await sleep(200)
+    expect(values()).toHaveLength(1 + cases.length)
+  })
+})
+
+test('__scheduled takes nothing but records for later, and cannot be given a retention', async () => {
+  await onSchedule(1, async ({ client, producer }) => {
+    const { admin } = client
+    expect(await admin.scheduled.counts()).toEqual([])
+    expect(await admin.listTopics({ internal: true })).toHaveLength(1)
+    await expect(admin.createTopic('__scheduled')).rejects.toMatchObject({ code: 'INVALID_CONFIG' })
+    await expect(producer.send('__scheduled', { value: 'x' })).rejects.toThrow(
+      'deliverAtMs or delayMs',
+    )
+    await expect(producer.send('__scheduled', { value: 'x', delayMs: 1 })).rejects.toThrow(
+      'cluster only',
+    )
+    const topic = { type: 'topic', name: '__scheduled' } as const
+    for (const policy of ['delete', 'compact,delete', undefined])
+      await expect(admin.alterConfig(topic, { 'cleanup.policy': policy })).rejects.toThrow(
+        'is compact',
+      )
+    const hasty = client.producer({ acks: 1 })
+    await expect(hasty.send('jobs', { value: 'x', delayMs: 1 })).rejects.toThrow("acks: 'all'")
+    for (const id of ['', 'abc', '7-1'])
+      await expect(admin.scheduled.cancel(id)).rejects.toThrow('is no scheduleId')
+  })
+})
+
+test('below metadata.version 4 nothing is sent for later, and afterwards the level stays', async () => {
+  await onSchedule(1, async ({ client, producer, sleep }) => {
+    const { admin } = client
+    await admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
+    await sleep(100)
+    const sent = producer.send('jobs', { value: 'x', delayMs: 1 })
+    await expect(sent).rejects.toThrow('sluice features upgrade')
+    expect(await admin.scheduled.counts()).toEqual([])
+    await admin.updateFeatures({ 'metadata.version': 4 })
+    await sleep(1000)
+    await producer.send('jobs', { value: 'x', delayMs: 1 })
+    const lowered = admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
+    await expect(lowered).rejects.toThrow('__scheduled')
+  })
+})
+
+test('a record whose topic is gone or new becomes a dead letter with that reason, and has a way back', async () => {
+  await onSchedule(1, async ({ client, producer, sleep }) => {
+    const { admin } = client
+    await admin.createTopic('mail', { partitions: 8 })
+    await producer.send('mail', { value: 'a', partition: 7, delayMs: 500 })
+    await producer.send('mail', { value: 'b', key: 'k', delayMs: 2000 })
+    await producer.send('mail', { value: 'c', delayMs: 2000 })
+    await admin.deleteTopic('mail')
+    await sleep(1000)
+    await expect(admin.deadLetters.retry('mail')).rejects.toThrow('create it first')
+    await admin.createTopic('mail', { partitions: 1 })
+    await sleep(1500)
+    const { reasons, letters } = await admin.deadLetters.list('mail')
+    expect(reasons).toEqual([
+      { reason: 'the topic mail was deleted and made again', count: 2 },
+      { reason: 'the topic mail was deleted', count: 1 },
+    ])
+    expect(await admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 0 }])
+    expect(await admin.deadLetters.delete('mail', { ids: [letters[2]?.id ?? ''] })).toBe(1)
+    expect(await admin.deadLetters.retry('mail')).toEqual({ count: 2, incompleteCount: 0 })
+    await sleep(200)
+    expect(await admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 2 }])
+    expect(await admin.scheduled.counts()).toEqual([])
+  })
+})
+
+test('the right to write to its topic is all that a record needs, when it is sent and when it is due', async () => {
+  await onSchedule(
+    1,
+    async ({ client, newClient, sleep, values }) => {
+      const { acls, deadLetters, scheduled } = client.admin
+      await client.admin.createTopic('payroll')
+      await acls.add([right('ann', 'write', 'jobs'), right('ann', 'describe', 'payroll')])
+      await using ann = newClient({ clientId: 'User:ann' })
+      const producer = ann.producer()
+      const allowed = producer.send('jobs', { value: 'allowed', delayMs: 100 })
+      const forbidden = producer.send('payroll', { value: 'forbidden', delayMs: 100 })
+      await expect(forbidden).rejects.toThrow('User:ann lacks the right write on the topic payroll')
+      await allowed
+      await producer.send('jobs', { value: 'withdrawn', delayMs: 1500 })
+      await sleep(500)
+      await acls.remove({ principal: 'User:ann', operation: 'write' })
+      await sleep(1500)
+      expect(values()).toEqual(['allowed'])
+      expect(await scheduled.counts()).toEqual([{ topic: 'jobs', waitingCount: 0, deadCount: 1 }])
+      const { reasons } = await deadLetters.list('jobs')
+      expect(reasons[0]?.reason).toContain('User:ann lacks the right write on the topic jobs')
+      await deadLetters.retry('jobs')
+      await sleep(200)
+      expect(values()).toEqual(['allowed', 'withdrawn'])
+    },
+    secured,
+  )
+})
+
+test('others see, cancel and hurry a record only with rights on its topic', async () => {
+  await onSchedule(
+    1,
+    async ({ client, newClient }) => {
+      const rights = [right('ann', 'write', 'jobs'), right('bob', 'write', 'jobs')]
+      await client.admin.acls.add([
+        ...rights,
+        right('eve', 'all', 'other'),
+        right('ops', 'delete', 'jobs'),
+      ])
+      await using ann = newClient({ clientId: 'User:ann' })
+      await using bob = newClient({ clientId: 'User:bob' })
+      await using eve = newClient({ clientId: 'User:eve' })
+      await using ops = newClient({ clientId: 'User:ops' })
+      const writer = ann.producer({ transactionalId: 'ann' })
+      await client.admin.acls.add([
+        { ...right('ann', 'write', 'ann'), resourceType: 'transactional-id' },
+      ])
+      const send = async (): Promise<string> =>
+        writer.transaction(
+          async (tx) => (await tx.send('jobs', { value: 'x', delayMs: dayMs })).scheduleId,
+        )
+      const [first, second] = [await send(), await send()]
+      const refused = { code: 'TOPIC_AUTHORIZATION_FAILED' }
+      expect(await eve.admin.scheduled.counts()).toEqual([])
+      expect(await bob.admin.scheduled.counts()).toHaveLength(1)
+      await expect(bob.admin.scheduled.list('jobs')).rejects.toMatchObject(refused)
+      await expect(bob.admin.scheduled.cancel(first)).rejects.toMatchObject(refused)
+      await expect(bob.admin.scheduled.deliverNow(first)).rejects.toMatchObject(refused)
+      await expect(ops.admin.scheduled.deliverNow(first)).rejects.toMatchObject(refused)
+      expect(await ann.admin.scheduled.cancel(first)).toBe(true)
+      expect(await ops.admin.scheduled.cancel(second)).toBe(true)
+    },
+    secured,
+  )
+})
+
+test('where unlisted topics are open to all, __scheduled is not, and a denial on it counts', async () => {
+  const open = { ...secured, 'allow.everyone.if.no.acl.found': 'true' }
+  await onSchedule(
+    1,
+    async ({ client, producer, newClient, sleep }) => {
+      const cluster = { ...right('ops', 'all', 'kafka-cluster'), resourceType: 'cluster' } as const
+      await client.admin.acls.add([cluster, right('ann', 'all', 'jobs')])
+      await producer.send('jobs', { value: 'secret', delayMs: dayMs })
+      await using eve = newClient({ clientId: 'User:eve' })
+      const read = eve.consumer({ from: 'earliest' }).subscribe('__scheduled').next()
+      await expect(read).rejects.toThrow('lacks the right alter on the cluster')
+      await client.admin.acls.add([{ ...right('ann', 'write', '__scheduled'), permission: 'deny' }])
+      await sleep(100)
+      await using ann = newClient({ clientId: 'User:ann' })
+      const sent = ann.producer().send('jobs', { value: 'x', delayMs: 1 })
+      await expect(sent).rejects.toThrow('lacks the right write on the topic __scheduled')
+    },
+    open,
+  )
+})
