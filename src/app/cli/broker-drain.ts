@@ -1,6 +1,7 @@
-/** `sluice broker drain|undrain|decommission`: takes everything off a broker, and in the end the broker out of the cluster. */
+/** `sluice broker drain|undrain|decommission`: takes everything off a broker, or off all of a machine, and in the end takes them out of the cluster. */
 import { type Command } from 'commander'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
+import { brokersMeant } from '../../core/metadata/machines.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
@@ -48,9 +49,10 @@ async function drain(id: string, options: DrainOptions, command: Command): Promi
 async function undrain(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const broker = wholeNumber(id, { what: 'sluice broker undrain' })
-  await withClient(shell, async ({ admin }) =>
-    admin.alterConfig({ type: 'broker', name: String(broker) }, { [markKey]: undefined }),
-  )
+  await withClient(shell, async (client) => {
+    const { brokers } = await client.admin.describeCluster()
+    await mark(client, brokersMeant(brokers, broker), undefined)
+  })
   shell.answer({ broker }, `Broker ${broker} gets partitions again.`)
   shell.note('This gives it its share of those that there are: sluice reassign apply')
 }
@@ -66,15 +68,22 @@ async function decommission(
   const isVoter = await withClient(shell, async (client) => {
     await empty(shell, client, { broker, wait: true, rate })
     const sinceMs = performance.now()
+    const { brokers } = await client.admin.describeCluster()
+    const meant = brokersMeant(brokers, broker)
+    const first = brokers.find(({ id }) => id === broker)?.machine
+    const stop =
+      first === undefined
+        ? 'Stop its process now'
+        : `Restart node ${first} with fewer broker.processes now`
     let isTold = false
-    while (isInService(await client.admin.describeCluster(), broker)) {
-      if (!isTold)
-        shell.note(`Broker ${broker} is empty. Stop its process now; this waits for that.`)
+    while (isInService(await client.admin.describeCluster(), meant)) {
+      if (!isTold) shell.note(`Broker ${broker} is empty. ${stop}; this waits for that.`)
       isTold = true
       const late = `Broker ${broker} is empty and still runs: stop its process, then run this again.`
       await pauseLooking(shell, sinceMs, late)
     }
-    await client.admin.unregisterBroker(broker)
+    // The first broker goes last: a command that is cut off finds the others by it.
+    for (const id of meant.toReversed()) await client.admin.unregisterBroker(id)
     const { voters } = await client.admin.describeQuorum()
     return voters.some(({ nodeId }) => nodeId === broker)
   })
@@ -108,20 +117,21 @@ async function empty(
       'FAILED',
       `There is no broker ${broker}: the cluster has ${ids.join(', ')}.`,
     )
-  planAway(before, broker) // Throws when they have nowhere to go: then nothing is marked.
+  const meant = brokersMeant(before.brokers, broker)
+  planAway(before, meant) // Throws when they have nowhere to go: then nothing is marked.
   if (rate !== undefined) await setThrottle(shell, client, rate)
-  await admin.alterConfig({ type: 'broker', name: String(broker) }, { [markKey]: '*' })
+  await mark(client, meant, '*')
   shell.catchInterrupt()
   const sinceMs = performance.now()
-  const wholeCount = countOn(before, broker)
+  const wholeCount = countOn(before, meant)
   for (;;) {
     const cluster = await admin.describeCluster({ topics: 'all' })
-    const [refused] = await beginMoves(client, planAway(cluster, broker))
+    const [refused] = await beginMoves(client, planAway(cluster, meant))
     if (refused !== undefined) throw new CommandError('FAILED', refused.message)
-    const leftCount = countOn(cluster, broker)
+    const leftCount = countOn(cluster, meant)
     // A broker that has not heard of the mark yet may not know of the newest topic either.
-    const isKnown = cluster.brokers.some(
-      ({ id, isDraining }) => id === broker && isDraining === true,
+    const isKnown = meant.every((one) =>
+      cluster.brokers.some(({ id, isDraining }) => id === one && isDraining === true),
     )
     if (isKnown && (leftCount === 0 || !wait)) {
       shell.endProgress()
@@ -132,11 +142,20 @@ async function empty(
   }
 }
 
-function countOn({ topics }: MetadataResponse, broker: number): number {
-  const partitions = topics.flatMap((topic) => topic.partitions)
-  return partitions.filter(({ replicas }) => replicas.some((id) => id === broker)).length
+async function mark(
+  { admin }: Client,
+  ids: readonly number[],
+  value: '*' | undefined,
+): Promise<void> {
+  for (const id of ids)
+    await admin.alterConfig({ type: 'broker', name: String(id) }, { [markKey]: value })
 }
 
-function isInService({ brokers }: MetadataResponse, broker: number): boolean {
-  return brokers.some(({ id, isFenced }) => id === broker && !isFenced)
+function countOn({ topics }: MetadataResponse, ids: readonly number[]): number {
+  const partitions = topics.flatMap((topic) => topic.partitions)
+  return partitions.filter(({ replicas }) => replicas.some((id) => ids.includes(id))).length
+}
+
+function isInService({ brokers }: MetadataResponse, ids: readonly number[]): boolean {
+  return brokers.some(({ id, isFenced }) => ids.includes(id) && !isFenced)
 }

@@ -2,6 +2,7 @@
 import { type Command } from 'commander'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { addressText } from '../../core/client/address.ts'
+import { brokersMeant, machineOf } from '../../core/metadata/machines.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { checkStop } from '../doctor/check-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
@@ -15,6 +16,8 @@ import { Shell, wholeNumber } from './shell.ts'
 const atOnceMax = 32
 
 const help = `
+Where a node runs several brokers (broker.processes), its id means all of them for safe-to-stop, drain, undrain and decommission.
+
 Examples:
   sluice broker list
   sluice broker describe 2 --json
@@ -42,8 +45,18 @@ async function list(_: object, command: Command): Promise<void> {
     client.admin.describeCluster({ topics: 'all' }),
   )
   const brokers = cluster.brokers.map((broker) => print(broker, cluster))
+  const isShared = brokers.some(({ id, machine }) => machine !== id)
   await shell.answerTable(brokers, {
-    head: ['ID', 'STATE', 'ADDRESS', 'RACK', 'LEADS', 'HOLDS', 'CONTROLLER'],
+    head: [
+      'ID',
+      'STATE',
+      'ADDRESS',
+      'RACK',
+      'LEADS',
+      'HOLDS',
+      'CONTROLLER',
+      ...(isShared ? ['MACHINE'] : []),
+    ],
     rows: brokers.map((one) => [
       String(one.id),
       one.state,
@@ -52,6 +65,7 @@ async function list(_: object, command: Command): Promise<void> {
       String(one.leads.length),
       String(one.holds.length),
       one.isController ? 'active' : '-',
+      ...(isShared ? [String(one.machine)] : []),
     ]),
   })
 }
@@ -78,8 +92,11 @@ async function safeToStop(id: string, _: object, command: Command): Promise<void
   const facts = await withClient(shell, async ({ admin }) => {
     const cluster = await admin.describeCluster({ topics: 'all' })
     brokerOf(cluster, wanted)
+    const ids = brokersMeant(cluster.brokers, wanted)
     const names = cluster.topics
-      .filter(({ partitions }) => partitions.some(({ isr }) => isr.some((one) => one === wanted)))
+      .filter(({ partitions }) =>
+        partitions.some(({ isr }) => isr.some((one) => ids.includes(one))),
+      )
       .map(({ name }) => name)
     const minIsr = await mapBounded(atOnceMax, names, async (name) => {
       const entries = await admin.describeConfig({ type: 'topic', name })
@@ -87,7 +104,7 @@ async function safeToStop(id: string, _: object, command: Command): Promise<void
       return [name, entry?.value ?? '-1'] as const
     })
     const quorum = await admin.describeQuorum()
-    return { topics: cluster.topics, quorum, minIsr: new Map(minIsr) }
+    return { brokers: cluster.brokers, topics: cluster.topics, quorum, minIsr: new Map(minIsr) }
   })
   tell(shell, checkStop(wanted, facts))
 }
@@ -105,6 +122,8 @@ interface PrintedBroker {
   readonly state: 'running' | 'draining' | 'fenced' | 'stopping'
   readonly epoch: number
   readonly rack: string | null
+  /** The first broker of its machine. */
+  readonly machine: number
   readonly endpoints: BrokerDescription['endpoints']
   readonly isController: boolean
   readonly leads: readonly string[]
@@ -120,6 +139,7 @@ function print(broker: BrokerDescription, cluster: MetadataResponse): PrintedBro
     state: stateOf(broker),
     epoch: broker.epoch,
     rack: broker.rack ?? null,
+    machine: machineOf(broker),
     endpoints: broker.endpoints,
     isController: cluster.controllerId === broker.id,
     leads: partitions.filter((one) => one.leader === broker.id).map((one) => one.name),

@@ -14,6 +14,7 @@ interface ClusterOptions {
 
 interface UpOptions extends ClusterOptions {
   readonly nodes?: string
+  readonly processes?: string
   readonly splitRoles?: boolean
   readonly ports: string
   readonly set?: readonly string[]
@@ -35,6 +36,7 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
   sub(cluster, 'up', 'start every node, formatting a new directory; waits until all are ready')
     .option('--nodes <n>', 'how many brokers (default: 3, or as the cluster is)')
+    .option('--processes <n>', 'brokers that each node of a new cluster runs, on free ports')
     .option('--split-roles', 'three controllers beside the brokers, in processes of their own')
     .option('--ports <default|auto>', 'default: 7092 + 100 × (i − 1) …; auto: free ones', 'default')
     .option('--set <key=value>', 'a setting of every node of a new cluster (repeatable)', collect)
@@ -99,10 +101,17 @@ async function up(options: UpOptions, command: Command): Promise<void> {
         : wholeNumber(options.nodes, { what: '--nodes', min: 1, max: 99 }),
     isSplit: options.splitRoles === true,
     ports: options.ports,
-    set: options.set ?? [],
+    set: [...processesOf(options), ...(options.set ?? [])],
   })
   shell.endProgress()
   await print(shell, state)
+}
+
+/** The settings for `--processes`. With a step the ports of further brokers would meet those of the next node. */
+function processesOf({ processes }: UpOptions): readonly string[] {
+  if (processes === undefined) return []
+  const count = wholeNumber(processes, { what: '--processes', min: 1 })
+  return [`broker.processes=${count}`, 'broker.processes.port.step=0']
 }
 
 async function status({ dir }: ClusterOptions, command: Command): Promise<void> {

@@ -7,6 +7,7 @@ import {
   planLeave,
   type PlacedReplicas,
 } from '../../core/controller/placement/even-out.ts'
+import { countMachines } from '../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
 import { type Client } from '../sdk/client.ts'
 import { areDown, brokersDown } from './absent-nodes.ts'
@@ -54,7 +55,7 @@ export async function planFor({ admin }: Client, options: PlanOptions): Promise<
       : cluster.brokers.filter(({ id }) => wanted.includes(id))
   const resting = wanted === undefined ? restingOf(cluster) : []
   const changed = planEvenOut({ brokers, resting, partitions })
-  if (changed === undefined) throw tooFew(partitions, brokers.length + resting.length)
+  if (changed === undefined) throw tooFew(partitions, [...brokers, ...resting])
   const next = new Map(changed.map((one) => [nameOf(one), one]))
   const then = partitions.map((one) => next.get(nameOf(one)) ?? one)
   const shareOf = (count: (all: readonly PlacedReplicas[]) => number): BrokerLoad => ({
@@ -75,16 +76,18 @@ export async function planFor({ admin }: Client, options: PlanOptions): Promise<
   }
 }
 
-/** The moves that take everything off a broker, and nothing else. */
-export function planAway(cluster: MetadataResponse, from: number): readonly PlacedReplicas[] {
+/** The moves that take everything off some brokers, and nothing else. */
+export function planAway(
+  cluster: MetadataResponse,
+  from: readonly number[],
+): readonly PlacedReplicas[] {
   const partitions = placedIn(cluster, undefined)
-  const others = cluster.brokers.filter(({ id }) => id !== from)
+  const others = cluster.brokers.filter(({ id }) => !from.includes(id))
   const brokers = others.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
   // A partition on another broker that is being drained stays there now: the drain of that broker moves it.
   const resting = others.filter((broker) => !brokers.includes(broker))
   const moves = planLeave({ brokers, resting, partitions })
-  if (moves === undefined)
-    throw tooFew(partitions, brokers.length, brokersDown({ brokers: others }))
+  if (moves === undefined) throw tooFew(partitions, brokers, brokersDown({ brokers: others }))
   return moves
 }
 
@@ -95,18 +98,20 @@ function restingOf({ brokers }: MetadataResponse): MetadataResponse['brokers'] {
 
 function tooFew(
   partitions: readonly PlacedReplicas[],
-  brokerCount: number,
+  brokers: MetadataResponse['brokers'],
   down: readonly number[] = [],
 ): CommandError {
   const most = partitions.reduce((left, right) =>
     left.replicas.length >= right.replicas.length ? left : right,
   )
   const count = most.replicas.length
-  const need = `${nameOf(most)} has ${count} replicas, which need ${count} brokers`
+  const machineCount = countMachines(brokers)
+  const unit = machineCount < brokers.length ? 'machine' : 'broker'
+  const need = `${nameOf(most)} has ${count} replicas, which need ${count} ${unit}s`
   const advice = down.length > 0 ? `. ${areDown(down)}: start what is down, or` : ':'
   return new CommandError(
     'FAILED',
-    `${need}, and only ${brokerCount} may have some${advice} add a broker.`,
+    `${need}, and only ${machineCount} may have some${advice} add a ${unit}.`,
   )
 }
 

@@ -3,6 +3,7 @@ import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
+import { machineOf } from '../../core/metadata/machines.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 /** A log directory of a broker that answers. */
@@ -84,9 +85,22 @@ const leaders: Check = ({ metadata }) => {
 
 const replicas: Check = ({ metadata }) => {
   const places = placesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
-  if (places.length === 0) return ok('replicas', 'Every replica is in sync.')
+  if (places.length === 0)
+    return neighbours(metadata) ?? ok('replicas', 'Every replica is in sync.')
   const why = `Replicas of ${named(places)} are out of sync, and one more failure may stop writes`
   return bad('replicas', `${why}: look for brokers that are down, slow or full.`)
+}
+
+/** Finds partitions with two replicas on one machine. During a move only those count that are to stay. */
+function neighbours(metadata: ClusterFacts['metadata']): Finding | undefined {
+  const machines = new Map(metadata.brokers.map((broker) => [broker.id, machineOf(broker)]))
+  const places = placesWhere(metadata, ({ replicas: all, removingReplicas = [] }) => {
+    const staying = all.filter((id) => !removingReplicas.includes(id))
+    return new Set(staying.map((id) => machines.get(id) ?? id)).size < staying.length
+  })
+  if (places.length === 0) return undefined
+  const why = `Two replicas of ${named(places)} are on one machine, and would fail together`
+  return bad('replicas', `${why}. Given a machine for each, this parts them: sluice reassign apply`)
 }
 
 const disks: Check = ({ metadata, directories, silent }) => {

@@ -1,11 +1,13 @@
-/** Says what would stop if a broker ended now: to be asked before a restart, an upgrade or work on its machine. */
+/** Says what would stop if a broker, or all of a machine, ended now: to be asked before a restart, an upgrade or work on its machine. */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
+import { brokersMeant, type OnMachine } from '../../core/metadata/machines.ts'
 import { named, placesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 export interface StopFacts {
+  readonly brokers: readonly OnMachine[]
   readonly topics: MetadataResponse['topics']
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'>
   /** `min.insync.replicas` as it is set, by topic. */
@@ -15,25 +17,33 @@ export interface StopFacts {
 /** A voter that is further behind, in ms, does not count: it may be down. */
 const voterLagMsMax = 10_000
 
+/** How many of these replicas would go on. */
+type LeftOf = (isr: readonly number[]) => number
+
+/** Judges the end of the broker `id`; if it is the first of its machine, that of all brokers there. */
 export function checkStop(id: number, facts: StopFacts): readonly Finding[] {
-  return [checkPartitions(id, facts), checkWrites(id, facts), checkQuorum(id, facts)]
+  const ids = brokersMeant(facts.brokers, id)
+  const leftOf: LeftOf = (isr) => isr.filter((one) => !ids.includes(one)).length
+  return [checkPartitions(leftOf, facts), checkWrites(leftOf, facts), checkQuorum(id, facts)]
 }
 
-function checkPartitions(id: number, facts: StopFacts): Finding {
-  const alone = placesWhere(facts, ({ isr }) => isr.length === 1 && isr[0] === id)
+function checkPartitions(leftOf: LeftOf, facts: StopFacts): Finding {
+  const isAlone: IsWanted = ({ isr }) => isr.length > 0 && leftOf(isr) === 0
+  const alone = placesWhere(facts, isAlone)
   if (alone.length === 0) return ok('partitions', 'Every partition has another replica in sync.')
   const why = `${named(alone)} could be neither read nor written, since no other replica is in sync`
-  const others = outOfSync(facts, ({ isr }) => isr.length === 1 && isr[0] === id)
+  const others = outOfSync(facts, isAlone)
   const wait = others === '' ? '' : `wait for broker ${others}, or `
   return bad('partitions', `${why}: ${wait}give the topic more replicas.`)
 }
 
-function checkWrites(id: number, facts: StopFacts): Finding {
+function checkWrites(leftOf: LeftOf, facts: StopFacts): Finding {
   const isShort: IsWanted = ({ isr, replicas }, name) => {
     const value = facts.minIsr.get(name) ?? '-1'
     const configs = new Map([[topicResource(name), { 'min.insync.replicas': value }]])
     const least = minInsyncReplicas({ configs }, { name, replicaCount: replicas.length })
-    return isr.length > 1 && isr.some((replica) => replica === id) && isr.length - 1 < least
+    const left = leftOf(isr)
+    return left > 0 && left < isr.length && left < least
   }
   const short = placesWhere(facts, isShort)
   if (short.length === 0) return ok('writes', 'Enough replicas stay in sync for acks=all.')

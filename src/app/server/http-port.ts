@@ -9,6 +9,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { type HealthServer, openHealthServer } from '../../edge/http/health-server.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Web } from '../web/web.ts'
+import { type FurtherBrokers } from './further-brokers.ts'
 import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
 
@@ -26,7 +27,7 @@ export class HttpPort {
   }
 
   /** Undefined when the settings ask for none. Throws `StartFailure`. */
-  static async open(settings: Settings): Promise<HttpPort | undefined> {
+  static async open(settings: Settings, further: FurtherBrokers): Promise<HttpPort | undefined> {
     const listener = settings['http.listener']
     if (listener === '') return undefined
     const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(listener) ?? []
@@ -42,8 +43,13 @@ export class HttpPort {
         port: Number(port),
         isProtected: isProtected(settings),
         whyNotReady: () =>
-          http.#started === undefined ? starting : http.#started.node.whyNotServing(),
-        metrics: async () => http.#started?.node.metrics() ?? Promise.reject(new Error(starting)),
+          http.#started === undefined
+            ? starting
+            : (http.#started.node.whyNotServing() ?? further.whyNotServing()),
+        metrics: async () => {
+          if (http.#started === undefined) throw new Error(starting)
+          return (await Promise.all([http.#started.node.metrics(), further.metrics()])).flat()
+        },
         door: async (request, response) => http.#answer(request, response),
         tls: () => http.#started && httpProtection(http.#started).tls,
       })

@@ -6,5 +6,10 @@
 import { prepareProcess } from './prepare-process.ts'
 
 prepareProcess()
-const { serveFromArguments } = await import('./serve.ts')
-await serveFromArguments(process.argv.slice(2))
+if (process.argv[2] === '--further-broker') {
+  const { runFurtherBroker } = await import('./further-broker.ts')
+  runFurtherBroker()
+} else {
+  const { serveFromArguments } = await import('./serve.ts')
+  await serveFromArguments(process.argv.slice(2))
+}

@@ -9,6 +9,7 @@ import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { readConfig, type ReadConfig } from '../config/read-config.ts'
+import { FurtherBrokers } from './further-brokers.ts'
 import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
@@ -50,10 +51,11 @@ export async function serve(
 ): Promise<void> {
   const telemetry = await nodeTelemetry(settings)
   for (const remark of remarks) telemetry.log('warn', 'settings-remark', { remark })
-  const running: RunningNode = { telemetry, isStopping: false }
+  const further = new FurtherBrokers(settings, telemetry)
+  const running: RunningNode = { telemetry, further, isStopping: false }
   watchProcess(running)
   // First, since a start that reads large disks again takes longer than orchestrators wait for a sign of life.
-  running.http = await HttpPort.open(settings)
+  running.http = await HttpPort.open(settings, further)
   try {
     const started = await startSystemNode(settings, {
       telemetry,
@@ -65,11 +67,13 @@ export async function serve(
     running.node = node
     running.http?.serve(started)
     await readyWithin(node, readyMsMax)
+    await further.start(started)
     // Collects garbage before the address is printed, so that no client waits for it.
     releaseStartMemory()
     process.stdout.write(`${readyLine(settings, node, running.http)}\n`)
   } catch (cause) {
     await running.http?.close()
+    await further.stop()
     await running.node?.close()
     throw cause
   }
@@ -95,6 +99,7 @@ async function readyWithin(node: Node, limitMs: number): Promise<void> {
 
 interface RunningNode {
   readonly telemetry: Telemetry
+  readonly further: FurtherBrokers
   node?: Node
   http?: HttpPort | undefined
   isStopping: boolean
@@ -136,6 +141,7 @@ function watchProcess(running: RunningNode): void {
 
 async function stop(running: RunningNode): Promise<void> {
   await running.http?.close()
+  await running.further.stop()
   await running.node?.shutdown()
 }
 

@@ -27,6 +27,8 @@ export const brokerDescription = shape({
   id: nodeId,
   epoch: brokerEpoch,
   rack: optional(text),
+  /** The first broker of its machine, if that is another one. */
+  machine: optional(nodeId),
   endpoints: list(endpoint),
   isFenced: flag,
   inControlledShutdown: flag,

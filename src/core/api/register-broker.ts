@@ -58,6 +58,8 @@ export const registerBroker = {
     incarnationId,
     endpoints: list(endpoint),
     rack: optional(text),
+    /** The first broker of its machine, if that is another one. */
+    machine: optional(nodeId),
     features: list(featureRange),
     /** The directories that are open. */
     directories: list(directoryReport),

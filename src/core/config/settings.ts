@@ -5,6 +5,7 @@
 import { accessSettings } from './access-settings.ts'
 import { boolean, choice, int, list, number, text, type ValuesOf } from './define.ts'
 import { httpSettings } from './http-settings.ts'
+import { machineSettings } from './machine-settings.ts'
 import { securitySettings } from './security-settings.ts'
 import { scheduleSettings } from './schedule-settings.ts'
 import { throttleSettings } from './throttle-settings.ts'
@@ -25,6 +26,7 @@ export const settings = {
     'Roles of this process: broker, controller, or both.',
   ),
   'broker.rack': text('static', '', 'Rack or zone of this broker; replicas are spread over racks.'),
+  ...machineSettings,
   listeners: list(
     'static',
     ['CLIENT://127.0.0.1:7092', 'CONTROLLER://127.0.0.1:7093'],

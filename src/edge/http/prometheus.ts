@@ -4,9 +4,14 @@ import { type Metric, type Sample } from '../../engine/ports/telemetry.ts'
 /** The content type of that form. */
 export const prometheusType = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** The text of all metrics that have samples. */
+/** The text of all metrics that have samples. Those of one name, which come from several processes, become one. */
 export function prometheusText(metrics: readonly Metric[]): string {
-  return metrics
+  const byName = new Map<string, Metric>()
+  for (const metric of metrics) {
+    const before = byName.get(metric.name)?.samples ?? []
+    byName.set(metric.name, { ...metric, samples: [...before, ...metric.samples] })
+  }
+  return [...byName.values()]
     .filter(({ samples }) => samples.length > 0)
     .map(({ name, help, type, samples }) => {
       const lines = samples.map((sample) => `${name}${lineOf(sample)}`)

@@ -6,6 +6,7 @@
  *   starting ──registered──▶ fenced ◀──────▶ running ──shutdown──▶ stopping ──▶ stopped
  *                              └── told stale or unknown: registers again
  */
+import { nodeId } from '../../base/id.ts'
 import {
   type BrokerHeartbeatRequest,
   type BrokerHeartbeatResponse,
@@ -157,13 +158,14 @@ export class BrokerLifecycle {
     signal: AbortSignal,
   ): Promise<'again' | Extract<BrokerRegistered, object> | RegistrationRefused> {
     const { identity, settings, endpoints, directories, link } = this.#parts
-    const rack = settings['broker.rack']
+    const { 'broker.rack': rack, 'broker.machine': machine } = settings
     const request = {
       brokerId: identity.nodeId,
       clusterId: identity.clusterId,
       incarnationId: identity.incarnationId,
       endpoints,
       ...(rack !== '' && { rack }),
+      ...(machine !== -1 && machine !== identity.nodeId && { machine: nodeId(machine) }),
       features: supportedFeatures,
       directories: directories.reports(),
       hasUnopenedDirectory: directories.unopened.length > 0,

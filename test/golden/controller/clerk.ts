@@ -48,6 +48,7 @@ export interface Registration {
   readonly directories?: readonly string[]
   readonly hasUnopenedDirectory?: boolean
   readonly rack?: string
+  readonly machine?: number
   readonly uncleanLogs?: readonly UncleanLog[]
   readonly mayMissLogs?: boolean
   readonly features?: readonly FeatureLevels[]
@@ -113,6 +114,7 @@ export class Clerk {
       incarnationId: incarnationId(idOf(options.incarnation ?? `life${id}x${count}`)),
       endpoints: [{ listener: 'CLIENT', host: 'localhost', port: 7000 + id }],
       ...(options.rack !== undefined && { rack: options.rack }),
+      ...(options.machine !== undefined && { machine: nodeId(options.machine) }),
       features: options.features ?? supportedFeatures,
       directories: (options.directories ?? [`dir${id}`]).map((name, index) => {
         const uncleanLogs = index === 0 ? (options.uncleanLogs ?? []) : []

@@ -10,8 +10,13 @@ import {
   type UncleanLog,
 } from '../../api/register-broker.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { firstLevel } from '../../metadata/features.ts'
-import { type BrokerRegistration, type PartitionRegistration } from '../../metadata/image/image.ts'
+import { firstLevel, refuseExtension } from '../../metadata/features.ts'
+import {
+  type BrokerRegistration,
+  type MetadataImage,
+  type PartitionRegistration,
+} from '../../metadata/image/image.ts'
+import { machineOf } from '../../metadata/machines.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type PartitionPlace } from '../replication/eligibility.ts'
@@ -49,6 +54,8 @@ export function decideRegister(
       uncleanLogs,
     },
   ])
+  const { brokerId, machine } = request
+  if (machine !== undefined) draft.add([{ type: 'broker-machine', brokerId, machine }])
   endPreviousLife(draft, request, uncleanLogs)
   // The registration is the first record, so its offset is the broker epoch.
   const reply = (baseOffset: number): RegisterBrokerResponse => ({
@@ -87,7 +94,24 @@ function refusalOf(
       `Another process with node.id ${request.brokerId} is running with another directory: give this one an id of its own.`,
     )
   }
-  return undefined
+  return refusalOfMachine(view.image, request)
+}
+
+// The ids of a machine's further brokers are computed, so one may meet the id of a node that is down just now.
+function refusalOfMachine(
+  image: MetadataImage,
+  request: RegisterBrokerRequest,
+): Refusal | undefined {
+  const { brokerId, machine } = request
+  const before = image.brokers.get(brokerId)
+  if (before !== undefined && before.machine !== machine && !isSameDisk(before, request)) {
+    const id = machine === undefined ? 'this node' : `node ${machine}, which runs this broker,`
+    return refuse(
+      'DUPLICATE_BROKER_REGISTRATION',
+      `Broker ${brokerId} belongs to the machine of node ${machineOf(before)}: give ${id} another node.id.`,
+    )
+  }
+  return machine === undefined ? undefined : refuseExtension(image, 'A second broker of a machine')
 }
 
 // Whether the broker still has one of the disks that it had. If its last directory went offline, there is

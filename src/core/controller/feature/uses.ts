@@ -21,6 +21,12 @@ const uses: readonly Use[] = [
     message: `Records were sent for later, and older nodes do not know their topic ${scheduledTopic}: the level stays.`,
   },
   {
+    level: extensionsLevel,
+    isIn: ({ brokers }) => [...brokers.values()].some(({ machine }) => machine !== undefined),
+    message:
+      'A machine has several brokers, which older nodes do not know: decommission all but its first one first.',
+  },
+  {
     level: movesLevel,
     isIn: (image) => partitionsWhere(image, isMoving).length > 0,
     message: 'Partitions are moving, which older nodes do not know: wait or cancel it first.',

@@ -1,18 +1,18 @@
 /**
  * Plans moves that spread replicas and leaderships evenly over brokers, with as few copies as possible:
  *
- *     1. replicas on brokers that are to have none go to the least loaded others
+ *     1. replicas on brokers that are to have none go to the least loaded others; so does a second one on a machine
  *     2. while one broker has two replicas more than another, one of them changes sides
  *     3. preferred leaders change within their partitions, which copies nothing
  *
- * A partition keeps its number of replicas, and is never spread over fewer racks than before. Called by
+ * A partition keeps its number of replicas, and is never spread over fewer racks or machines than before. Called by
  * `sluice reassign` and `sluice broker drain`.
  */
 import { present } from '../../../base/assert.ts'
+import { machineOf, type OnMachine, ranksOf } from '../../metadata/machines.ts'
 
 /** A broker that may have replicas. */
-export interface EvenBroker {
-  readonly id: number
+export interface EvenBroker extends OnMachine {
   readonly rack?: string
 }
 
@@ -36,6 +36,7 @@ export interface EvenOut {
 export function planEvenOut(wish: EvenOut): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(wish)
   if (!layout.leaveOthers()) return undefined
+  layout.leaveNeighbours()
   layout.evenReplicas()
   layout.evenLeaders()
   return layout.changed()
@@ -64,6 +65,8 @@ class Layout {
   readonly #brokers: readonly EvenBroker[]
   readonly #staying: ReadonlySet<number>
   readonly #racks: ReadonlyMap<number, string | undefined>
+  readonly #machines: ReadonlyMap<number, number>
+  readonly #ranks: ReadonlyMap<number, string>
   readonly #placed: readonly PartitionToEven[]
   /** The partitions on each broker. */
   readonly #on = new Map<number, Set<PartitionToEven>>()
@@ -72,8 +75,11 @@ class Layout {
 
   constructor({ brokers, resting = [], partitions }: EvenOut) {
     this.#brokers = brokers.toSorted((left, right) => left.id - right.id)
-    this.#staying = new Set([...brokers, ...resting].map(({ id }) => id))
-    this.#racks = new Map([...brokers, ...resting].map(({ id, rack }) => [id, rack]))
+    const staying = [...brokers, ...resting]
+    this.#staying = new Set(staying.map(({ id }) => id))
+    this.#racks = new Map(staying.map(({ id, rack }) => [id, rack]))
+    this.#machines = new Map(staying.map((broker) => [broker.id, machineOf(broker)]))
+    this.#ranks = ranksOf(staying)
     this.#placed = partitions.map((before) => {
       return { topic: before.topic, before, replicas: before.replicas }
     })
@@ -88,12 +94,22 @@ class Layout {
     for (const placed of this.#placed)
       for (const from of placed.replicas) {
         if (this.#staying.has(from)) continue
-        const to = this.#byLoad().find(({ id }) => this.#mayMove(placed, from, id, true))
-        const any = to ?? this.#byLoad().find(({ id }) => !placed.replicas.includes(id))
-        if (any === undefined) return false
-        this.#move(placed, from, any.id)
+        const free = this.#byLoad().filter(({ id }) => this.#isFree(placed, from, id))
+        const to = free.find(({ id }) => this.#mayMove(placed, from, id, true)) ?? free[0]
+        if (to === undefined) return false
+        this.#move(placed, from, to.id)
       }
     return true
+  }
+
+  /** Takes replicas off machines that have another one of their partition, as far as there are machines without one. */
+  leaveNeighbours(): void {
+    for (const placed of this.#placed)
+      for (const from of placed.replicas.toReversed()) {
+        if (this.#isFree(placed, from, from)) continue
+        const to = this.#byLoad().find(({ id }) => this.#mayMove(placed, from, id, false))
+        if (to !== undefined) this.#move(placed, from, to.id)
+      }
   }
 
   evenReplicas(): void {
@@ -130,21 +146,31 @@ class Layout {
     return false
   }
 
-  /** A partition of the topic that is the least evenly spread over the two; rather one that `from` does not lead. */
+  /** A partition of the topic that is the least evenly spread over the two; rather one with replicas at the rank of `to`, and one that `from` does not lead. */
   #bestToMove(from: number, to: number): PartitionToEven | undefined {
     let best: { readonly placed: PartitionToEven; readonly gain: number } | undefined
     for (const placed of this.#on.get(from) ?? []) {
       if (!this.#mayMove(placed, from, to, false)) continue
       const spread = this.#topicCountOf(placed, from) - this.#topicCountOf(placed, to)
-      const gain = spread * 2 + (placed.replicas[0] === from ? 0 : 1)
+      const rank = this.#ranks.get(to)
+      const isAtRank = placed.replicas.some(
+        (id) => rank !== undefined && this.#ranks.get(id) === rank,
+      )
+      const gain = spread * 4 + (isAtRank ? 2 : 0) + (placed.replicas[0] === from ? 0 : 1)
       if (best === undefined || gain > best.gain) best = { placed, gain }
     }
     return best?.placed
   }
 
+  /** Whether the machine of `to` has no replica of the partition, but for the one on `from`. */
+  #isFree({ replicas }: PartitionToEven, from: number, to: number): boolean {
+    const machine = this.#machines.get(to)
+    return replicas.every((id) => id === from || this.#machines.get(id) !== machine)
+  }
+
   /** `isForced`: the replica has to leave, wherever it is. */
   #mayMove(placed: PartitionToEven, from: number, to: number, isForced: boolean): boolean {
-    if (placed.replicas.includes(to)) return false
+    if (to === from || !this.#isFree(placed, from, to)) return false
     const racksWith = (ids: readonly number[]): number =>
       new Set(ids.map((id) => this.#racks.get(id) ?? '')).size
     const others = placed.replicas.filter((id) => id !== from)

@@ -1,20 +1,21 @@
 /**
  * Chooses the brokers of new partitions' replicas. Each next replica goes to the least used candidate:
  *
- *     leaders    fewest leaderships of this topic, then fewest replicas of it
- *     followers  a rack that the partition does not use yet, then fewest replicas of the topic, then
- *                fewest times behind this very leader (so that a lost leader's load is spread)
+ *     leaders    fewest leaderships of this topic, then fewest on its machine, then fewest replicas of it
+ *     followers  a rack that the partition does not use yet, then the leader's rank on its machine, then fewest
+ *                replicas of the topic, then fewest times behind this very leader (so that a lost leader's load is spread)
  *
+ * No machine gets two replicas of a partition.
  * The seed shuffles the brokers, and ties go to the first, so that small topics do not all start on broker 1.
  * Brokers that are not active are used only when there are too few others, and never as leaders.
  */
 import { assert } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { seededRandom } from '../../../base/random.ts'
+import { countMachines, machineOf, type OnMachine, ranksOf } from '../../metadata/machines.ts'
 
 /** A broker that may get replicas. */
-export interface PlacementBroker {
-  readonly id: NodeId
+export interface PlacementBroker extends OnMachine<NodeId> {
   readonly rack?: string
   readonly isActive: boolean
 }
@@ -30,13 +31,13 @@ export interface PlacementWish {
 
 /**
  * The replicas of each new partition, the preferred leader first. The caller makes sure that there are as
- * many brokers as replicas and that one is active.
+ * many machines as replicas and that one is active.
  */
 export function placeReplicas(
   brokers: readonly PlacementBroker[],
   wish: PlacementWish,
 ): readonly (readonly NodeId[])[] {
-  assert(wish.replicationFactor <= brokers.length, 'more replicas than brokers')
+  assert(wish.replicationFactor <= countMachines(brokers), 'more replicas than machines')
   const order = shuffled(brokers, wish.seed)
   const loads = new Map(order.map(({ id }) => [id, new Load()]))
   const loadOf = (id: NodeId): Load => {
@@ -44,6 +45,7 @@ export function placeReplicas(
     loads.set(id, load)
     return load
   }
+  const ranks = ranksOf(brokers)
   const note = (replicas: readonly NodeId[]): void => {
     const [leader] = replicas
     replicas.forEach((id) => {
@@ -52,7 +54,7 @@ export function placeReplicas(
   }
   wish.existing.forEach(note)
   return Array.from({ length: wish.partitionCount }, () => {
-    const replicas = placeOne(order, wish.replicationFactor, loadOf)
+    const replicas = placeOne(order, wish.replicationFactor, { loadOf, ranks })
     note(replicas)
     return replicas
   })
@@ -77,19 +79,36 @@ class Load {
 function placeOne(
   order: readonly PlacementBroker[],
   replicationFactor: number,
-  loadOf: (id: NodeId) => Load,
+  known: { readonly loadOf: (id: NodeId) => Load; readonly ranks: ReadonlyMap<number, string> },
 ): readonly NodeId[] {
+  const { loadOf, ranks } = known
+  const ledOn = new Map<NodeId, number>()
+  for (const broker of order) {
+    const machine = machineOf(broker)
+    ledOn.set(machine, (ledOn.get(machine) ?? 0) + loadOf(broker.id).leaderCount)
+  }
   const active = order.filter(({ isActive }) => isActive)
-  const leader = least(active, ({ id }) => [loadOf(id).leaderCount, loadOf(id).replicaCount])
+  const leader = least(active, (broker) => {
+    const { leaderCount, replicaCount } = loadOf(broker.id)
+    return [leaderCount, ledOn.get(machineOf(broker)) ?? 0, replicaCount]
+  })
+  const rank = ranks.get(leader.id)
+  const ofRank = order.filter(({ id }) => rank !== undefined && ranks.get(id) === rank)
+  // A machine with another number of brokers has none of the leader's rank: all of its brokers are equally good.
+  const alike = new Set(ofRank.map(machineOf))
+  const isAside = (broker: PlacementBroker): boolean =>
+    alike.has(machineOf(broker)) && !ofRank.includes(broker)
   const chosen = [leader]
   while (chosen.length < replicationFactor) {
     const racks = new Set(chosen.map(({ rack }) => rack ?? ''))
-    const others = order.filter((broker) => !chosen.includes(broker))
-    const next = least(others, ({ id, rack, isActive }) => [
-      isActive ? 0 : 1,
-      racks.has(rack ?? '') ? 1 : 0,
-      loadOf(id).replicaCount,
-      loadOf(id).behind(leader.id),
+    const machines = new Set(chosen.map(machineOf))
+    const others = order.filter((broker) => !machines.has(machineOf(broker)))
+    const next = least(others, (broker) => [
+      broker.isActive ? 0 : 1,
+      racks.has(broker.rack ?? '') ? 1 : 0,
+      isAside(broker) ? 1 : 0,
+      loadOf(broker.id).replicaCount,
+      loadOf(broker.id).behind(leader.id),
     ])
     chosen.push(next)
   }

@@ -7,6 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { isCordoned, minInsyncReplicas } from '../../config/effective-config.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
+import { countMachines } from '../../metadata/machines.ts'
 import { type PartitionRecord } from '../../metadata/records/partition.ts'
 import { type DirectoryPlacement } from '../placement/directories.ts'
 import { placeReplicas } from '../placement/place.ts'
@@ -41,11 +42,11 @@ function placed(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
   if (
     !Number.isSafeInteger(replicationFactor) ||
     replicationFactor < 1 ||
-    replicationFactor > brokers.length
+    replicationFactor > countMachines(brokers)
   ) {
     return refuse(
       'INVALID_REPLICATION_FACTOR',
-      `Replication factor ${replicationFactor} of topic ${wish.topicName} is not possible: ${counted(brokers.length)} registered${isDraining ? ' and not being drained' : ''}.`,
+      `Replication factor ${replicationFactor} of topic ${wish.topicName} is not possible: ${counted(brokers.length)} registered${isDraining ? ' and not being drained' : ''}${onMachines(brokers)}.`,
     )
   }
   if (!brokers.some(isActive)) {
@@ -58,6 +59,7 @@ function placed(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
     .map((broker) => ({
       id: broker.id,
       ...(broker.rack !== undefined && { rack: broker.rack }),
+      ...(broker.machine !== undefined && { machine: broker.machine }),
       isActive: isActive(broker),
     }))
     .toSorted((left, right) => left.id - right.id)
@@ -73,6 +75,12 @@ export function brokersToPlaceOn(image: MetadataImage): readonly BrokerRegistrat
 
 function counted(brokerCount: number): string {
   return brokerCount === 1 ? '1 broker is' : `${brokerCount} brokers are`
+}
+
+function onMachines(brokers: readonly BrokerRegistration[]): string {
+  const count = countMachines(brokers)
+  if (count === brokers.length) return ''
+  return `, on ${count === 1 ? 'one machine' : `${count} machines`}, and each replica needs a machine of its own`
 }
 
 function canStore(broker: BrokerRegistration): boolean {

@@ -7,6 +7,7 @@ import {
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { dynamicSetting, isCordoned, topicResource } from '../../config/effective-config.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
+import { countMachines } from '../../metadata/machines.ts'
 import { checkConfig, refuseLosing, refuseTogether } from '../config/check.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
@@ -101,11 +102,11 @@ function sizeOf(
   const factor =
     topic.replicationFactor ?? dynamicSetting(view.image, view.viewer, 'default.replication.factor')
   const takesDefault = topic.replicationFactor === undefined && factor === -1
-  const ids = [...view.image.brokers.keys()]
-  const brokerCount = ids.filter((id) => !isCordoned(view.image, id)).length
+  const brokers = [...view.image.brokers.values()]
+  const machineCount = countMachines(brokers.filter(({ id }) => !isCordoned(view.image, id)))
   return {
     partitionCount,
-    replicationFactor: takesDefault ? Math.max(1, Math.min(3, brokerCount)) : factor,
+    replicationFactor: takesDefault ? Math.max(1, Math.min(3, machineCount)) : factor,
   }
 }
 

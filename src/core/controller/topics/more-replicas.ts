@@ -11,8 +11,13 @@ import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.
 import { offsetsTopic, transactionsTopic } from '../../api/internal-topics.ts'
 import { type Settings } from '../../config/settings.ts'
 import { knowsMoves } from '../../metadata/features.ts'
-import { type BrokerRegistration, type TopicImage } from '../../metadata/image/image.ts'
+import {
+  type BrokerRegistration,
+  type MetadataImage,
+  type TopicImage,
+} from '../../metadata/image/image.ts'
 import { isMoving } from '../../metadata/image/move.ts'
+import { machineOf } from '../../metadata/machines.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
@@ -42,7 +47,13 @@ export function decideMoreReplicas(
     const topic = id === undefined ? undefined : image.topics.get(id)
     if (topic === undefined) return []
     const replicationFactor = viewer.settings[key]
-    return grow(topic, { brokers, directories, replicationFactor, isMove: knowsMoves(image) })
+    return grow(topic, {
+      image,
+      brokers,
+      directories,
+      replicationFactor,
+      isMove: knowsMoves(image),
+    })
   })
   const isWaiting = active.some(({ id }) => !isSettled(id))
   return decided(records, { addedCount: records.length, isWaiting })
@@ -51,6 +62,7 @@ export function decideMoreReplicas(
 function grow(
   topic: TopicImage,
   by: {
+    readonly image: MetadataImage
     readonly brokers: readonly BrokerRegistration[]
     readonly directories: DirectoryPlacement
     readonly replicationFactor: number
@@ -58,14 +70,17 @@ function grow(
     readonly isMove: boolean
   },
 ): readonly PartitionChangeRecord[] {
-  const { brokers, directories, replicationFactor, isMove } = by
+  const { image, brokers, directories, replicationFactor, isMove } = by
   const load = new Load(topic)
   const records: PartitionChangeRecord[] = []
   for (const [index, partition] of topic.partitions.entries()) {
     const { replicas, isr } = partition
     if (replicas.length >= replicationFactor || isr.length < replicas.length) continue
     if (isMoving(partition)) continue
-    const added = load.leastUsed(brokers, replicas)
+    const machines = new Set(replicas.map((id) => machineOf(image.brokers.get(id) ?? { id })))
+    const isNoNeighbour = (broker: BrokerRegistration): boolean =>
+      replicas.includes(broker.id) || !machines.has(machineOf(broker))
+    const added = load.leastUsed(brokers.filter(isNoNeighbour), replicas)
     const directoryId = added && directories.take(added.id)
     if (added === undefined || directoryId === undefined) continue
     const isFirst = load.shouldLead(added.id, replicas[0])

@@ -130,6 +130,11 @@ class Draft {
         return
       case 'no-op':
         return
+      case 'broker-machine': {
+        const broker = present(this.#image.brokers.get(record.brokerId), 'the broker of a machine')
+        this.#setBroker({ ...broker, machine: record.machine })
+        return
+      }
       case 'broker-state':
         this.#restoreBroker(record)
         return

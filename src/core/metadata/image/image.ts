@@ -50,6 +50,8 @@ export interface BrokerRegistration {
   readonly incarnationId: IncarnationId
   readonly endpoints: readonly ListenerEndpoint[]
   readonly rack?: string
+  /** The first broker of its machine, if that is another one. */
+  readonly machine?: NodeId
   /** The directories that are online. */
   readonly directoryIds: readonly DirectoryId[]
   readonly features: readonly FeatureLevels[]

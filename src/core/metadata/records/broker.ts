@@ -37,6 +37,9 @@ export const registerBroker = record('register-broker', 0, {
 })
 export type RegisterBrokerRecord = Value<typeof registerBroker>
 
+/** Follows the registration of a broker that is not the first of its machine. Since level 4 of `metadata.version`. */
+export const brokerMachine = record('broker-machine', 1002, { brokerId: nodeId, machine: nodeId })
+
 /** A broker that has stopped for good is forgotten. Since level 2 of `metadata.version`. */
 export const unregisterBroker = record('unregister-broker', 1, {
   brokerId: nodeId,

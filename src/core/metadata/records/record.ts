@@ -1,6 +1,11 @@
 /** Every record of the metadata log; the quorum's own control records live in `core/record`. */
 import { type Value } from '../../api/shape.ts'
-import { brokerRegistrationChange, registerBroker, unregisterBroker } from './broker.ts'
+import {
+  brokerMachine,
+  brokerRegistrationChange,
+  registerBroker,
+  unregisterBroker,
+} from './broker.ts'
 import { config, featureLevelChange, noOp } from './config.ts'
 import { newPartition, partitionChange } from './partition.ts'
 import { producerIds } from './producer-ids.ts'
@@ -15,6 +20,7 @@ import { removeTopic, topic } from './topic.ts'
 
 export const recordTypes = [
   registerBroker,
+  brokerMachine,
   brokerRegistrationChange,
   unregisterBroker,
   topic,

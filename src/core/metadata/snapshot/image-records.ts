@@ -55,8 +55,9 @@ function* configRecords(configs: MetadataImage['configs']): Generator<MetadataRe
 }
 
 function* brokerRecords(broker: BrokerRegistration): Generator<MetadataRecord> {
-  const { id, epoch, isFenced, inControlledShutdown, changeOffset, ...rest } = broker
+  const { id, epoch, isFenced, inControlledShutdown, changeOffset, machine, ...rest } = broker
   yield { type: 'register-broker', brokerId: id, ...rest }
+  if (machine !== undefined) yield { type: 'broker-machine', brokerId: id, machine }
   yield {
     type: 'broker-state',
     brokerId: id,

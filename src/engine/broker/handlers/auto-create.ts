@@ -10,6 +10,7 @@ import { type MetadataRequest } from '../../../core/api/metadata.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { knowsExtensions } from '../../../core/metadata/features.ts'
+import { countMachines } from '../../../core/metadata/machines.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
@@ -34,11 +35,11 @@ export function topicsToCreate(
 }
 
 function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): NewTopic {
-  const brokerCount = metadata.current().brokers.size
+  const machineCount = countMachines(metadata.current().brokers.values())
   return {
     name: scheduledTopic,
     partitionCount: settings['scheduled.topic.num.partitions'],
-    replicationFactor: Math.min(settings['scheduled.topic.replication.factor'], brokerCount),
+    replicationFactor: Math.min(settings['scheduled.topic.replication.factor'], machineCount),
     configs: {
       'cleanup.policy': 'compact',
       'segment.bytes': '104857600',

@@ -13,6 +13,7 @@ import { offsetsTopic, transactionsTopic } from '../../../core/api/internal-topi
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../../core/metadata/image/image.ts'
+import { countMachines } from '../../../core/metadata/machines.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
@@ -69,7 +70,10 @@ async function createTopic(
       {
         name,
         partitionCount,
-        replicationFactor: Math.min(replicationFactor, metadata.current().brokers.size),
+        replicationFactor: Math.min(
+          replicationFactor,
+          countMachines(metadata.current().brokers.values()),
+        ),
         configs: { 'cleanup.policy': 'compact', 'segment.bytes': '104857600' },
       },
     ],

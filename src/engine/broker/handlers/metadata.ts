@@ -90,7 +90,7 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
 }
 
 function describeBroker(broker: BrokerRegistration, listener: string): BrokerDescription {
-  const { id, epoch, rack, isFenced, inControlledShutdown } = broker
+  const { id, epoch, rack, machine, isFenced, inControlledShutdown } = broker
   const endpoints = broker.endpoints.toSorted(
     (left, right) => Number(right.listener === listener) - Number(left.listener === listener),
   )
@@ -101,6 +101,7 @@ function describeBroker(broker: BrokerRegistration, listener: string): BrokerDes
     isFenced,
     inControlledShutdown,
     ...(rack !== undefined && { rack }),
+    ...(machine !== undefined && { machine }),
   }
 }
 

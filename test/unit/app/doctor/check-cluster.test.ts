@@ -62,6 +62,16 @@ test('a cluster that is well has a line for each of its parts', () => {
   ])
 })
 
+test('two replicas on one machine are found, unless one of them is about to leave', () => {
+  const shared = brokers().map((one) => (one.id === 3 ? { ...one, machine: nodeId(2) } : one))
+  const partitions = [partition(0), partition(1, { removingReplicas: [nodeId(3)] })]
+  const metadata = { brokers: shared, topics: [{ name: 'orders', partitions }] }
+  const wrong = checkCluster(cluster([], { metadata })).filter(({ isOk }) => !isOk)
+  expect(wrong.map(({ message }) => message)).toEqual([
+    expect.stringMatching(/^Two replicas of orders-0 are on one machine.*sluice reassign apply$/),
+  ])
+})
+
 test('without an active controller nothing that the metadata say is well', () => {
   const found = checkCluster(cluster([partition(0)], { quorum: undefined }))
   const wellKnown = found.filter(({ isOk }) => isOk).map(({ check }) => check)

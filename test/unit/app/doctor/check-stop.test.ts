@@ -32,6 +32,7 @@ function facts(
     lastFetchMs: 0,
   }))
   return {
+    brokers: all.map((id) => ({ id })),
     topics: [{ name: 'orders', partitions: [partition] }],
     quorum: { voters },
     minIsr: new Map([['orders', minIsr]]),
@@ -44,6 +45,17 @@ test.each<[string, StopFacts, readonly string[]]>([
   ['two are in sync, and two have to be', facts([1, 2]), ['writes']],
   ['two are in sync, and one is enough', facts([1, 2], { minIsr: '1' }), []],
   ['it alone is in sync', facts([1]), ['partitions']],
+  [
+    'its machine has a second replica',
+    { ...facts([1, 2, 3]), brokers: [{ id: 2, machine: 1 }] },
+    ['writes'],
+  ],
+  [
+    'its machine has all that are in sync',
+    { ...facts([2]), brokers: [{ id: 2, machine: 1 }] },
+    ['partitions'],
+  ],
+  ['it is a further broker of a machine', { ...facts([2]), brokers: [{ id: 1, machine: 2 }] }, []],
   ['another controller is away', facts([1, 2, 3], { lagMs: 60_000 }), ['controller']],
 ])('a broker may stop or not when %s', (_, known, wrong) => {
   const findings = checkStop(1, known)

@@ -1,0 +1,61 @@
+/** Derives the settings of a node's further brokers (`broker.processes`) from the node's own: ids, ports and folders. */
+import { type Settings } from '../../core/config/settings.ts'
+import { pathsOf } from '../../engine/node/directories.ts'
+import { StartFailure } from '../../engine/node/start-failure.ts'
+
+const idStep = 1000
+const idMax = 0x7fffffff
+const portMax = 65_535
+
+/** The settings of each broker but the first; none without the role broker. Throws `StartFailure`. */
+export function planFurtherBrokers(settings: Settings): readonly Settings[] {
+  const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
+  if (count > 1 && settings['broker.machine'] !== -1)
+    throw invalid('is for the first node of a machine: leave it out, or broker.machine')
+  return Array.from({ length: count - 1 }, (_, index) => further(settings, index + 1))
+}
+
+function further(settings: Settings, rank: number): Settings {
+  const id = settings['node.id'] + idStep * rank
+  if (id > idMax) throw invalid(`would give a broker the id ${id}: choose a smaller node.id`)
+  const step = settings['broker.processes.port.step']
+  const moved = (listeners: readonly string[]): readonly string[] =>
+    listeners
+      .filter((listener) => !settings['controller.listener.names'].includes(nameOf(listener)))
+      .map((listener) =>
+        withPort(listener, (port) => (step === 0 || port === 0 ? 0 : port + step * rank)),
+      )
+  // Inside the node's directories, since each may be the root of a disk.
+  const inside = (path: string): string => `${path}/broker-${id}`
+  const { data, metadata } = pathsOf(settings)
+  return {
+    ...settings,
+    'node.id': id,
+    'process.roles': ['broker'],
+    'broker.processes': 1,
+    'broker.machine': settings['node.id'],
+    listeners: moved(settings.listeners),
+    'advertised.listeners': moved(settings['advertised.listeners']),
+    'http.listener': '',
+    'log.dirs': data.map(inside),
+    'metadata.log.dir': inside(metadata),
+  }
+}
+
+function nameOf(listener: string): string {
+  return listener.trim().split('://')[0] ?? ''
+}
+
+function withPort(listener: string, portOf: (port: number) => number): string {
+  return listener.trim().replace(/\d+$/, (text) => {
+    const port = portOf(Number(text))
+    if (port <= portMax) return String(port)
+    throw invalid(
+      `would give a broker the port ${port}: choose a smaller broker.processes.port.step`,
+    )
+  })
+}
+
+function invalid(why: string): StartFailure {
+  return new StartFailure('INVALID_CONFIG', `Setting broker.processes ${why}.`)
+}

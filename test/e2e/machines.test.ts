@@ -1,0 +1,110 @@
+/** Nodes that run several brokers (`broker.processes`), on real processes. */
+import { execFileSync } from 'node:child_process'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
+import { Client } from '../../src/app/sdk/index.ts'
+import { type Ended, sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+
+const soon = { timeout: 60_000, interval: 100 }
+const recordCount = 40
+
+let running: TemporaryCluster
+let client: Client
+
+beforeAll(async () => {
+  const set = ['broker.processes=2', 'broker.processes.port.step=0']
+  running = await startTemporaryCluster({ nodeCount: 1, set })
+  client = new Client({ bootstrap: running.bootstrap, requestTimeoutMs: 60_000 })
+  await client.admin.createTopic('orders', { partitions: 4 })
+  await using producer = client.producer()
+  const records = Array.from({ length: recordCount }, (_, index) => ({
+    partition: index % 4,
+    value: Buffer.from(`${index}`),
+  }))
+  await producer.sendMany('orders', records)
+})
+
+afterAll(async () => {
+  await client.close()
+  await running[Symbol.asyncDispose]()
+})
+
+async function on(...args: readonly string[]): Promise<Ended> {
+  return sluice(['--bootstrap', running.bootstrap, '--timeout', '60s', ...args])
+}
+
+async function node(): Promise<LocalClusterStatus['nodes'][number] | undefined> {
+  return (await running.cluster.status()).nodes[0]
+}
+
+async function get(path: string): Promise<string> {
+  return (await fetch(`http://${(await node())?.http}${path}`)).text()
+}
+
+/** The process of broker 1001. */
+async function furtherPid(): Promise<number> {
+  const parent = (await node())?.pid
+  const rows = execFileSync('ps', ['-A', '-o', 'pid=,ppid='], { encoding: 'utf8' })
+    .trim()
+    .split('\n')
+  const [pid] =
+    rows.map((row) => row.trim().split(/ +/).map(Number)).find(([, of]) => of === parent) ?? []
+  if (pid === undefined) throw new Error('the node has no further process')
+  return pid
+}
+
+/** A process that has ended, and whose end nobody has asked for yet, does not run. */
+function runs(pid: number): boolean {
+  const rows = execFileSync('ps', ['-A', '-o', 'pid=,stat='], { encoding: 'utf8' })
+  return new RegExp(`^ *${pid} +[^Z ]`, 'm').test(rows)
+}
+
+async function countRecords(): Promise<number> {
+  return (await on('consume', 'orders')).stdout.trim().split('\n').length
+}
+
+test('both brokers lead partitions, and count as one machine', async () => {
+  const listed = JSON.parse((await on('broker', 'list', '--json')).stdout) as unknown
+  const two = [expect.any(String), expect.any(String)] as unknown
+  expect(listed).toMatchObject([
+    { id: 1, machine: 1, leads: two, holds: two },
+    { id: 1001, machine: 1, leads: two, holds: two },
+  ])
+  const stop = await on('broker', 'safe-to-stop', '1')
+  expect(stop.stdout).toContain(
+    'orders-0, orders-1, orders-2, orders-3 could be neither read nor written',
+  )
+  expect((await on('broker', 'drain', '1')).status).toBe(1)
+})
+
+test('the metrics of the node have those of both', async () => {
+  const text = await get('/metrics')
+  const counts = [...text.matchAll(/messagesin_total\{topic="orders"(,process="1001")?\} (\d+)/g)]
+  expect(counts.map(([, , count]) => Number(count))).toEqual([recordCount / 2, recordCount / 2])
+  expect(text.match(/^# TYPE process_cpu_seconds_total/gm)).toHaveLength(1)
+  expect(text.match(/^process_cpu_seconds_total/gm)).toHaveLength(2)
+})
+
+test('a further broker that is killed makes its node unready, and comes back with its records', async () => {
+  process.kill(await furtherPid(), 'SIGKILL')
+  await expect.poll(async () => get('/readyz'), soon).toContain('Broker 1001 of this node')
+  await expect.poll(async () => get('/readyz'), soon).toBe('ready\n')
+  expect(await countRecords()).toBe(recordCount)
+})
+
+test('no broker outlives its node, whether that is killed or stopped', async () => {
+  const first = await furtherPid()
+  await running.cluster.kill(1)
+  await expect.poll(() => runs(first), soon).toBe(false)
+  await running.cluster.start(1)
+  expect(await countRecords()).toBe(recordCount)
+
+  expect((await on('broker', 'drain', '1001')).stdout).toContain(
+    'Broker 1001 has no partitions any more',
+  )
+  expect(await countRecords()).toBe(recordCount)
+  const second = await furtherPid()
+  await running.cluster.stop(1)
+  expect(runs(second)).toBe(false)
+})

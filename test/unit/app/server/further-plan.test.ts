@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest'
+import { readConfig } from '../../../../src/app/config/read-config.ts'
+import { planFurtherBrokers } from '../../../../src/app/server/further-plan.ts'
+
+async function plan(...set: readonly string[]): Promise<ReturnType<typeof planFurtherBrokers>> {
+  return planFurtherBrokers((await readConfig({ set: ['broker.processes=3', ...set] })).settings)
+}
+
+test('further brokers have ids, ports and folders of their own, and are no controllers', async () => {
+  const [, last] = await plan(
+    'node.id=7',
+    'log.dirs=/a/,/b',
+    'advertised.listeners=CLIENT://[::1]:443',
+  )
+  expect(last).toMatchObject({
+    'node.id': 2007,
+    'broker.machine': 7,
+    'process.roles': ['broker'],
+    listeners: ['CLIENT://127.0.0.1:7292'],
+    'advertised.listeners': ['CLIENT://[::1]:643'],
+    'log.dirs': ['/a/broker-2007', '/b/broker-2007'],
+    'metadata.log.dir': '/metadata/broker-2007',
+  })
+})
+
+test('a node that is no broker has no further ones', async () => {
+  expect(await plan('process.roles=controller')).toEqual([])
+})
+
+test.each([
+  ['listeners=CLIENT://127.0.0.1:65400', /the port 65600/],
+  ['node.id=2147483000', /choose a smaller node.id/],
+  ['broker.machine=1', /first node of a machine/],
+])('%s is refused beside broker.processes', async (setting, why) => {
+  await expect(plan(setting)).rejects.toThrow(why)
+})

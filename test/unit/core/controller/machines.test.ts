@@ -1,0 +1,118 @@
+/** Several brokers on a machine: placement and moves count machines. */
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { nodeId } from '../../../../src/base/id.ts'
+import { planEvenOut, planLeave } from '../../../../src/core/controller/placement/even-out.ts'
+import {
+  placeReplicas,
+  type PlacementBroker,
+} from '../../../../src/core/controller/placement/place.ts'
+import { applyRecords } from '../../../../src/core/metadata/delta/apply.ts'
+import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
+import { imageRecords } from '../../../../src/core/metadata/snapshot/image-records.ts'
+import { Clerk } from '../../../golden/controller/clerk.ts'
+
+/** Machine m has the brokers m, 1000 + m, 2000 + m, …. */
+function brokersOf(counts: readonly number[]): readonly PlacementBroker[] {
+  return counts.flatMap((count, index) =>
+    Array.from({ length: count }, (_, rank) => ({
+      id: nodeId(1000 * rank + index + 1),
+      ...(rank > 0 && { machine: nodeId(index + 1) }),
+      isActive: true,
+    })),
+  )
+}
+
+function clusterOf(counts: readonly number[]): Clerk {
+  const clerk = new Clerk()
+  for (const { id, machine } of brokersOf(counts)) {
+    clerk.register(id, machine === undefined ? {} : { machine })
+    clerk.heartbeat(id)
+    clerk.alive.add(id)
+  }
+  return clerk
+}
+
+const machinesOf = (replicas: readonly number[]): number =>
+  new Set(replicas.map((id) => id % 1000)).size
+const ranksOf = (replicas: readonly number[]): number =>
+  new Set(replicas.map((id) => Math.floor(id / 1000))).size
+const named = (all: readonly (readonly number[])[]) =>
+  all.map((replicas, partition) => ({ topic: 't', partition, replicas }))
+const wish = { partitionCount: 24, replicationFactor: 3, existing: [], seed: 's' }
+
+test('no placement, evening out or drain puts two replicas on one machine', () => {
+  const counts = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 4, maxLength: 6 })
+  fc.assert(
+    fc.property(counts, fc.string(), (each, seed) => {
+      const brokers = brokersOf(each)
+      const placed = placeReplicas(brokers, { ...wish, seed })
+      const onFirsts = named(placeReplicas(brokersOf(each.map(() => 1)), { ...wish, seed }))
+      const evened = planEvenOut({ brokers, partitions: onFirsts })
+      const left = planLeave({
+        brokers: brokers.filter(({ id }) => id % 1000 !== 1),
+        partitions: named(placed),
+      })
+      expect(left?.length).toBeGreaterThan(0)
+      const moved = [...(evened ?? []), ...(left ?? [])].map(({ replicas }) => replicas)
+      expect(new Set([...placed, ...moved].map(machinesOf))).toEqual(new Set([3]))
+    }),
+    { numRuns: 40 },
+  )
+})
+
+test('on machines that are alike all brokers get the same, and a partition stays at one rank', () => {
+  const placed = placeReplicas(brokersOf([4, 4, 4]), wish)
+  expect(new Set(placed.map(ranksOf))).toEqual(new Set([1]))
+  for (const { id } of brokersOf([4, 4, 4])) {
+    expect(placed.filter(([leader]) => leader === id)).toHaveLength(2)
+    expect(placed.filter((replicas) => replicas.includes(id))).toHaveLength(6)
+  }
+})
+
+test('the leaders of a small topic are on different machines', () => {
+  for (const seed of ['a', 'b', 'c', 'd']) {
+    const placed = placeReplicas(brokersOf([4, 4, 4]), { ...wish, partitionCount: 3, seed })
+    expect(machinesOf(placed.flatMap(([leader]) => leader ?? []))).toBe(3)
+  }
+})
+
+test('brokers that come to all machines get their share, each partition at one rank', () => {
+  const partitions = named(placeReplicas(brokersOf([1, 1, 1]), wish))
+  const moves = planEvenOut({ brokers: brokersOf([2, 2, 2]), partitions }) ?? []
+  expect(moves.filter(({ replicas }) => replicas.some((id) => id > 1000))).toHaveLength(12)
+  expect(new Set(moves.map(({ replicas }) => ranksOf(replicas)))).toEqual(new Set([1]))
+})
+
+test('evening out parts two replicas on one machine, and a drain makes no such pair', () => {
+  const moves = planEvenOut({ brokers: brokersOf([2, 1]), partitions: named([[1, 1001]]) })
+  expect(moves?.map(({ replicas }) => replicas)).toEqual([[1, 2]])
+  expect(planLeave({ brokers: brokersOf([2]), partitions: named([[1, 2]]) })).toBeUndefined()
+})
+
+test('the number of replicas follows machines: by default, and as a limit', () => {
+  const clerk = clusterOf([3, 1])
+  clerk.create('usual', {})
+  expect(clerk.partition('usual', 0).replicas).toHaveLength(2)
+  const message = expect.stringContaining('4 brokers are registered, on 2 machines') as unknown
+  expect(clerk.create('three', { replication: 3 })).toMatchObject({
+    value: { topics: [{ error: { code: 'INVALID_REPLICATION_FACTOR', message } }] },
+  })
+})
+
+test('a further broker does not take the id of a node that is down, nor the other way round', () => {
+  const clerk = clusterOf([2])
+  clerk.bringUp(2001)
+  for (const id of [1001, 2001]) clerk.fence(id)
+  const refused = { ok: false, code: 'DUPLICATE_BROKER_REGISTRATION' }
+  expect(clerk.register(2001, { machine: 1, directories: ['other'] })).toMatchObject(refused)
+  expect(clerk.register(1001, { directories: ['other'] })).toMatchObject(refused)
+  expect(clerk.register(1001, { machine: 1, directories: ['other'] })).toMatchObject({ ok: true })
+})
+
+test('a snapshot keeps the machine of each broker', () => {
+  const image = clusterOf([2]).image()
+  const { image: again } = applyRecords(emptyImage, [...imageRecords(image)], image)
+  expect(again.brokers.get(nodeId(1001))).toMatchObject({ machine: 1 })
+  expect(again.brokers.get(nodeId(1))).not.toHaveProperty('machine')
+})
