@@ -261,6 +261,16 @@ export class Leader {
     return this.#proposal
   }
 
+  /**
+   * Whether the pending change of the ISR may have ended a move that takes this replica away. The next leader then commits
+   * without its acknowledgement, perhaps before this one hears of it.
+   */
+  mayHaveMovedAway(): boolean {
+    return (
+      this.#proposal !== undefined && this.#registration.removingReplicas.includes(this.#localId)
+    )
+  }
+
   /** The pending change of the ISR. */
   proposal(): IsrProposal | undefined {
     return this.#proposal

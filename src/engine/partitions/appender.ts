@@ -159,7 +159,10 @@ export class Appender {
     const log: LedLog = {
       epoch: leader.registration().leaderEpoch,
       isLed,
-      isCertain: () => standing.isCertain(clock.nowMs()) && hosted.log.home().state() !== 'offline',
+      isCertain: () =>
+        standing.isCertain(clock.nowMs()) &&
+        !leader.mayHaveMovedAway() &&
+        hosted.log.home().state() !== 'offline',
       refusal: () => (isLed() ? this.#machineRefusal(hosted, leader) : notLed(hosted)),
       propose: ({ records }) => {
         const refusal = log.refusal()

@@ -37,4 +37,13 @@ export const termMutants: readonly Mutant[] = [
     scenario: 'counters',
     seedCountMax: 150,
   },
+  {
+    name: 'a leader answers reads after it asked for the change that ends its move',
+    firstSeed: 179822370538396,
+    file: 'src/core/replica/leader.ts',
+    find: 'this.#proposal !== undefined && this.#registration.removingReplicas',
+    replacement: 'this.#proposal === null && this.#registration.removingReplicas',
+    scenario: 'counters',
+    seedCountMax: 1,
+  },
 ]

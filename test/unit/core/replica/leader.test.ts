@@ -309,3 +309,23 @@ test('a replica that left the assignment is forgotten', () => {
   expect(registered({ replicas: [1, 2] }).isr).toEqual([1, 2])
   expect(stage.leader().highWatermark()).toBe(offset(0))
 })
+
+test.each([
+  { removing: [1], isInDoubt: true },
+  { removing: [2], isInDoubt: false },
+])(
+  'a leader whose change of the ISR may end its own move is in doubt: $removing',
+  ({ removing, isInDoubt }) => {
+    const stage = new Stage()
+    stage.image({ isr: [1, 2], removing })
+    stage.acknowledge(2, 0)
+    stage.acknowledge(3, 0)
+    const leader = stage.leader()
+    expect(leader.mayHaveMovedAway()).toBe(false)
+    expect(stage.wishes()).toEqual([1, 2, 3])
+    const asked = present(leader.proposal(), 'a change of the ISR')
+    expect(leader.mayHaveMovedAway()).toBe(isInDoubt)
+    leader.proposalRefused(asked)
+    expect(leader.mayHaveMovedAway()).toBe(false)
+  },
+)

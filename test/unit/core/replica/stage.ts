@@ -71,6 +71,7 @@ export function registered(
     readonly leader?: number | 'none'
     readonly leaderEpoch?: number
     readonly partitionEpoch?: number
+    readonly removing?: readonly number[]
   } = {},
 ): PartitionRegistration {
   const replicas = (given.replicas ?? [1, 2, 3]).map(nodeId)
@@ -82,7 +83,7 @@ export function registered(
     elr: (given.elr ?? []).map(nodeId),
     lastKnownElr: [],
     addingReplicas: [],
-    removingReplicas: [],
+    removingReplicas: (given.removing ?? []).map(nodeId),
     uncleanElectionCount: 0,
     ...(leader !== 'none' && { leader: nodeId(leader) }),
     leaderEpoch: epoch(given.leaderEpoch ?? 1),
