@@ -3,6 +3,7 @@ import { createWriteStream } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
+import { buildOf, isInHistory, lastRelease } from '../rolling/releases.ts'
 import { type FaultKind, faultKinds, planChaos, printPlan } from './plan.ts'
 import { type ChaosResult, runChaos } from './run.ts'
 import { type Docker } from './stage/docker.ts'
@@ -99,16 +100,21 @@ async function runOnce(
   // Loaded only here: processes need none of it.
   const containers = isOnProcesses ? undefined : await import('./stage/container-stage.ts')
   const possible = containers?.containerFaults() ?? processFaults()
-  const kinds = possible.filter((kind) => campaign.kinds?.includes(kind) ?? true)
+  const canUpgrade = await isInHistory(lastRelease)
+  const kinds = possible.filter(
+    (kind) => (campaign.kinds?.includes(kind) ?? true) && (kind !== 'upgrade' || canUpgrade),
+  )
   const given = campaign.given ?? {}
   const plan = planChaos({ seed, seconds, kinds, isAlwaysProxied: isOnProcesses, given })
   tell(printPlan(plan))
+  const struck = new Set(plan.strikes.flatMap((strike) => strike.map(({ kind }) => kind)))
   const options: StageOptions = {
     name: `${process.pid}-${seed.replaceAll(/[^A-Za-z0-9]/g, '-')}`,
     brokerCount: plan.brokerCount,
     isSplit: plan.isSplit,
     hasProxies: plan.hasProxies,
-    kinds: new Set(plan.strikes.flatMap((strike) => strike.map(({ kind }) => kind))),
+    kinds: struck,
+    released: struck.has('upgrade') ? await buildOf(lastRelease) : undefined,
   }
   const janitor: Janitor = startJanitor(docker?.janitor)
   let stage: Stage | undefined

@@ -23,6 +23,9 @@ export const faultKinds = [
   'clock-jump',
   'wiped-disk',
   'rolling-restart',
+  'renewal',
+  'withdrawal',
+  'upgrade',
 ] as const
 
 /** One of them. */
@@ -83,6 +86,9 @@ const rolesOf: Readonly<Record<FaultKind, readonly Role[]>> = {
   'clock-jump': ['leader', 'controller', 'everybody'],
   'wiped-disk': ['leader', 'one'],
   'rolling-restart': ['everybody'],
+  renewal: ['everybody'],
+  withdrawal: ['everybody'],
+  upgrade: ['leader', 'controller', 'one'],
 }
 
 const strikeMsMin = 1000
@@ -117,12 +123,15 @@ export function planChaos(options: {
   for (let ms = 0; ms < options.seconds * 1000;) {
     const last = strikes.at(-1) ?? []
     const fault = draw()
-    const isPair = random.chance(pairShare) && last.length === 1
+    const isPair = random.chance(pairShare) && last.length === 1 && fault.kind !== 'upgrade'
     if (isPair && [...last, fault].every(({ role }) => role !== 'everybody')) {
       strikes.splice(-1, 1, [...last, fault])
       continue
     }
-    strikes.push([fault])
+    // While one node is upgraded another is killed.
+    strikes.push(
+      fault.kind === 'upgrade' ? [fault, { ...drawFault('kill', random), role: 'one' }] : [fault],
+    )
     ms += fault.forMs + recoveryMs
   }
   return {

@@ -5,11 +5,14 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Random, seededRandom } from '../../src/base/random.ts'
-import { type Client } from '../../src/app/sdk/client.ts'
+import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
+import { clusterName, resourceTypes } from '../../src/core/security/acl.ts'
+import { lastRelease } from '../rolling/releases.ts'
 import { type Violation } from '../../src/sim/checker/history.ts'
 import { type Fault, type Struck } from './faults/fault.ts'
 import { clockJump, fullDisk } from './faults/host-faults.ts'
 import { cut, cutIn, cutOut, delay, loss, reset, ring, slow } from './faults/network-faults.ts'
+import { renewal, upgrade, withdrawal } from './faults/operator-faults.ts'
 import {
   freeze,
   freezeAll,
@@ -20,6 +23,7 @@ import {
 } from './faults/process-faults.ts'
 import { type ChaosPlan, type FaultKind, type PlannedFault, type Strike } from './plan.ts'
 import { standing, type Standing, workTopic } from './roles.ts'
+import { password } from './stage/lock.ts'
 import { type Stage } from './stage/stage.ts'
 import { LateError, type Until, untilBusy } from './until.ts'
 import { guestTopics } from './clients/guests.ts'
@@ -78,8 +82,10 @@ class ChaosRun {
     this.#stage = stage
     this.#tell = tell
     this.#until = untilBusy(async () => stage.starvedMs())
-    this.#admin = quietClient({ bootstrap: stage.bootstrap }, 'chaos')
+    this.#admin = quietClient(this.#wayOf('admin'), 'chaos')
     this.#moves = seededRandom(`moves/${plan.seed}`)
+    const isWhole = async (): Promise<void> => this.#isWhole(recoveryMsMax)
+    const operator = { client: this.#admin, until: this.#until, isWhole }
     this.#faults = {
       kill,
       freeze,
@@ -96,7 +102,10 @@ class ChaosRun {
       'full-disk': fullDisk,
       'clock-jump': clockJump,
       'wiped-disk': wipedDisk,
-      'rolling-restart': rollingRestart(async () => this.#isWhole(recoveryMsMax)),
+      'rolling-restart': rollingRestart(isWhole),
+      renewal: renewal(operator),
+      withdrawal: withdrawal(operator),
+      upgrade: upgrade(operator),
     }
   }
 
@@ -105,7 +114,9 @@ class ChaosRun {
     const work = { name: workTopic, partitionCount: this.#plan.partitionCount }
     for (const topic of [work, ...guestTopics]) await this.#createTopic(topic)
     await this.#isWhole(startMsMax)
-    const workload = new Workload(this.#plan, { bootstrap: this.#stage.bootstrap })
+    if (this.#stage.lock !== undefined) await this.#admitWorker()
+    if (this.#plan.strikes.flat().some(({ kind }) => kind === 'upgrade')) await this.#lowerLevel()
+    const workload = new Workload(this.#plan, this.#wayOf('worker'))
     let clientsStanding: unknown
     try {
       for (const [index, strike] of this.#plan.strikes.entries())
@@ -133,6 +144,42 @@ class ChaosRun {
       history: workload.history,
       clientsStanding,
     }
+  }
+
+  #wayOf(user: string): ClientOptions {
+    const { bootstrap, lock } = this.#stage
+    return lock?.wayOf(bootstrap, user) ?? { bootstrap }
+  }
+
+  /** The clients are no super users, so that every request of theirs is judged. */
+  async #admitWorker(): Promise<void> {
+    const { users, acls } = this.#admin.admin
+    const right = { principal: 'User:worker', operation: 'all' } as const
+    await this.#until('the clients have their rights', startMsMax, async () => {
+      await users.set('worker', password)
+      await acls.add(
+        resourceTypes.map((resourceType) => ({
+          ...right,
+          resourceType,
+          name: resourceType === 'cluster' ? clusterName : '*',
+        })),
+      )
+      return true
+    })
+    for (const bootstrap of this.#stage.bootstrap.split(',')) {
+      await using worker = quietClient({ ...this.#wayOf('worker'), bootstrap }, 'chaos')
+      await this.#until(`${bootstrap} knows them`, startMsMax, async () =>
+        worker.admin.describeTopic(workTopic),
+      )
+    }
+  }
+
+  /** The cluster is one that was upgraded, and whose features were not raised yet. */
+  async #lowerLevel(): Promise<void> {
+    const levels = { 'metadata.version': lastRelease.level }
+    await this.#until('the last release can join', startMsMax, async () =>
+      this.#admin.admin.updateFeatures(levels, { mayLower: true }).then(() => true),
+    )
   }
 
   async #createTopic({ name, partitionCount }: TextTopic): Promise<void> {

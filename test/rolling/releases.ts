@@ -1,10 +1,12 @@
 /** The versions that users may run, and their sources. Each one that is released gets a row here. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { present } from '../../src/base/assert.ts'
+import { metadataVersionMax } from '../../src/core/metadata/features.ts'
 
 const run = promisify(execFile)
 const checkout = fileURLToPath(new URL('../../', import.meta.url))
@@ -17,6 +19,8 @@ export interface Release {
   readonly name: string
   /** The work that its programs can do, and that its nodes can serve. */
   readonly jobs: readonly Job[]
+  /** The highest `metadata.version` that it knows. */
+  readonly level: number
   /** Settings of a cluster that begins with it, each as `key=value`. */
   readonly set: readonly string[]
 }
@@ -36,11 +40,19 @@ const small = [
 
 /** Oldest first. */
 export const releases: readonly Release[] = [
-  { name: 'cb9b4ae', jobs: ['write', 'read'], set: [] },
-  { name: 'cfa61ff7', jobs: allJobs, set: small },
+  { name: 'cb9b4ae', jobs: ['write', 'read'], level: 1, set: [] },
+  { name: 'cfa61ff7', jobs: allJobs, level: 3, set: small },
 ]
 
-export const thisBuild: Build = { name: 'this', jobs: allJobs, set: small, root: checkout }
+export const lastRelease = present(releases.at(-1), 'a release')
+
+export const thisBuild: Build = {
+  name: 'this',
+  jobs: allJobs,
+  level: metadataVersionMax,
+  set: small,
+  root: checkout,
+}
 
 /** Whether git has the commit: a shallow clone has not. */
 export async function isInHistory({ name }: Release): Promise<boolean> {
@@ -63,6 +75,7 @@ export async function buildOf(release: Release): Promise<Build> {
     await run('git', ['archive', '--output', archive, release.name, ...parts], { cwd: checkout })
     await run('tar', ['-xf', archive, '-C', fresh])
     await rm(archive)
+    await chmod(fresh, 0o755) // for the user of a container
     await rename(fresh, root)
   } catch (cause) {
     await rm(fresh, { recursive: true, force: true })

@@ -19,6 +19,7 @@ import {
 } from './disks.ts'
 import { type Janitor } from './janitor.ts'
 import { KernelNetwork, type Namespace } from './kernel-network.ts'
+import { Lock, needsLock } from './lock.ts'
 import { Proxies } from './proxies.ts'
 import { Starvation } from './starvation.ts'
 import {
@@ -39,6 +40,11 @@ const stopSecondsMax = 40
 const pauseTriesMax = 5
 const data = '/data'
 const clockFolder = '/clock'
+const lockFolder = '/certificates'
+/** Has the file with which a container starts, which names the version. */
+const versionFolder = '/version'
+/** The last release lies inside the checkout of the image, whose packages it uses. */
+const roots = { this: '/sluice', released: '/sluice/released' }
 
 /** The faults that are possible here. */
 export function containerFaults(): readonly FaultKind[] {
@@ -87,13 +93,16 @@ export async function openContainerStage(
   }
   const parent = await mkdtemp(join(tmpdir(), `sluice-chaos-${options.name}-`))
   await janitor.watch({ type: 'folder', path: parent })
+  const gateway = IPAM.Config[0]?.Gateway ?? ''
+  const names = nodesOf(options).map(({ id }) => `${network}-${id}`)
   const stage = new ContainerStage(docker, {
     options,
     labels,
     network,
     parent,
     janitor,
-    gateway: IPAM.Config[0]?.Gateway ?? '',
+    gateway,
+    lock: needsLock(options.kinds) ? await Lock.open(parent, [gateway, ...names]) : undefined,
   })
   await stage.open()
   return stage
@@ -106,12 +115,14 @@ interface Surroundings {
   readonly gateway: string
   readonly parent: string
   readonly janitor: Janitor
+  readonly lock: Lock | undefined
 }
 
 /** The nodes of one run. */
 class ContainerStage implements Stage {
   readonly nodes: readonly StageNode[]
   readonly network: Proxies | KernelNetwork
+  readonly lock: Lock | undefined
   readonly #starvation = new Starvation()
   readonly #docker: Dockerode
   readonly #around: Surroundings
@@ -122,6 +133,7 @@ class ContainerStage implements Stage {
   constructor(docker: Dockerode, around: Surroundings) {
     this.#docker = docker
     this.#around = around
+    this.lock = around.lock
     this.nodes = nodesOf(around.options)
     this.network = around.options.hasProxies
       ? new Proxies(({ remoteAddress }) => {
@@ -175,6 +187,11 @@ class ContainerStage implements Stage {
   async start(id: number): Promise<void> {
     await this.#container(id).start()
     await this.#started(id)
+  }
+
+  async setVersion(id: number, version: 'released' | 'this'): Promise<void> {
+    const text = `import '${roots[version]}/scripts/entry/sluice.js'\n`
+    await writeFile(join(this.#versionOf(id), 'start.mjs'), text)
   }
 
   async freeze(id: number, how: 'signal' | 'freezer'): Promise<void> {
@@ -264,6 +281,7 @@ class ContainerStage implements Stage {
     ]
     const settings: Readonly<Record<string, string>> = {
       ...stageSettings,
+      ...this.lock?.settings(lockFolder),
       'node.id': String(node.id),
       'process.roles': roles.join(','),
       listeners: listeners.join(','),
@@ -290,6 +308,8 @@ class ContainerStage implements Stage {
       .withHealthCheck({ test: ['CMD', 'node', '--version'], interval: 3_600_000 })
       .withStartupTimeout(startMsMax)
       .withWaitStrategy(Wait.forLogMessage('Formatted'))
+    if (options.released !== undefined)
+      container.withEntrypoint(['node', `${versionFolder}/start.mjs`])
     const started = await container.start()
     this.#containers.set(node.id, this.#docker.getContainer(started.getId()))
     if (this.network instanceof Proxies) {
@@ -337,6 +357,14 @@ class ContainerStage implements Stage {
       binds.push({ source: this.#clockOf(id), target: clockFolder })
       variables = clockVariables('/faketime.so', `${clockFolder}/now`)
     }
+    if (this.lock !== undefined)
+      binds.push({ source: this.lock.folder, target: lockFolder, mode: 'ro' })
+    if (options.released !== undefined) {
+      await mkdir(this.#versionOf(id), { mode: 0o755 })
+      await this.setVersion(id, 'this')
+      binds.push({ source: this.#versionOf(id), target: versionFolder, mode: 'ro' })
+      binds.push({ source: options.released.root, target: roots.released, mode: 'ro' })
+    }
     return { binds, variables }
   }
 
@@ -370,6 +398,10 @@ class ContainerStage implements Stage {
 
   #diskOf(id: number): string {
     return join(this.#around.parent, `disk-${id}`)
+  }
+
+  #versionOf(id: number): string {
+    return join(this.#around.parent, `version-${id}`)
   }
 
   #clockOf(id: number): string {

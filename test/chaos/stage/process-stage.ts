@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { formatCluster } from '../../../src/app/local-cluster/format-cluster.ts'
 import {
@@ -31,6 +31,7 @@ import {
   setClockFile,
 } from './disks.ts'
 import { type Janitor } from './janitor.ts'
+import { Lock, needsLock } from './lock.ts'
 import { Starvation } from './starvation.ts'
 import { Proxies } from './proxies.ts'
 import {
@@ -65,10 +66,13 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
   await janitor.watch({ type: 'cluster', path: dir })
   const shape = { nodeCount: options.brokerCount, isSplit: options.isSplit, ports: 'auto' } as const
   const told = await planNodes(shape)
-  const set = Object.entries(stageSettings).map(([key, value]) => `${key}=${value}`)
+  const lock = needsLock(options.kinds) ? await Lock.open(parent, []) : undefined
+  const set = Object.entries({ ...stageSettings, ...lock?.settings(lock.folder) }).map(
+    ([key, value]) => `${key}=${value}`,
+  )
   const state = await formatCluster({ dir, nodes: told, set })
   await writeState(dir, state)
-  const stage = new ProcessStage(parent, dir, { state, nodes: nodesOf(options) })
+  const stage = new ProcessStage(parent, dir, { state, options, lock })
   const real = await planNodes(shape)
   for (const [index, node] of told.entries()) {
     const bound = real[index]?.ports
@@ -82,6 +86,7 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
 class ProcessStage implements Stage {
   readonly nodes: readonly StageNode[]
   readonly bootstrap: string
+  readonly lock: Lock | undefined
   readonly network = new Proxies(({ remoteAddress }) => {
     const caller = this.nodes.find(({ id }) => sourceOf(id) === remoteAddress)
     return caller?.id
@@ -92,6 +97,9 @@ class ProcessStage implements Stage {
   readonly #processes = new Map<number, ProcessIdentity>()
   readonly #http = new Map<number, string>()
   readonly #disks = new Map<number, string>()
+  readonly #released: StageOptions['released']
+  /** By node, the function that starts it where that is not the checkout's. */
+  readonly #spawners = new Map<number, typeof spawnNode>()
   readonly #hasClocks = new Set<number>()
   #state: LocalClusterState
   #written: Promise<void> = Promise.resolve()
@@ -99,12 +107,18 @@ class ProcessStage implements Stage {
   constructor(
     parent: string,
     dir: string,
-    of: { readonly state: LocalClusterState; readonly nodes: readonly StageNode[] },
+    of: {
+      readonly state: LocalClusterState
+      readonly options: StageOptions
+      readonly lock: Lock | undefined
+    },
   ) {
     this.#parent = parent
     this.#dir = dir
     this.#state = of.state
-    this.nodes = of.nodes
+    this.nodes = nodesOf(of.options)
+    this.lock = of.lock
+    this.#released = of.options.released
     this.bootstrap = of.state.nodes
       .flatMap(({ ports }) => (ports.grpc === undefined ? [] : `${host}:${ports.grpc}`))
       .join(',')
@@ -164,7 +178,7 @@ class ProcessStage implements Stage {
 
   async start(id: number): Promise<void> {
     const library = this.#hasClocks.has(id) ? clockLibrary : undefined
-    const { identity } = spawnNode(this.#nodeDir(id), {
+    const { identity } = (this.#spawners.get(id) ?? spawnNode)(this.#nodeDir(id), {
       ...(library !== undefined && clockVariables(library, this.#clockFile(id))),
       NODE_OPTIONS: `--import ${preload}`,
       CHAOS_SOURCE_ADDRESS: sourceOf(id),
@@ -172,6 +186,14 @@ class ProcessStage implements Stage {
     this.#processes.set(id, identity)
     await this.#remember()
     await this.network.open(id)
+  }
+
+  async setVersion(id: number, version: 'released' | 'this'): Promise<void> {
+    this.#spawners.delete(id)
+    if (version === 'this') return
+    const file = join(this.#released?.root ?? '', 'src/app/local-cluster/node-process.ts')
+    const old = (await import(pathToFileURL(file).href)) as { readonly spawnNode: typeof spawnNode }
+    this.#spawners.set(id, old.spawnNode)
   }
 
   async freeze(id: number): Promise<void> {

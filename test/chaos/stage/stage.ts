@@ -2,7 +2,9 @@
  * The cluster that a run of chaos breaks, as the faults see it: the same on containers and on plain
  * processes. Every act resolves when it has happened.
  */
+import { type Build } from '../../rolling/releases.ts'
 import { type FaultKind } from '../plan.ts'
+import { type Lock } from './lock.ts'
 import { type Network } from './network.ts'
 
 /** One node of it. */
@@ -24,6 +26,8 @@ export interface Stage {
   /** For clients of this process. */
   readonly bootstrap: string
   readonly network: Network
+  /** Absent: the cluster is open. */
+  readonly lock: Lock | undefined
   readonly look: (id: number) => Promise<NodeLife>
   /** SIGKILL. */
   readonly kill: (id: number) => Promise<void>
@@ -31,6 +35,8 @@ export interface Stage {
   readonly stop: (id: number) => Promise<void>
   /** Starts a node that is gone; resolves when its process runs, which may be long before it serves. */
   readonly start: (id: number) => Promise<void>
+  /** The version with which a node starts from now on: that of the last release, or of the checkout. */
+  readonly setVersion: (id: number, version: 'released' | 'this') => Promise<void>
   /** SIGSTOP, or all at once by the kernel's freezer. */
   readonly freeze: (id: number, how: 'signal' | 'freezer') => Promise<void>
   readonly thaw: (id: number) => Promise<void>
@@ -56,8 +62,10 @@ export interface StageOptions {
   readonly brokerCount: number
   readonly isSplit: boolean
   readonly hasProxies: boolean
-  /** Some fault of the plan needs a small disk, or a clock that can be set. */
+  /** Some fault of the plan needs a small disk, a clock that can be set, or a lock. */
   readonly kinds: ReadonlySet<FaultKind>
+  /** The last release, where the plan has an upgrade. */
+  readonly released: Build | undefined
 }
 
 /** The nodes of a cluster: brokers from 1 on; the controllers are its first three, or three of their own behind them. */

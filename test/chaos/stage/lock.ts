@@ -1,0 +1,81 @@
+/** Encryption, logins and rights of a cluster under chaos. All its nodes have one certificate, which two authorities take turns to sign. */
+import { X509Certificate } from 'node:crypto'
+import { mkdir, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type ClientOptions } from '../../../src/app/sdk/index.ts'
+import { present } from '../../../src/base/assert.ts'
+import { makeAuthority, makeCertificate } from '../../../src/edge/tls/issue.ts'
+import { type FaultKind } from '../plan.ts'
+
+/** The password of every user. */
+export const password = 'chaos'
+
+/** Nodes and clients log in again this often. */
+export const loginMsMax = 5000
+
+const dayMs = 86_400_000
+
+/** Whether a run with these faults needs a lock. */
+export function needsLock(kinds: ReadonlySet<FaultKind>): boolean {
+  return kinds.has('renewal') || kinds.has('withdrawal')
+}
+
+export class Lock {
+  /** Has the files that nodes read. */
+  readonly folder: string
+  readonly #hosts: readonly string[]
+  /** Wider than any jump of a clock. */
+  readonly #times = { nowMs: Date.now() - 100 * dayMs, validMs: 200 * dayMs }
+  #authorities = ['first', 'second'].map((name) => makeAuthority({ name, ...this.#times }))
+
+  private constructor(folder: string, hosts: readonly string[]) {
+    this.folder = folder
+    this.#hosts = ['127.0.0.1', ...hosts]
+  }
+
+  /** `hosts` are where nodes call each other. */
+  static async open(parent: string, hosts: readonly string[]): Promise<Lock> {
+    const lock = new Lock(join(parent, 'certificates'), hosts)
+    await mkdir(lock.folder, { mode: 0o755 })
+    await writeFile(join(lock.folder, 'ca.pem'), lock.trusted())
+    await lock.renew()
+    return lock
+  }
+
+  /** Both authorities, as PEM. */
+  trusted(): string {
+    return this.#authorities.map(({ certificate }) => certificate).join('')
+  }
+
+  /** The settings of a node that finds the files in `folder`. */
+  settings(folder: string): Readonly<Record<string, string>> {
+    return {
+      'listener.security.protocol.map': 'CLIENT:SASL_SSL,HOST:SASL_SSL,CONTROLLER:SASL_SSL',
+      'ssl.keystore.location': join(folder, 'node.pem'),
+      'ssl.truststore.location': join(folder, 'ca.pem'),
+      'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="${password}";`,
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'super.users': 'User:admin',
+      'connections.max.reauth.ms': String(loginMsMax),
+    }
+  }
+
+  wayOf(bootstrap: string, username: string): ClientOptions {
+    return { bootstrap, tls: { ca: this.trusted() }, sasl: { username, password } }
+  }
+
+  /** Replaces the nodes' certificate by one of the other authority, and returns its fingerprint. */
+  async renew(): Promise<string> {
+    this.#authorities = this.#authorities.toReversed()
+    const by = present(this.#authorities[0], 'an authority')
+    const { certificate, key } = makeCertificate(by, {
+      name: 'node',
+      hosts: this.#hosts,
+      ...this.#times,
+    })
+    const file = join(this.folder, 'node.pem')
+    await writeFile(`${file}.new`, certificate + key)
+    await rename(`${file}.new`, file)
+    return new X509Certificate(certificate).fingerprint256
+  }
+}
