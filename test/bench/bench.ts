@@ -15,6 +15,7 @@ import { append } from './suites/append.ts'
 import { clients } from './suites/clients.ts'
 import { codecs } from './suites/codecs.ts'
 import { compact } from './suites/compact.ts'
+import { encryption } from './suites/encryption.ts'
 import { failover } from './suites/failover.ts'
 import { floor } from './suites/floor.ts'
 import { groups } from './suites/groups.ts'
@@ -71,6 +72,7 @@ const suites: Readonly<Record<string, Suite>> = {
   replicate: aloneSuite(ofProduce(3)),
   partitions,
   fanout,
+  encryption,
   recovery,
   startup,
   memory,

@@ -30,5 +30,10 @@ async function run(client: Client, spec: LoadSpec): Promise<LoadResult> {
 }
 
 const spec = JSON.parse(process.argv[2] ?? '') as LoadSpec
-await using client = new Client({ bootstrap: spec.bootstrap, clientId: 'bench' })
+const { bootstrap, ca } = spec
+await using client = new Client({
+  bootstrap,
+  clientId: 'bench',
+  ...(ca !== undefined && { tls: { ca } }),
+})
 process.stdout.write(`${JSON.stringify(await run(client, spec))}\n`)

@@ -43,6 +43,8 @@ export type Work =
 /** A load process's orders. */
 export interface LoadSpec {
   readonly bootstrap: string
+  /** The authority of an encrypted listener, as PEM. */
+  readonly ca?: string
   readonly topic: string
   readonly work: Work
   readonly warmUpSeconds: number
