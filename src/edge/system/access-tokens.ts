@@ -1,6 +1,6 @@
 /**
  * Checks access tokens (JWT) with the keys that their issuer publishes, by Kafka's settings `sasl.oauthbearer.…`. The library is loaded
- * with the first token.
+ * with the first token. While the issuer cannot be reached, the keys that it published last go on counting.
  */
 import { readFile } from 'node:fs/promises'
 import type * as joseModule from 'jose'
@@ -14,18 +14,18 @@ import type { TokenOwner, Tokens } from '../../engine/ports/tokens.ts'
 const fetchMsMax = 5000
 /** A token with an unknown key has them fetched anew, though not more often than this. */
 const refetchMsMin = 10_000
+/** The pause after a try that failed. */
+const retryMs = fetchMsMax
 
 type Jose = typeof joseModule
-
-interface Found {
-  readonly keys: joseModule.JWTVerifyGetKey
-  readonly endsAtMs: number
-}
 
 export class AccessTokens implements Tokens {
   readonly #settings: Settings
   readonly #parts: { readonly clock: Clock; readonly telemetry: Telemetry }
-  #found: Promise<Found> | undefined
+  #keys: joseModule.JWTVerifyGetKey | undefined
+  /** The last try to read the keys. */
+  #tried = { atMs: -Infinity, hasFailed: false }
+  #reading: Promise<void> = Promise.resolve()
 
   constructor(settings: Settings, parts: { readonly clock: Clock; readonly telemetry: Telemetry }) {
     this.#settings = settings
@@ -34,12 +34,31 @@ export class AccessTokens implements Tokens {
 
   async check(token: string): Promise<Outcome<TokenOwner>> {
     const jose = await import('jose')
+    const refreshMs = this.#settings['sasl.oauthbearer.jwks.endpoint.refresh.ms']
+    const { hasFailed } = this.#tried
+    this.#readAfter(jose, hasFailed ? retryMs : refreshMs)
+    // An issuer that is known to be away holds up no login that the old keys can decide.
+    if (!hasFailed || this.#keys === undefined) await this.#reading
+    const outcome = await this.#verify(jose, token)
+    if (outcome !== 'no-key') return outcome
+    this.#readAfter(jose, this.#tried.hasFailed ? retryMs : refetchMsMin)
+    await this.#reading
+    const again = await this.#verify(jose, token)
+    if (again !== 'no-key') return again
+    if (!this.#tried.hasFailed) return wrong('the issuer has no key of its name')
+    return refuse(
+      'NOT_READY',
+      "The keys of the tokens' issuer cannot be had: the node's log says why.",
+    )
+  }
+
+  async #verify(jose: Jose, token: string): Promise<Outcome<TokenOwner> | 'no-key'> {
+    if (this.#keys === undefined) return 'no-key'
     const settings = this.#settings
     const issuer = settings['sasl.oauthbearer.expected.issuer']
     const audience = settings['sasl.oauthbearer.expected.audience']
     try {
-      const keys = await this.#keys(jose)
-      const { payload } = await jose.jwtVerify(token, keys, {
+      const { payload } = await jose.jwtVerify(token, this.#keys, {
         clockTolerance: settings['sasl.oauthbearer.clock.skew.seconds'],
         currentDate: new Date(this.#parts.clock.wallMs()),
         requiredClaims: ['exp'],
@@ -48,12 +67,8 @@ export class AccessTokens implements Tokens {
       })
       return this.#ownerIn(payload)
     } catch (cause) {
-      if (isAboutToken(jose, cause)) return wrong(cause.message)
-      // The next one tries again.
-      this.#found = undefined
-      const url = settings['sasl.oauthbearer.jwks.endpoint.url']
-      this.#parts.telemetry.log('error', 'token-keys-missing', { url, cause })
-      return refuse('NOT_READY', `The keys of the tokens' issuer cannot be had from ${url}.`)
+      if (cause instanceof jose.errors.JWKSNoMatchingKey) return 'no-key'
+      return wrong(cause instanceof Error ? cause.message : String(cause))
     }
   }
 
@@ -66,42 +81,31 @@ export class AccessTokens implements Tokens {
     return { ok: true, value: { name, validMs: Math.max(1000, validMs) } }
   }
 
-  async #keys(jose: Jose): Promise<joseModule.JWTVerifyGetKey> {
-    const { clock } = this.#parts
-    const found = await this.#found
-    if (found !== undefined && clock.nowMs() < found.endsAtMs) return found.keys
-    this.#found = this.#readKeys(jose)
-    return (await this.#found).keys
-  }
-
-  async #readKeys(jose: Jose): Promise<Found> {
-    const url = new URL(this.#settings['sasl.oauthbearer.jwks.endpoint.url'])
-    const refreshMs = this.#settings['sasl.oauthbearer.jwks.endpoint.refresh.ms']
-    if (url.protocol === 'file:') {
-      const set = JSON.parse(await readFile(url, 'utf8')) as Parameters<
-        Jose['createLocalJWKSet']
-      >[0]
-      return {
-        keys: jose.createLocalJWKSet(set),
-        endsAtMs: this.#parts.clock.nowMs() + refreshMs,
-      }
-    }
-    const keys = jose.createRemoteJWKSet(url, {
-      timeoutDuration: fetchMsMax,
-      cooldownDuration: refetchMsMin,
-      cacheMaxAge: refreshMs,
-    })
-    return { keys, endsAtMs: Infinity }
+  /** Begins to read the keys, if the last try began so long ago. */
+  #readAfter(jose: Jose, ms: number): void {
+    const { clock, telemetry } = this.#parts
+    const atMs = clock.nowMs()
+    if (atMs - this.#tried.atMs < ms) return
+    const url = this.#settings['sasl.oauthbearer.jwks.endpoint.url']
+    this.#tried = { ...this.#tried, atMs }
+    this.#reading = textAt(url)
+      .then((text) => {
+        this.#keys = jose.createLocalJWKSet(JSON.parse(text) as joseModule.JSONWebKeySet)
+        this.#tried.hasFailed = false
+      })
+      .catch((cause: unknown) => {
+        this.#tried.hasFailed = true
+        telemetry.log('error', 'token-keys-missing', { url, cause })
+      })
   }
 }
 
-/** Whether the token is to blame, and not the way to the issuer's keys. */
-function isAboutToken(jose: Jose, cause: unknown): cause is Error {
-  const { JOSEError, JWKSTimeout, JWKSInvalid } = jose.errors
-  if (!(cause instanceof JOSEError)) return false
-  const isOfKeys = cause instanceof JWKSTimeout || cause instanceof JWKSInvalid
-  // An answer of the issuer that is no key set has the general code.
-  return !isOfKeys && cause.code !== 'ERR_JOSE_GENERIC'
+async function textAt(url: string): Promise<string> {
+  if (url.startsWith('file:')) return readFile(new URL(url), 'utf8')
+  const answer = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMsMax) })
+  const text = await answer.text()
+  if (!answer.ok) throw new Error(`the answer has the status ${answer.status}`)
+  return text
 }
 
 function wrong(why: string): Outcome<never> {
