@@ -40,6 +40,7 @@ import { CatchUp } from './catch-up.ts'
 import { brokerMetrics, controllerMetrics, quorumMetrics } from './node-metrics.ts'
 import { NodeCounters } from './node-counters.ts'
 import { readFirstRecords } from './first-records.ts'
+import { watchLevel } from './level-watch.ts'
 import { NodeAudit } from './node-audit.ts'
 import { NodeListeners } from './node-listeners.ts'
 import { nodeSecurity } from './node-security.ts'
@@ -407,6 +408,9 @@ export class Node {
       },
     })
     this.#controller.start()
+    this.#background.spawn('metadata-version', async (signal) =>
+      watchLevel(this.#images, { isPresent: () => this.#isPresent(), signal }),
+    )
   }
 
   /** Whether the newest image was a present one since this node started. */

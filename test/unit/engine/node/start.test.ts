@@ -1,10 +1,12 @@
 import { expect, test } from 'vitest'
 import { clusterId, directoryId, nodeId } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
+import { metadataVersionMax } from '../../../../src/core/metadata/features.ts'
 import { encodeRecord } from '../../../../src/core/metadata/record-codec.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { writeFirstRecords } from '../../../../src/engine/node/first-records.ts'
 import { formatNode, type InitialController } from '../../../../src/engine/node/format-node.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
 import { StartFailure } from '../../../../src/engine/node/start-failure.ts'
@@ -129,6 +131,28 @@ test('a formatted node starts, is ready, says so, and stops cleanly', async () =
     await node.shutdown()
     await node.close()
     await (await start(yard, 'one', settings)).close()
+  })
+})
+
+test('a controller that is older than its cluster ends, and says which version is wanted', async () => {
+  await onYard(async (yard) => {
+    const settings = settingsOf('one', 1, { 'process.roles': 'controller' })
+    await format(yard, 'one', settings)
+    const ports = yard.ports('one')
+    const level = metadataVersionMax + 1
+    await writeFirstRecords(ports.files, '/metadata', [
+      { type: 'feature-level', name: 'metadata.version', level },
+    ])
+    const failures: unknown[] = []
+    const node = await Node.start({
+      ports,
+      settings,
+      nodeId: nodeId(1),
+      onFailure: (cause) => failures.push(cause),
+    })
+    while (failures.length === 0) await yard.pass(100)
+    expect(String(failures[0])).toContain(`is at metadata.version ${level}, and this version knows`)
+    await node.close()
   })
 })
 
