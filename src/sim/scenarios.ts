@@ -9,6 +9,7 @@ export const scenarios = {
   groups: async () => (await import('./groups/run-groups-seed.ts')).runGroupsSeed,
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,
+  tiered: async () => (await import('./tiered/run-tiered-seed.ts')).runTieredSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
   later: async () => (await import('./later/run-later-seed.ts')).runLaterSeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>

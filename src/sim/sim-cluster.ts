@@ -21,6 +21,7 @@ import { type ServedRequest } from './sim-connection.ts'
 import { simEntropy } from './sim-entropy.ts'
 import { SimMachine } from './sim-machine.ts'
 import { SimNetwork } from './sim-network.ts'
+import { SimObjectStore } from './sim-object-store.ts'
 import { simClock, SimProcess } from './sim-process.ts'
 import { type SimScheduler } from './sim-scheduler.ts'
 import { type SimLogLine, SimTelemetry } from './sim-telemetry.ts'
@@ -59,6 +60,8 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   readonly scheduler: T
   readonly network: SimNetwork
   readonly telemetry: SimTelemetry
+  /** The object store of nodes that have any `remote.log.storage.url`. */
+  readonly objectStore: SimObjectStore
   readonly nodes: readonly ClusterNode[]
   /** Virtual time, for code outside of all machines. */
   readonly clock: Clock
@@ -88,6 +91,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     this.clock = simClock(
       new SimProcess({ name: 'outside', random: scheduler.random.fork('outside'), scheduler }),
     )
+    this.objectStore = new SimObjectStore(scheduler)
     this.#violate = watch.violate
     this.#onStarted = watch.onStarted
     this.#portsOf = watch.portsOf
@@ -229,7 +233,12 @@ export class SimCluster<T extends Timeline = SimScheduler> {
 
   #portsOn(machine: SimMachine): Ports {
     const { process, ports } = machine.start()
-    return { ...ports, ...this.network.portsOf(machine.name, process), compressor: simCompressor() }
+    return {
+      ...ports,
+      ...this.network.portsOf(machine.name, process),
+      compressor: simCompressor(),
+      openObjectStore: async () => Promise.resolve(this.objectStore.portOf(process)),
+    }
   }
 
   #restartLater(node: ClusterNode, cause: unknown): void {

@@ -88,6 +88,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'log directories of brokers, moves between them',
     load: async () => import('./logdirs.ts'),
   },
+  backup: {
+    summary: 'topics in an object store: list, restore',
+    load: async () => import('./backup.ts'),
+  },
   doctor: {
     summary: 'what is wrong, and which setting to change',
     load: async () => import('./doctor.ts'),

@@ -65,7 +65,7 @@ async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
         silent.push(id)
         return []
       })
-      return found.map(({ path, state }) => ({ broker: id, path, state }))
+      return found.map((directory) => ({ ...directory, broker: id }))
     }),
   ])
   const ids = hanging?.map(({ transactionalId }) => transactionalId)

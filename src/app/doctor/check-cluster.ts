@@ -4,12 +4,11 @@ import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { machineOf } from '../../core/metadata/machines.ts'
+import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 /** A log directory of a broker that answers. */
-interface BrokerDirectory extends Pick<DescribedLogDir, 'path' | 'state'> {
-  readonly broker: number
-}
+type BrokerDirectory = StoreDirectory & Pick<DescribedLogDir, 'state'>
 
 /** The facts that the checks judge. */
 export interface ClusterFacts {
@@ -32,7 +31,9 @@ export function checkCluster(facts: ClusterFacts): readonly Finding[] {
   return [
     ...[asOfNow(brokers), quorum, asOfNow(leaders), asOfNow(replicas)],
     ...[disks, transactions],
-  ].map((check) => check(facts))
+  ]
+    .map((check) => check(facts))
+    .concat(checkObjectStore(facts.directories))
 }
 
 /** The metadata tells of the present only while a controller is active: nobody else notes what changes. */

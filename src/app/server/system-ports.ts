@@ -5,6 +5,7 @@ import { nodeCallerLogin } from '../../edge/grpc/login/node-caller.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
 import { levelStores } from '../../edge/leveldb/level-stores.ts'
+import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
 import { type EntranceTls } from '../../edge/tls/entrance.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
@@ -74,6 +75,7 @@ export function systemPorts(
     },
     compressor,
     passwords: systemPasswords,
+    openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
     tokens: new AccessTokens(own, { clock, telemetry }),
   }

@@ -79,6 +79,11 @@ const deeds: { readonly [A in ApiName]?: DeedsOf<A> } = {
     partitions.map(({ topicId, partition, before }) =>
       onTopic('delete', nameOf(topicId) ?? topicId, `partition ${partition} before ${before}`),
     ),
+  // Once for each partition, at its end: the requests before are as many as those of a producer.
+  'restore-records': ({ topicId, partition, finalStart }, nameOf) =>
+    finalStart === undefined
+      ? []
+      : [onTopic('write', nameOf(topicId) ?? topicId, `partition ${partition} restored`)],
   'change-scheduled': ({ partition, action, ids, topic = scheduledTopic }) =>
     ids.map((id) => onTopic('delete', topic, `${action} ${scheduleIdOf(partition, id)}`)),
   'delete-groups': ({ groupIds }) =>

@@ -21,6 +21,7 @@ import {
   listGroups,
 } from './consumer-groups.ts'
 import { deleteRecords } from './delete-records.ts'
+import { restoreRecords } from './restore-records.ts'
 import { describeProducers } from './describe-producers.ts'
 import { explain } from './explain.ts'
 import { describeFeatures, updateFeatures } from './features.ts'
@@ -73,6 +74,7 @@ export const apis = {
   'list-offsets': listOffsets,
   'offset-for-leader-epoch': offsetForLeaderEpoch,
   'delete-records': deleteRecords,
+  'restore-records': restoreRecords,
   'describe-producers': describeProducers,
   'find-coordinator': findCoordinator,
   'consumer-group-heartbeat': consumerGroupHeartbeat,

@@ -5,7 +5,9 @@ import {
   epoch,
   error,
   exactly,
+  kafkaOnly,
   list,
+  mark,
   offset,
   optional,
   partition,
@@ -51,6 +53,8 @@ export const listOffsets = {
         topicId,
         partition,
         question: offsetQuestion,
+        /** `earliest` means the first record on the broker's own disk (KIP-405). */
+        isLocal: kafkaOnly(mark),
         /** The leader epoch the client knows (KIP-320): another one is refused. Absent: not checked. */
         leaderEpoch: optional(epoch),
       }),

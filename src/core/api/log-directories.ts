@@ -47,6 +47,25 @@ export const scrubProgress = shape({
 })
 export type ScrubProgress = Value<typeof scrubProgress>
 
+/** How the object store does for the logs in one directory. */
+export const objectStoreState = shape({
+  /** Empty when topics here ask for an object store, and the broker has none. */
+  url: text,
+  /** In the store, of the partitions led here. */
+  storedBytes: count,
+  /** Not uploaded yet, of the partitions led here. */
+  waitingBytes: count,
+  /** How fast the logs of such topics have grown in the last minutes, deletions aside. */
+  growthBytesPerSecond: count,
+  /** In the broker's memory, read ahead. */
+  cacheBytes: count,
+  /** Why work with the store fails; absent while it does not. */
+  problem: optional(text),
+  /** For how long it has failed. */
+  failingMs: optional(count),
+})
+export type ObjectStoreState = Value<typeof objectStoreState>
+
 /** One directory. */
 export const describedLogDir = shape({
   path: text,
@@ -58,6 +77,8 @@ export const describedLogDir = shape({
   logs: list(describedLog),
   /** Absent where nothing is checked: it is switched off, or the directory is not open. */
   scrub: optional(scrubProgress),
+  /** Absent where there is no object store, and no topic asks for one. */
+  objectStore: optional(objectStoreState),
 })
 export type DescribedLogDir = Value<typeof describedLogDir>
 

@@ -59,6 +59,7 @@ const operations = {
   'list-offsets': { service: 'Log', answeredBy: 'partition-leader', isRead: true },
   'offset-for-leader-epoch': { service: 'Log', answeredBy: 'partition-leader', isRead: true },
   'delete-records': { service: 'Log', answeredBy: 'partition-leader' },
+  'restore-records': { service: 'Log', answeredBy: 'partition-leader' },
   'describe-producers': { service: 'Log', answeredBy: 'partition-leader', isRead: true },
   'init-producer-id': { service: 'Log', answeredBy: 'any-broker' },
 

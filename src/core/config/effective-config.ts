@@ -9,6 +9,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
+import { deletedTopicPrefix, deletedTopicSetting } from './remote-settings.ts'
 import { settings, type SettingKey, type Settings } from './settings.ts'
 import {
   idleNodeSetting,
@@ -179,7 +180,8 @@ export function describeNodeConfig(
     .filter(([key]) => !isSettingKey(key))
     .map(([key, value]) => {
       const source = key in ofBroker ? 'broker' : 'cluster'
-      return effective([{ key, value, source }], idleNodeSetting)
+      const setting = key.startsWith(deletedTopicPrefix) ? deletedTopicSetting : idleNodeSetting
+      return effective([{ key, value, source }], setting)
     })
   return [...known, ...idle]
 }

@@ -97,7 +97,7 @@ const idle = `
   log.cleaner.enable log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size log.cleaner.threads
   log.dir.failure.timeout.ms log.flush.interval.messages log.flush.offset.checkpoint.interval.ms
   log.flush.scheduler.interval.ms log.flush.start.offset.checkpoint.interval.ms log.index.interval.bytes
-  log.index.size.max.bytes log.initial.task.delay.ms log.local.retention.bytes log.local.retention.ms
+  log.index.size.max.bytes log.initial.task.delay.ms
   log.message.downconversion.enable log.message.format.version log.message.timestamp.difference.max.ms
   log.preallocate log.roll.jitter.hours log.roll.jitter.ms max.connection.creation.rate max.connections
   max.connections.per.ip max.connections.per.ip.overrides max.incremental.fetch.session.cache.slots

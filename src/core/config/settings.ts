@@ -6,6 +6,7 @@ import { accessSettings } from './access-settings.ts'
 import { boolean, choice, int, list, number, text, type ValuesOf } from './define.ts'
 import { httpSettings } from './http-settings.ts'
 import { machineSettings } from './machine-settings.ts'
+import { remoteSettings } from './remote-settings.ts'
 import { securitySettings } from './security-settings.ts'
 import { scheduleSettings } from './schedule-settings.ts'
 import { throttleSettings } from './throttle-settings.ts'
@@ -267,6 +268,7 @@ export const settings = {
   ),
   ...throttleSettings,
   ...scheduleSettings,
+  ...remoteSettings,
   'log.dir.ballast.bytes': int(
     'static',
     16 * mib,

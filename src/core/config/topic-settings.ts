@@ -3,6 +3,7 @@
  * type, bounds and doc are those of the node's setting.
  */
 import { boolean, int, type Setting, text, type ValueOf } from './define.ts'
+import { remoteTopicSettings } from './remote-settings.ts'
 import { settings, type SettingKey } from './settings.ts'
 
 /** The node's setting for each topic key. */
@@ -30,11 +31,11 @@ export const topicSettings = {
 } as const satisfies Readonly<Record<string, SettingKey>>
 
 const idleDoc = 'Kafka’s setting. It is kept for tools that look for it, and changes nothing here.'
-const mayBeUnset = { also: -2, min: -1 }
 
 /**
  * Kafka's other settings of a topic, those of older releases too, with Kafka's defaults. Tools copy topics with all
- * their settings, so these are taken and kept, though they steer nothing.
+ * their settings, so these are taken and kept, though they steer nothing. Those of the object store do steer; they stand here because no
+ * node's setting is behind them, and they are shown only where a topic has them.
  */
 export const idleTopicSettings: Readonly<Record<string, Setting>> = {
   'compression.gzip.level': int('topic', -1, idleDoc, { min: 1, max: 9, also: -1 }),
@@ -43,17 +44,13 @@ export const idleTopicSettings: Readonly<Record<string, Setting>> = {
   'errors.deadletterqueue.group.enable': boolean('topic', false, idleDoc),
   'flush.ms': int('topic', Number.MAX_SAFE_INTEGER, idleDoc),
   'index.interval.bytes': int('topic', 4096, idleDoc, { max: 2_147_483_647 }),
-  'local.retention.bytes': int('topic', -2, idleDoc, mayBeUnset),
-  'local.retention.ms': int('topic', -2, idleDoc, mayBeUnset),
   'message.downconversion.enable': boolean('topic', true, idleDoc),
   'message.format.version': text('topic', '3.0-IV1', idleDoc),
   'message.timestamp.difference.max.ms': int('topic', Number.MAX_SAFE_INTEGER, idleDoc),
   preallocate: boolean('topic', false, idleDoc),
-  'remote.log.copy.disable': boolean('topic', false, idleDoc),
-  'remote.log.delete.on.disable': boolean('topic', false, idleDoc),
-  'remote.storage.enable': boolean('topic', false, idleDoc),
   'segment.index.bytes': int('topic', 10_485_760, idleDoc, { min: 4, max: 2_147_483_647 }),
   'segment.jitter.ms': int('topic', 0, idleDoc),
+  ...remoteTopicSettings,
 }
 
 /** Any of Kafka's settings of a broker that change nothing here. */

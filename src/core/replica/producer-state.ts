@@ -261,6 +261,11 @@ export class ProducerState {
     else known.seenAtMs = nowMs
   }
 
+  /** Takes over the producers of a state at the same offset that has seen earlier records. Transactions stay as they are. */
+  learnFrom(other: ProducerState): void {
+    for (const [id, known] of other.#producers) this.#producers.set(id, known)
+  }
+
   /** Records up to `endOffset` could not be read, so their producers are not known. */
   skipTo(endOffset: Offset): void {
     this.#endOffset = endOffset

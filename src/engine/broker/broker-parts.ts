@@ -24,12 +24,15 @@ import { TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Schedules } from '../schedule/schedules.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type Enlist } from '../term/enlist.ts'
+import { type StoreCheck } from '../tiered/store-check.ts'
+import { type Tiers } from '../tiered/tiers.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { ControllerLink } from './controller-link.ts'
 import { CopyThrottle } from './copy-throttle.ts'
 import { IsrChanges } from './isr-changes.ts'
 import { enlist } from './enlist.ts'
 import { makeSchedules } from './make-schedules.ts'
+import { makeTiers } from './make-tiers.ts'
 import { PeerLinks } from './peer-links.ts'
 import { Peers } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
@@ -50,6 +53,8 @@ export interface OpenBroker {
   readonly quorum: Pick<Quorum, 'leadership' | 'leadershipChanged' | 'committed'>
   /** Absent: everybody may do everything. */
   readonly authorizer?: Authorizer | undefined
+  /** Absent without an object store. */
+  readonly storeCheck?: StoreCheck | undefined
   /** Called with background work that failed for a reason that no code handles. */
   readonly onFailure: (name: string, cause: unknown) => void
 }
@@ -111,6 +116,8 @@ interface FollowingParts {
   readonly links: ReplicaLinks
   readonly moves: LogMoves
   readonly replicas: Replicas
+  /** Absent without an object store. */
+  readonly tiers: Tiers | undefined
 }
 
 const waitingCountMax = 100_000
@@ -253,7 +260,7 @@ function makeLeading({ settings }: OpenBroker, ground: Ground): Leading {
 }
 
 function makeFollowing(
-  { settings }: OpenBroker,
+  { settings, storeCheck }: OpenBroker,
   ground: Ground,
   { isr, storage, upkeep }: Leading,
 ): FollowingParts {
@@ -291,7 +298,8 @@ function makeFollowing(
       directories.stateChanged.ring()
     },
   })
-  return { links, moves, replicas: new Replicas({ ...ground, isr, links, upkeep }) }
+  const tiers = storeCheck && makeTiers({ ...ground, storage }, storeCheck)
+  return { links, moves, tiers, replicas: new Replicas({ ...ground, isr, links, upkeep, tiers }) }
 }
 
 function helloOf(

@@ -28,6 +28,7 @@ import { type AnsweringParts } from './handlers/answering-parts.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { knowsPresent } from './handlers/not-hosted.ts'
+import { tierChores } from './make-tiers.ts'
 import { type BrokerState } from './standing.ts'
 
 /** Numbers of a broker, for operators. */
@@ -121,6 +122,7 @@ export class Broker {
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
+    this.#parts.tiers?.start(tierChores(groups, this.#parts.adminLink))
     if (!this.#options.settings['controller.crash.evidence.enable']) return
     background.spawn('follower-evidence', async (signal) => watchFollowers(this.#parts, signal))
   }

@@ -23,6 +23,7 @@ import {
   brokerResource,
   minInsyncReplicas,
   topicConfig,
+  topicResource,
   type ConfigViewer,
 } from '../../core/config/effective-config.ts'
 import { type MovedReplica } from '../../core/api/broker-heartbeat.ts'
@@ -33,6 +34,7 @@ import {
   type TopicImage,
 } from '../../core/metadata/image/image.ts'
 import { mayHaveLeft, settledReplicas } from '../../core/metadata/image/move.ts'
+import { restoreKey } from '../../core/config/remote-settings.ts'
 import { isCompacted } from '../../core/config/topic-settings.ts'
 import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
@@ -46,7 +48,7 @@ import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
-import { HostedPartition, logPolicy } from '../partitions/hosted-partition.ts'
+import { HostedPartition, type HostPartition, logPolicy } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type IsrChanges } from './isr-changes.ts'
 import { type ProducerUpkeep } from '../partitions/producer-upkeep.ts'
@@ -64,6 +66,7 @@ export interface ReplicasParts {
   readonly isr: IsrChanges
   readonly links: ReplicaLinks
   readonly upkeep: ProducerUpkeep
+  readonly tiers: HostPartition['tiers']
 }
 
 const movedCountMax = 1000
@@ -221,6 +224,7 @@ export class Replicas {
       this.#drop(hosted)
       return
     }
+    hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
     const replicaCount = settledReplicas(registration).length
@@ -314,6 +318,7 @@ export class Replicas {
       log,
       config,
       clock,
+      tiers: this.#parts.tiers,
     })
     this.#parts.upkeep.load(hosted)
     this.#partitions.add(hosted)

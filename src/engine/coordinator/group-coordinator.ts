@@ -147,18 +147,29 @@ export class GroupCoordinator {
 
   /** The committed offsets of this coordinator's groups, for at most `countMax` partitions. */
   async positions(countMax: number, timeoutMs: number): Promise<readonly CommittedPosition[]> {
-    const found: CommittedPosition[] = []
+    return [...(await this.positionsBySeat(countMax, timeoutMs)).values()].flat()
+  }
+
+  /** As `positions`, by partition of `__consumer_offsets`; one that did not answer is left out. */
+  async positionsBySeat(
+    countMax: number,
+    timeoutMs: number,
+  ): Promise<ReadonlyMap<PartitionIndex, readonly CommittedPosition[]>> {
+    const found = new Map<PartitionIndex, readonly CommittedPosition[]>()
+    let foundCount = 0
     for (const seat of this.#options.coordinator.seats()) {
       const deadlineAtMs = this.#options.ports.clock.nowMs() + timeoutMs
       const desk = await this.#deskOf(seat)
       if (!desk.ok) continue
-      const leftCount = countMax - found.length
+      const leftCount = countMax - foundCount
       const some = await desk.value.ask(
         (view) => decided([], committedPositions(view, leftCount)),
         deadlineAtMs,
       )
-      if (some.ok) found.push(...some.value)
-      if (found.length >= countMax) break
+      if (!some.ok) continue
+      found.set(seat.partition, some.value)
+      foundCount += some.value.length
+      if (foundCount >= countMax) break
     }
     return found
   }

@@ -16,7 +16,9 @@ import { Lifecycle, type FailureHandler } from '../runtime/lifecycle.ts'
 import { awaitRoom, LogDirectories, type UnopenedDirectory } from '../storage/log-directories.ts'
 import { type DirectoryState } from '../storage/partition-log.ts'
 import { dataStorageSettings } from '../storage/storage-settings.ts'
+import { type StoreCheck } from '../tiered/store-check.ts'
 import { startFailureOf, type NodeIdentity } from './directories.ts'
+import { openStoreCheck } from './open-store-check.ts'
 
 export interface OpenBrokerHost {
   readonly ports: Ports
@@ -49,6 +51,7 @@ export class BrokerHost {
   #directories: LogDirectories | undefined
   #unopened: readonly UnopenedDirectory[] = []
   #broker: Broker | undefined
+  #storeCheck: StoreCheck | undefined
   /** The node is shutting down: no broker starts any more. */
   #isStopping = false
 
@@ -60,6 +63,9 @@ export class BrokerHost {
   /** Opens the directories. Throws `StartFailure`, but not when a disk is full. */
   static async open(options: OpenBrokerHost): Promise<BrokerHost> {
     const host = new BrokerHost(options)
+    const { ports, settings, identity } = options
+    if (settings['remote.log.storage.url'] !== '')
+      host.#storeCheck = await openStoreCheck(ports, settings, identity)
     await host.#openDirectories()
     return host
   }
@@ -164,6 +170,7 @@ export class BrokerHost {
       settings,
       directories,
       onFailure,
+      storeCheck: this.#storeCheck,
       ...this.#surroundings,
       identity: { ...identity, incarnationId: incarnationId(ports.entropy.uuid()) },
     })

@@ -3,6 +3,7 @@
  * metrics, so that dashboards and alerts made for Kafka fit. Names of metrics that Kafka lacks begin with
  * `sluice_`.
  */
+import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { isMoving, settledReplicas } from '../../core/metadata/image/move.ts'
 import { type Broker } from '../broker/broker.ts'
@@ -221,6 +222,7 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
       'Size of its disk.',
       disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.totalBytes })),
     ),
+    ...objectStoreMetrics(directories),
     gauge(
       'kafka_log_log_size',
       'Bytes of a partition on disk.',
@@ -231,6 +233,27 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
           labels: { topic, partition: String(partition) },
           value: bytes,
         })),
+    ),
+  ]
+}
+
+/** None on a broker without an object store. */
+function objectStoreMetrics(directories: readonly DescribedLogDir[]): readonly Metric[] {
+  const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
+  const [first] = states
+  if (first === undefined) return []
+  const one = (name: string, help: string, value: number): Metric =>
+    gauge(`sluice_object_store_${name}`, help, [{ value }])
+  const sumOf = (field: 'storedBytes' | 'waitingBytes'): number =>
+    states.reduce((sum, state) => sum + state[field], 0)
+  return [
+    one('stored_bytes', 'Bytes in the object store, of partitions led here.', sumOf('storedBytes')),
+    one('waiting_bytes', 'Bytes not uploaded yet, of partitions led here.', sumOf('waitingBytes')),
+    one('cache_bytes', 'Bytes in memory that were read from the object store.', first.cacheBytes),
+    one(
+      'failing_seconds',
+      'For how long work with the object store has failed.',
+      (first.failingMs ?? 0) / 1000,
     ),
   ]
 }

@@ -71,7 +71,9 @@ export class Appender {
 
   /** Why a partition takes nothing but copies: any other batch would take an offset that belongs to one of them. */
   readOnly(hosted: HostedPartition): Refusal | undefined {
-    return this.#parts.readOnly?.(hosted)
+    if (!hosted.isRestoring) return this.#parts.readOnly?.(hosted)
+    const message = `Topic ${hosted.topicName} is being restored from a backup, and takes records once sluice backup restore has come to its end`
+    return refuse('POLICY_VIOLATION', message)
   }
 
   /** As `refusal`, for `appendCopy` and `takeOver`. */

@@ -28,6 +28,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type LogPolicy } from '../storage/log-policy.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
+import { type OldRecords } from './old-records.ts'
 import { PartitionProducers } from './partition-producers.ts'
 
 const restPauseMs = 2
@@ -40,6 +41,8 @@ export interface HostPartition {
   readonly log: PartitionLog
   readonly config: TopicConfig
   readonly clock: Clock
+  /** Absent on a broker without an object store. */
+  readonly tiers?: { readonly of: (hosted: HostedPartition) => OldRecords | undefined } | undefined
 }
 
 /** How a cut ended. */
@@ -65,6 +68,8 @@ export class HostedPartition {
   readonly counts = { records: 0, bytes: 0, isrShrinks: 0, isrExpands: 0 }
   /** Unclean elections, of those that the metadata counts, after which this follower's log was checked. */
   uncleanElectionsMet = 0
+  /** True while it takes only the records of a backup. */
+  isRestoring = false
   /** Its compaction, while one is under way: a move waits for it, since it may drop tombstones that the copy needs. */
   compaction: Promise<unknown> | undefined
   /**
@@ -73,6 +78,7 @@ export class HostedPartition {
    */
   replayedTo: (() => Offset) | undefined
   readonly #clock: Clock
+  readonly #tiers: HostPartition['tiers']
   #config: TopicConfig
   /** The policy that its log was given last. */
   #policy: LogPolicy | undefined
@@ -93,6 +99,7 @@ export class HostedPartition {
     this.log = options.log
     this.state = new Partition({ localId: options.localId, log: options.log })
     this.#clock = options.clock
+    this.#tiers = options.tiers
     this.producers = new PartitionProducers(options.log, options.clock)
     this.#config = options.config
   }
@@ -100,6 +107,16 @@ export class HostedPartition {
   /** The topic's settings in force. */
   config(): TopicConfig {
     return this.#config
+  }
+
+  /** The records below the start of its log; undefined unless its topic keeps them in an object store. */
+  old(): OldRecords | undefined {
+    return this.#tiers?.of(this)
+  }
+
+  /** Where the partition begins for clients: below the start of its log, if an object store has older records. */
+  firstOffset(): Offset {
+    return this.old()?.firstOffset() ?? this.log.startOffset()
   }
 
   /** Below it everything is committed, and every transaction decided. */

@@ -60,6 +60,8 @@ function startOf(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {
   const leader = hosted.state.leader()
   const config = hosted.config()
   if (leader === undefined || !config['cleanup.policy'].includes('delete')) return undefined
+  // `engine/tiered` moves the start of such a log, since it knows what the object store has.
+  if (hosted.old() !== undefined) return undefined
   return planRetention(hosted.log.segments(), {
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],

@@ -36,6 +36,8 @@ export class PartitionProducers {
   readonly #clock: Clock
   #state: ProducerState | undefined
   #loading: Promise<void> | undefined
+  /** The state that `learnFrom` has filled up. */
+  #learned: ProducerState | undefined
   #generation = 0
   #savedEnd: Offset | undefined
   #savedBytes = 0
@@ -125,6 +127,29 @@ export class PartitionProducers {
       this.#loading = undefined
     })
     await this.#loading
+  }
+
+  /** True when producers may be missing that wrote only below the log's start. */
+  mayLackSome(): boolean {
+    const state = this.#state
+    return (
+      state !== this.#learned && state?.mayHaveForgotten() === true && this.#log.startOffset() > 0
+    )
+  }
+
+  /**
+   * Adds the producers of `earlier`, a state at some offset of this log that knows those from before its start. Takes ownership of it. Rejects as
+   * `load` does.
+   */
+  async learnFrom(earlier: ProducerState): Promise<void> {
+    const state = this.#state
+    while (state === this.#state && earlier.endOffset() < this.#log.endOffset())
+      if (!(await this.#replaySome(earlier))) return
+    if (state !== this.#state || state?.endOffset() !== earlier.endOffset()) return
+    state.learnFrom(earlier)
+    this.#learned = state
+    this.#savedEnd = undefined
+    this.save()
   }
 
   /** As `save`, when enough was appended since the last one: with very many producers it is large. */

@@ -26,6 +26,9 @@ import { Gate } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
+/** The part of a log that is searched. */
+export type TimedLog = Pick<PartitionLog, 'startOffset' | 'batchAtTime' | 'greatestTimestampMs'>
+
 /** A record and its time. */
 export interface RecordTime {
   readonly offset: Offset
@@ -57,7 +60,7 @@ export class TimeLookup {
 
   /** The first record, by offset, of this time or later. Rejects as reads of the log do. */
   async firstAt(
-    log: PartitionLog,
+    log: TimedLog,
     timestampMs: number,
     bound: LookupBound,
   ): Promise<RecordTime | 'none' | 'late'> {
@@ -66,7 +69,7 @@ export class TimeLookup {
   }
 
   /** The first of the records with the greatest timestamp (KIP-734). Rejects as reads of the log do. */
-  async greatest(log: PartitionLog, bound: LookupBound): Promise<RecordTime | 'none' | 'late'> {
+  async greatest(log: TimedLog, bound: LookupBound): Promise<RecordTime | 'none' | 'late'> {
     let earlierMs = -1
     for (let below = Infinity; ;) {
       const claimedMs = await log.greatestTimestampMs({ upTo: bound.upTo, below })
@@ -82,7 +85,7 @@ export class TimeLookup {
 
   /** As `firstAt`; when there is none, the greatest timestamp of the records that were looked at. */
   async #search(
-    log: PartitionLog,
+    log: TimedLog,
     timestampMs: number,
     { upTo, deadlineAtMs }: LookupBound,
   ): Promise<RecordTime | 'late' | number> {
@@ -101,7 +104,7 @@ export class TimeLookup {
   async #firstIn(
     batch: Uint8Array,
     timestampMs: number,
-    log: PartitionLog,
+    log: TimedLog,
   ): Promise<RecordTime | number> {
     let greatestMs = -1
     try {

@@ -1,10 +1,12 @@
 /** All parts of the outside world that the engine uses, in one object. */
+import { type Settings } from '../../core/config/settings.ts'
 import { type OpenAudit } from './audit.ts'
 import { type Clock } from './clock.ts'
 import { type Compressor } from './compressor.ts'
 import { type Entropy } from './entropy.ts'
 import { type FileStore } from './file-store.ts'
 import { type KeyValueStores } from './key-value-store.ts'
+import { type ObjectStore } from './object-store.ts'
 import { type Passwords } from './passwords.ts'
 import { type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
@@ -28,4 +30,6 @@ export interface Ports {
   readonly openAudit?: OpenAudit
   /** Absent: nobody can log in by an access token. */
   readonly tokens?: Tokens
+  /** Opens the store that a node's settings name. Absent: all records stay on brokers. */
+  readonly openObjectStore?: (settings: Settings) => Promise<ObjectStore>
 }

@@ -70,6 +70,8 @@ export interface ClusterShape extends NodesShape {
     /** Whether all records must be gone by `retention.ms` in the end, before the last ones are sent. */
     readonly awaitsRetention: boolean
   }
+  /** More settings of all topics, those of guests too. */
+  readonly topicConfig?: Readonly<Record<string, string>>
   readonly producerCount: number
   /** Whether other topics are created and deleted meanwhile. */
   readonly hasTopicChurn: boolean

@@ -4,7 +4,7 @@
  * reads each partition once more from its leader's log, for the history. T5: a transaction has one marker in a
  * partition.
  */
-import { textOf, utf8 } from '../../base/bytes.ts'
+import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { offset } from '../../base/id.ts'
 import { type PartitionRegistration, type MetadataImage } from '../../core/metadata/image/image.ts'
 import {
@@ -24,6 +24,7 @@ import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { type HistoryEvent, type SeenRecord, type Violation } from '../checker/history.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { simCompressor } from '../sim-compressor.ts'
+import { storedBatches } from '../tiered/stored-batches.ts'
 import { type ClusterShape } from './cluster-shape.ts'
 import { isDeletedKey, sentValueOf } from './keyed-values.ts'
 
@@ -103,12 +104,13 @@ export async function checkFinalState(
     const leader = contents[0]
     if (leader === undefined) violations.push({ rule: 'P8', message: `${name} has no replica` })
     else {
-      violations.push(...repeatedMarkers(name, leader.bytes))
+      const whole = withStored(cluster, place, { start, bytes: leader.bytes })
+      violations.push(...repeatedMarkers(name, whole.bytes))
       observe({
         type: 'final-read',
         partition: name,
-        logStartOffset: start,
-        records: (await recordsIn(leader.bytes)).filter(({ offset }) => offset >= start),
+        logStartOffset: whole.start,
+        records: (await recordsIn(whole.bytes)).filter(({ offset }) => offset >= whole.start),
       })
     }
   }
@@ -124,6 +126,18 @@ export async function checkFinalState(
   const common = Math.max(...logs.map(({ log }) => log.startOffset()))
   const committed = contents.map(({ host, bytes }) => ({ host, bytes: bytesFrom(bytes, common) }))
   return [...violations, ...differences('the metadata log', committed)]
+}
+
+/** The batches of a leader's log, and before them those that an object store has; where both have one, the store's counts. */
+function withStored(
+  cluster: SimCluster,
+  place: PlacedPartition,
+  local: { readonly start: number; readonly bytes: Uint8Array },
+): { readonly start: number; readonly bytes: Uint8Array } {
+  const stored = storedBatches(cluster.objectStore, place)
+  if (stored === undefined) return local
+  const bytes = concatBytes([stored.bytes, bytesFrom(local.bytes, stored.end)])
+  return { start: stored.start, bytes }
 }
 
 /** The replicas of a partition, its leader first. */

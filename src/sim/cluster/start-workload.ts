@@ -229,11 +229,11 @@ async function createTopics(
 async function isCreated(
   admin: ClusterClient,
   topic: WorkTopic,
-  { replicationFactor, compaction, deletion }: ClusterShape,
+  { replicationFactor, compaction, deletion, topicConfig }: ClusterShape,
 ): Promise<boolean> {
   const { name, partitionCount } = topic
   try {
-    const config = compaction?.topicConfig ?? deletion?.topicConfig ?? {}
+    const config = { ...(compaction?.topicConfig ?? deletion?.topicConfig), ...topicConfig }
     await admin.admin.createTopic(name, { partitions: partitionCount, replicationFactor, config })
     return true
   } catch (cause) {

@@ -7,7 +7,7 @@ import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { type TransactionPlan, TransactionWork } from './transaction-work.ts'
 
-interface TransactionsShape extends ClusterShape {
+export interface TransactionsShape extends ClusterShape {
   readonly transactions: TransactionPlan
 }
 
@@ -19,7 +19,7 @@ export const runTransactionsSeed = clusterScenario({
 })
 
 /** Time-outs and sessions are short, so that they pass while a seed runs. */
-function transactionsShape(random: Random): TransactionsShape {
+export function transactionsShape(random: Random): TransactionsShape {
   const shape = keepingShape(random)
   const own = random.fork('transactions')
   const sessionTimeoutMs = 500 + own.below(2000)

@@ -79,6 +79,10 @@ export const deleteRecords: Guard<'delete-records'> = needsTopics<DeletedRecords
   (place, error) => ({ ...place, error, lowWatermark: none }),
 )
 
+/** Only a topic that was made for a restore takes them, and its producers are forgotten at the end. */
+export const restoreRecords: Guard<'restore-records'> = (access, { topicId }) =>
+  access.refusalAt('write', topicId) ?? access.refusalAt('alter-configs', topicId)
+
 export const describeProducers: Guard<'describe-producers'> = needsTopics<DescribedProducers>(
   'read',
   (place, error) => ({ ...place, error, producers: [] }),

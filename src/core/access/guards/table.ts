@@ -20,6 +20,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'list-offsets': log.listOffsets,
   'offset-for-leader-epoch': log.offsetForLeaderEpoch,
   'delete-records': log.deleteRecords,
+  'restore-records': log.restoreRecords,
   'describe-producers': log.describeProducers,
   'init-producer-id': log.initProducerId,
 

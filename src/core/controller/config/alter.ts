@@ -26,6 +26,7 @@ import { replan } from '../cluster/departure.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
+import { refuseRemote } from './remote.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Altered = AlterConfigsResponse['resources'][number]
@@ -79,7 +80,9 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
   }
   const refusal =
     resource.type === 'topic'
-      ? (refuseTogether(after) ?? refuseLosing(resource.name, after))
+      ? (refuseTogether(after) ??
+        refuseLosing(resource.name, after) ??
+        refuseRemote(draft.view(), { before: present, after }))
       : undefined
   if (refusal !== undefined) return refusal
   draft.add(records)

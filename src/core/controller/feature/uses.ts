@@ -4,6 +4,7 @@ import { isLaterQuota } from '../../config/client-quotas.ts'
 import { extensionsLevel, movesLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isMoving } from '../../metadata/image/move.ts'
+import { usesObjectStore } from '../config/remote.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 
 interface Use {
@@ -45,6 +46,12 @@ const uses: readonly Use[] = [
       ),
     message:
       'There are quotas that older nodes would pass over: remove all but the byte rates of client ids first.',
+  },
+  {
+    level: extensionsLevel,
+    isIn: usesObjectStore,
+    message:
+      'Topics have records in an object store, which older nodes would take for deleted: turn remote.storage.enable off first.',
   },
 ]
 

@@ -9,6 +9,7 @@ import { refuse, type Refusal } from '../../api/error-code.ts'
 import { isInternalTopic } from '../../api/internal-topics.ts'
 import { type TopicImage } from '../../metadata/image/image.ts'
 import { targetReplicas } from '../../metadata/image/move.ts'
+import { deletedTopicRecords } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
@@ -36,6 +37,7 @@ export function decideDeleteTopics(
       ? refuseInternal(name, 'it cannot be deleted')
       : topicNamed(draft, name)
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
+    draft.add(deletedTopicRecords(view.image, topic))
     draft.add([{ type: 'remove-topic', topicId: topic.id }])
     return { name }
   })

@@ -9,6 +9,7 @@ import { dynamicSetting, isCordoned, topicResource } from '../../config/effectiv
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { countMachines } from '../../metadata/machines.ts'
 import { checkConfig, refuseLosing, refuseTogether } from '../config/check.ts'
+import { refuseRemote } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { type SoftFacts } from '../soft-facts.ts'
@@ -64,7 +65,8 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
       value: checked.value,
     })
   }
-  const conflict = refuseTogether(topic.configs)
+  const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
+  const conflict = refuseTogether(topic.configs) ?? refuseRemote(view, { after })
   if (conflict !== undefined) return conflict
   const topicId = facts.newTopicId()
   const plan = planAssignment(view.image, {

@@ -5,12 +5,14 @@ import { listOffsetsApi } from '../schemas/log.ts'
 import { byPartition } from './by-partition.ts'
 import { errorNumber, kafkaApi, noTopicId } from './step.ts'
 
-/** There are only local logs, so the earliest local offset (-4) is the earliest one (KIP-405). */
+/** The first record on the broker's own disk (KIP-405). */
+const earliestLocal = -4
+
 const special = new Map<number, OffsetQuestion>([
   [-1, { type: 'latest' }],
   [-2, { type: 'earliest' }],
   [-3, { type: 'max-timestamp' }],
-  [-4, { type: 'earliest' }],
+  [earliestLocal, { type: 'earliest' }],
 ])
 
 export const listOffsets = kafkaApi(listOffsetsApi, {
@@ -27,6 +29,7 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
           type: 'at-time' as const,
           timestampMs: Math.max(0, timestamp),
         },
+        ...(timestamp === earliestLocal && { isLocal: true as const }),
         ...(currentLeaderEpoch >= 0 && { leaderEpoch: epoch(currentLeaderEpoch) }),
       }),
       ({ partitionIndex }) => partitionIndex,

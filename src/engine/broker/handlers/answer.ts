@@ -25,6 +25,7 @@ import { metadata } from './metadata.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { produce } from './produce.ts'
 import { replicaFetch } from './replica-fetch.ts'
+import { restoreRecords } from './restore-records.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
@@ -41,6 +42,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'list-offsets': listOffsets,
   'offset-for-leader-epoch': offsetForLeaderEpoch,
   'delete-records': deleteRecords,
+  'restore-records': restoreRecords,
   'describe-producers': describeProducers,
   'init-producer-id': async (parts, request, context) =>
     request.transactionalId === undefined

@@ -36,7 +36,8 @@ export async function deleteRecords(
         hosted === undefined
           ? notHosted(parts, asked)
           : await deleteFrom(parts, hosted, { asked, until: { ...context, deadlineAtMs } })
-      const lowWatermark = hosted?.state.leader()?.lowWatermark() ?? offset(0)
+      const ofReplicas = hosted?.state.leader()?.lowWatermark() ?? 0
+      const lowWatermark = offset(Math.min(ofReplicas, hosted?.firstOffset() ?? 0))
       return { topicId, partition, lowWatermark, ...(error !== undefined && { error }) }
     }),
   )
@@ -52,6 +53,24 @@ async function deleteFrom(
   if (refused !== undefined) return refused
   const { before } = call.asked
   const start = before === 'high-watermark' ? hosted.state.highWatermark() : before
+  return moveStart(parts, hosted, { start, until: call.until })
+}
+
+/** Makes `start`, which is committed, the first offset of a partition led here. */
+export async function moveStart(
+  parts: BrokerParts,
+  hosted: HostedPartition,
+  { start, until }: { readonly start: Offset; readonly until: RequestContext },
+): Promise<DeletionError | undefined> {
+  const old = hosted.old()
+  if (old !== undefined) {
+    // The manifest comes first: a log that starts beyond its end would count as a loss.
+    const leader = hosted.state.leader()
+    const why = await old.deleteBefore(start)
+    if (why !== undefined) return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${why}`)
+    if (hosted.state.leader() !== leader)
+      return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is not led here any more`)
+  }
   const from = hosted.log.startOffset()
   if (start > from) {
     try {
@@ -66,7 +85,7 @@ async function deleteFrom(
     parts.announcer.moved(hosted)
     parts.announcer.flush()
   }
-  return takenInSync(parts, hosted, { start, until: call.until })
+  return takenInSync(parts, hosted, { start, until })
 }
 
 function refusalOf(

@@ -1,7 +1,8 @@
 /**
  * Answers the fetches of clients: committed batches of partitions led here, below the high watermark, or
  * below the last stable offset. A long poll is parked and looked at again whenever one of its partitions
- * moved, until its own deadline.
+ * moved, until its own deadline. No fetch waits for an object store while it has anything else to give: old
+ * records come with a later one.
  */
 import { offset, type Offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
@@ -21,6 +22,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type OldQuery, type OldRead } from '../../partitions/old-records.ts'
 import { notHosted } from './not-hosted.ts'
 
 /** An answer with less than this share of its bytes left is full: hardly a batch would fit. */
@@ -37,6 +39,7 @@ export async function fetch(
   const mayWait = parts.purgatory.hasRoom('look')
   for (;;) {
     const seen = seenNow(parts, request)
+    const arrivals = parts.tiers && arrivalsNow(parts, request)
     const partitions = await readAll(parts, request)
     const isOver = context.signal?.aborted === true || parts.ports.clock.nowMs() >= deadlineAtMs
     if (isOver || !mayWait || isEnough(partitions, request)) {
@@ -44,7 +47,7 @@ export async function fetch(
     }
     const { isolation } = request
     const { signal } = context
-    const isInTime = await waitForNews(parts, { seen, signal, deadlineAtMs, isolation })
+    const isInTime = await waitForNews(parts, { seen, arrivals, signal, deadlineAtMs, isolation })
     if (!isInTime) return { ok: true, value: { partitions: await readAll(parts, request) } }
   }
 }
@@ -59,6 +62,21 @@ function seenNow(parts: BrokerParts, request: FetchRequest): ReadonlyMap<HostedP
     seen.set(hosted, entry.fetchOffset > end ? entry.fetchOffset : end)
   }
   return seen
+}
+
+/** For partitions that are read from an object store: how much had come from it before they were read. */
+function arrivalsNow(
+  parts: BrokerParts,
+  request: FetchRequest,
+): ReadonlyMap<HostedPartition, number> {
+  const arrivals = new Map<HostedPartition, number>()
+  for (const entry of request.partitions) {
+    const hosted = parts.partitions.find(entry)
+    const old = hosted?.old()
+    if (hosted !== undefined && old !== undefined && entry.fetchOffset < endOf(hosted, request))
+      arrivals.set(hosted, old.arrivalCount)
+  }
+  return arrivals
 }
 
 /** Whether to answer now: there is an error, or as many bytes as the request asks for. */
@@ -76,14 +94,16 @@ async function waitForNews(
   parts: BrokerParts,
   wait: {
     readonly seen: ReadonlyMap<HostedPartition, Offset>
+    readonly arrivals: ReadonlyMap<HostedPartition, number> | undefined
     readonly signal: AbortSignal | undefined
     readonly deadlineAtMs: number
     readonly isolation: Isolation
   },
 ): Promise<boolean> {
-  const { seen, signal, deadlineAtMs } = wait
+  const { seen, arrivals, signal, deadlineAtMs } = wait
   const isNews = (hosted: HostedPartition): boolean =>
-    hasNewsForClient(hosted.state, seen.get(hosted) ?? offset(0), endOf(hosted, wait))
+    hasNewsForClient(hosted.state, seen.get(hosted) ?? offset(0), endOf(hosted, wait)) ||
+    (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.old()?.arrivalCount)
   if ([...seen.keys()].some(isNews)) return true
   return new Promise((resolve) => {
     parts.purgatory.parkLook({
@@ -190,11 +210,16 @@ async function readTogether(
     if (hosted === undefined || upTo === undefined || read === undefined)
       return fetchedOf(entry, { ...(hosted && { hosted }), ...(error && { error }) })
     if ('code' in read) return fetchedOf(entry, { hosted, error: read })
-    if (read.slices.length === 0) return []
+    const isOld = 'aborted' in read
+    // The reader of old records that are on their way hears that it is behind.
+    if (read.slices.length === 0) return isOld ? fetchedOf(entry, { hosted }) : []
     const fits = room.bytesLeft === room.bytesMax || read.bytes <= room.bytesLeft
     if (fits) room.bytesLeft -= read.bytes
     const records = fits ? read.slices : []
-    return fetchedOf(entry, { hosted, ...shown(request, records, aborted) })
+    return fetchedOf(entry, {
+      hosted,
+      ...shown(request, records, aborted && isOld ? read.aborted : aborted),
+    })
   })
 }
 
@@ -202,24 +227,38 @@ async function readOne(
   parts: BrokerParts,
   hosted: HostedPartition,
   what: { readonly entry: PartitionFetch; readonly upTo: Offset; readonly bytesMax: number },
-): Promise<LogRead | ItemError> {
-  const { entry, upTo, bytesMax } = what
+): Promise<LogRead | OldRead | ItemError> {
+  const { entry, upTo } = what
+  const query = {
+    from: entry.fetchOffset,
+    upTo,
+    bytesMax: Math.min(what.bytesMax, entry.bytesMax),
+    provesBodies: entry.isSuspect === true,
+  }
+  const old = readOld(hosted, query)
+  if (old !== undefined) return old
   try {
-    const read = hosted.log.read({
-      from: entry.fetchOffset,
-      upTo,
-      bytesMax: Math.min(bytesMax, entry.bytesMax),
-      provesBodies: entry.isSuspect === true,
-    })
+    const read = hosted.log.read(query)
     return read instanceof Promise ? await read : read
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
+    // The local start may have passed the records while they were read.
+    const passed = readOld(hosted, query)
+    if (passed !== undefined) return passed
     if (!parts.storage.readFailed(hosted, cause))
       return { code: 'KAFKA_STORAGE_ERROR', message: cause.message }
     const what = `offset ${entry.fetchOffset} is damaged on disk, and no other replica has it in sync`
     const message = `${what}. What follows can be read from the end of the damaged range. On the machine of the broker, this names it: sluice log verify PATH`
     return { code: 'CORRUPT_MESSAGE', message }
   }
+}
+
+/** Undefined unless only an object store has the records. */
+function readOld(hosted: HostedPartition, query: OldQuery): OldRead | ItemError | undefined {
+  const read = query.from < hosted.log.startOffset() ? hosted.old()?.read(query) : undefined
+  return read?.fault === undefined
+    ? read
+    : { code: 'KAFKA_STORAGE_ERROR', message: read.fault.message }
 }
 
 /** The end for a reader: the high watermark, or the last stable offset if it reads committed records only. */
@@ -252,7 +291,7 @@ function refusalOf(
   if (!parts.standing.isServing()) {
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${parts.identity.nodeId} is fenced` }
   }
-  const [start, end] = [hosted.log.startOffset(), hosted.log.endOffset()]
+  const [start, end] = [hosted.firstOffset(), hosted.log.endOffset()]
   // Records between the high watermark and the log's end are not committed yet: a reader there waits.
   if (entry.fetchOffset >= start && entry.fetchOffset <= end) return undefined
   const message = `${name} has offsets ${start} to ${end}, not ${entry.fetchOffset}`
@@ -276,7 +315,7 @@ function fetchedOf(
     ...(error !== undefined && { error }),
     highWatermark,
     lastStableOffset: hosted?.lastStableOffset() ?? offset(0),
-    logStartOffset: hosted?.log.startOffset() ?? offset(0),
+    logStartOffset: hosted?.firstOffset() ?? offset(0),
     ...(aborted !== undefined && { aborted }),
     records: records ?? [],
   }

@@ -14,6 +14,7 @@ import {
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { StorageFault } from '../../ports/fault.ts'
+import { ObjectStoreFault } from '../../ports/object-store.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type RecordTime } from '../../partitions/time-lookup.ts'
@@ -50,6 +51,7 @@ async function answer(
   const code = refusalOf(parts, hosted, asked)
   if (code !== undefined)
     return { ...common, error: { code, message: `${hosted.topicName}-${partition} cannot say` } }
+  if (asked.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
   const found = await find(parts, hosted, { question: asked.question, ...how })
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }
 }
@@ -78,19 +80,26 @@ async function find(
   const { question, deadlineAtMs, isolation } = wanted
   const isCommitted = isolation === 'committed'
   const upTo = isCommitted ? hosted.lastStableOffset() : hosted.state.highWatermark()
-  if (question.type === 'earliest') return { offset: hosted.log.startOffset() }
   if (question.type === 'latest') return { offset: upTo }
+  const old = hosted.old()
+  const unknown = old?.whyFirstIsUnknown()
+  if (unknown !== undefined)
+    return { code: 'LEADER_NOT_AVAILABLE', message: `${nameOf(hosted)}: ${unknown}` }
+  if (question.type === 'earliest') return { offset: hosted.firstOffset() }
+  const log = old?.times ?? hosted.log
   const bound = { upTo, deadlineAtMs }
   try {
     const found =
       question.type === 'max-timestamp'
-        ? await parts.times.greatest(hosted.log, bound)
-        : await parts.times.firstAt(hosted.log, question.timestampMs, bound)
+        ? await parts.times.greatest(log, bound)
+        : await parts.times.firstAt(log, question.timestampMs, bound)
     if (found === 'none') return {}
     if (found !== 'late') return { offset: found.offset, timestampMs: found.timestampMs }
     const message = `${nameOf(hosted)}: batches claim times that their records do not have, too many to open in time: read by offset`
     return { code: 'REQUEST_TIMED_OUT', message }
   } catch (cause) {
+    if (cause instanceof ObjectStoreFault)
+      return { code: 'KAFKA_STORAGE_ERROR', message: `${nameOf(hosted)}: ${cause.message}` }
     if (!(cause instanceof StorageFault)) throw cause
     const message = `${nameOf(hosted)}: ${cause.message}`
     // The log was dropped while it was searched.

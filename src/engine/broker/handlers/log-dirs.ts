@@ -7,7 +7,9 @@ import {
   type DescribedLogDir,
   type DescribeLogDirsRequest,
   type DescribeLogDirsResponse,
+  type ObjectStoreState,
 } from '../../../core/api/log-directories.ts'
+import { asksForStore } from '../../../core/tiered/policy.ts'
 import { type LogDirectory } from '../../storage/log-directory.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerParts } from '../broker-parts.ts'
@@ -47,8 +49,32 @@ async function describe(
   }
   const disk = await orNone(async () => directory.space())
   const scrub = directory.scrubProgress()
-  const more = { ...(disk && { disk }), ...(scrub && { scrub }) }
+  const objectStore = objectStoreOf(parts, path)
+  const more = {
+    ...(disk && { disk }),
+    ...(scrub && { scrub }),
+    ...(objectStore && { objectStore }),
+  }
   return { path, directoryId, state: directory.state(), ...more, logs }
+}
+
+/** A topic that asks for the object store and does not get it is a problem, too: its owner counts on a backup. */
+function objectStoreOf(
+  { tiers, partitions, metadata }: BrokerParts,
+  path: string,
+): ObjectStoreState | undefined {
+  const state = tiers?.stateOf(path)
+  const left = [...partitions.all()].find(
+    (hosted) => asksForStore(metadata.current(), hosted.topicName) && hosted.old() === undefined,
+  )
+  if (left === undefined || state?.problem !== undefined) return state
+  const why =
+    state === undefined
+      ? 'remote.log.storage.url is not set'
+      : 'it is compacted or internal, or metadata.version is below 4'
+  const none = { url: '', storedBytes: 0, waitingBytes: 0, growthBytesPerSecond: 0, cacheBytes: 0 }
+  const problem = `topic ${left.topicName} has remote.storage.enable, but nothing of it is uploaded: ${why}`
+  return { ...(state ?? none), problem }
 }
 
 /** The answer, or undefined when the disk does not answer; its directory is described all the same. */

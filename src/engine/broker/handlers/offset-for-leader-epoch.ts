@@ -32,5 +32,6 @@ function answer(parts: BrokerParts, asked: EpochQuestion): LeaderEpochEnd {
   const epochs = log.epochs()
   // Retention deleted all records of epochs that old; the log begins with a later one.
   const before = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }
-  return { ...place, end: epochs.endOffsetFor(epoch, log.endOffset()) ?? before }
+  const end = epochs.endOffsetFor(epoch, log.endOffset()) ?? hosted.old()?.endOfEpoch(epoch)
+  return { ...place, end: end ?? before }
 }

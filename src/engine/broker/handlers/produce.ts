@@ -274,7 +274,7 @@ function answerOf(
     topicId,
     partition,
     baseOffset,
-    logStartOffset: hosted.log.startOffset(),
+    logStartOffset: hosted.firstOffset(),
     ...(logAppendTimeMs !== undefined && { logAppendTimeMs }),
   }
 }

@@ -1,0 +1,309 @@
+/** `sluice backup …`: what an object store has of topics, and bringing it back into a cluster. The store is read from this machine. */
+import { type Command } from 'commander'
+import { restoreKey } from '../../core/config/remote-settings.ts'
+import { bytesOf, endOf } from '../../core/tiered/manifest.ts'
+import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
+import { systemClock } from '../../edge/system/system-clock.ts'
+import { Backups, type FoundBackups, type TopicBackup } from '../../engine/backup/backups.ts'
+import {
+  type RestoredTopic,
+  type RestoreOptions,
+  restoreTopic,
+} from '../../engine/backup/restore.ts'
+import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
+import { Bucket } from '../../engine/tiered/bucket.ts'
+import { pairOf, readConfig } from '../config/read-config.ts'
+import { roughBytes, roughTime } from '../doctor/roughly.ts'
+import { withClient } from './connect.ts'
+import { CommandError, describeFailure } from './failure.ts'
+import { collect, Shell, wholeNumber } from './shell.ts'
+
+interface StoreOptions {
+  readonly store?: string
+  readonly endpoint?: string
+  readonly region?: string
+  readonly nodeConfig?: string
+  readonly cluster?: string
+}
+
+interface RestoreFlags extends StoreOptions {
+  readonly all?: boolean
+  readonly as?: string
+  readonly replicationFactor?: string
+  readonly config?: readonly string[]
+  readonly setAside?: boolean
+}
+
+const defaultTimeoutMs = 60_000
+
+const help = `
+Topics with remote.storage.enable=true are in the store. The login is found as Amazon's tools find it, such as
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. A restore that was ended goes on when it is run again.
+
+Examples:
+  sluice backup list --store s3://records/main
+  sluice backup restore --store s3://records/main --all
+  sluice backup restore orders --store file:///var/lib/sluice-store --as orders-again --config retention.ms=-1`
+
+export function addCommand(program: Command): void {
+  const backup = program
+    .command('backup')
+    .description('Topics in an object store.')
+    .addHelpText('after', help)
+  withStore(backup.command('list'))
+    .description('topics in the store, and how old their newest copy is; needs no cluster')
+    .action(list)
+  withStore(backup.command('restore [topics...]'))
+    .description('make topics again, by name or id, with offsets, settings and positions of groups')
+    .option('--all', 'every topic that was not deleted, and that the cluster lacks')
+    .option('--as <name>', 'another name for the one topic')
+    .option(
+      '--replication-factor <n>',
+      'default: as it was, or the number of machines if they are fewer',
+    )
+    .option(
+      '--config <key=value>',
+      'a setting that is to be other than it was (repeatable)',
+      collect,
+    )
+    .option('--set-aside', 'as it was before a leader that lacked records took over')
+    .action(restore)
+}
+
+function withStore(command: Command): Command {
+  return command
+    .option(
+      '--store <url>',
+      's3://BUCKET/PREFIX or file:///FOLDER (env SLUICE_REMOTE_LOG_STORAGE_URL)',
+    )
+    .option(
+      '--endpoint <url>',
+      'of a store that is not Amazon’s (env SLUICE_REMOTE_LOG_STORAGE_ENDPOINT)',
+    )
+    .option('--region <name>', 'of the bucket (env AWS_REGION)')
+    .option('--node-config <file>', 'take these three from the file of a node')
+    .option('--cluster <id>', 'only the topics of this cluster')
+}
+
+async function list(options: StoreOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { topics, unreadable } = await find(shell, options)
+  const rows = topics.map(summaryOf)
+  const ago = (atMs: number | null): string =>
+    atMs === null ? 'none' : `${roughTime(Math.max(0, Date.now() - atMs))} ago`
+  await shell.answerTable(rows, {
+    head: ['TOPIC', 'ID', 'CLUSTER', 'PARTITIONS', 'OFFSETS', 'SIZE', 'NEWEST COPY', 'REMARK'],
+    rows: rows.map((row) => [
+      ...[row.name, row.id, row.clusterId, String(row.partitions.length)],
+      String(row.partitions.reduce((sum, { start, end }) => sum + end - start, 0)),
+      roughBytes(row.bytes),
+      ago(row.copiedAtMs),
+      [
+        ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
+        ...(row.hasSetAside ? ['more with --set-aside'] : []),
+        ...(restoreKey in row.config ? ['being restored'] : []),
+      ].join(', '),
+    ]),
+  })
+  if (unreadable.length > 0) throw new CommandError('FAILED', unreadableSentence(unreadable))
+}
+
+interface BackupSummary {
+  readonly name: string
+  readonly id: string
+  readonly clusterId: string
+  readonly config: Readonly<Record<string, string>>
+  readonly bytes: number
+  readonly copiedAtMs: number | null
+  readonly deletedAtMs: number | null
+  readonly hasSetAside: boolean
+  readonly partitions: readonly {
+    readonly start: number
+    readonly end: number
+    readonly copiedAtMs: number | null
+  }[]
+}
+
+function summaryOf({
+  facts,
+  topicId,
+  clusterId,
+  manifests,
+  deletedAtMs,
+}: TopicBackup): BackupSummary {
+  const all = [...manifests.values()]
+  const newestOf = (some: typeof all): number | null => {
+    const atMs = some.reduce((newest, { copiedAtMs }) => Math.max(newest, copiedAtMs), -1)
+    return atMs < 0 ? null : atMs
+  }
+  return {
+    name: facts.name,
+    id: topicId,
+    clusterId,
+    config: facts.configs,
+    bytes: bytesOf(all.flatMap(({ objects }) => objects)),
+    copiedAtMs: newestOf(all),
+    deletedAtMs: deletedAtMs ?? null,
+    hasSetAside: all.some(({ setAside }) => setAside.length > 0),
+    partitions: Array.from({ length: facts.partitionCount }, (_, partition) => {
+      const manifest = manifests.get(partition)
+      if (manifest === undefined) return { start: 0, end: 0, copiedAtMs: null }
+      return { start: manifest.start, end: endOf(manifest), copiedAtMs: newestOf([manifest]) }
+    }),
+  }
+}
+
+async function restore(
+  names: readonly string[],
+  flags: RestoreFlags,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const options = restoreOptionsOf(names, flags, shell)
+  const { backups, ...found } = await find(shell, flags)
+  const restored: RestoredTopic[] = []
+  await withClient(shell, async (client) => {
+    const liveIds = new Set<string>((await client.admin.listTopics()).flatMap(({ id }) => id ?? []))
+    for (const chosen of choose(found, { names, liveIds })) {
+      const backup = flags.setAside === true ? await backups.setAside(chosen) : chosen
+      const totalBytes = summaryOf(backup).bytes
+      let bytes = 0
+      const onCopied = (more: number): void => {
+        shell.progress(
+          `${backup.facts.name}: ${roughBytes((bytes += more))} of ${roughBytes(totalBytes)}`,
+        )
+      }
+      try {
+        restored.push(await restoreTopic(client, { backups, backup }, { ...options, onCopied }))
+        remarkOnRetention(
+          shell,
+          backup,
+          await client.admin.describeConfig({
+            type: 'topic',
+            name: options.name ?? backup.facts.name,
+          }),
+        )
+      } catch (cause) {
+        if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS')
+          throw cause
+        shell.note(`Topic ${backup.facts.name} exists, and is left as it is.`)
+      } finally {
+        shell.endProgress()
+      }
+    }
+  })
+  shell.answer(restored, restored.map(sentenceOn).join('\n'))
+  if (flags.all === true && found.unreadable.length > 0)
+    throw new CommandError('FAILED', unreadableSentence(found.unreadable))
+}
+
+function restoreOptionsOf(
+  names: readonly string[],
+  flags: RestoreFlags,
+  shell: Shell,
+): RestoreOptions {
+  if (names.length > 0 === (flags.all === true))
+    throw new CommandError('USAGE', 'Name the topics to restore, or say --all.')
+  if (flags.as !== undefined && names.length !== 1)
+    throw new CommandError('USAGE', '--as needs exactly one topic.')
+  const factor = flags.replicationFactor
+  return {
+    ...(flags.as !== undefined && { name: flags.as }),
+    ...(factor !== undefined && {
+      replicationFactor: wholeNumber(factor, { what: '--replication-factor', min: 1, max: 32_767 }),
+    }),
+    config: Object.fromEntries((flags.config ?? []).map(pairOf)),
+    timeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
+  }
+}
+
+/**
+ * One backup for each name; for all that were not deleted, when no name is given. The cluster's own topics count only when nothing else has their
+ * name: a restored topic is soon in the store itself. Where that leaves a choice, the user makes it.
+ */
+function choose(
+  { topics, unreadable }: FoundBackups,
+  { names, liveIds }: { readonly names: readonly string[]; readonly liveIds: ReadonlySet<string> },
+): readonly TopicBackup[] {
+  const isForeign = ({ topicId, facts }: TopicBackup): boolean =>
+    !liveIds.has(topicId) && !(restoreKey in facts.configs)
+  const among =
+    names.length > 0
+      ? topics
+      : topics.filter((one) => isForeign(one) && one.deletedAtMs === undefined)
+  if (among.length === 0 && names.length === 0)
+    throw new CommandError(
+      'FAILED',
+      'The store has no topic that was not deleted and that this cluster lacks.',
+    )
+  const wanted = names.length > 0 ? names : among.map(({ facts }) => facts.name)
+  return [...new Set(wanted)].map((name) => {
+    const named = among.filter(({ facts, topicId }) => facts.name === name || topicId === name)
+    const [first, ...others] = named.some(isForeign) ? named.filter(isForeign) : named
+    if (first === undefined) {
+      const more = unreadable.length > 0 ? ` ${unreadableSentence(unreadable)}` : ''
+      throw new CommandError('FAILED', `The store has no topic ${name}.${more}`)
+    }
+    if (others.length === 0) return first
+    const ids = [first, ...others].map(
+      ({ topicId, clusterId }) => `${topicId} of cluster ${clusterId}`,
+    )
+    const message = `The store has ${ids.length} topics ${name}: ${ids.join(', ')}. Name one by its id, or give --cluster.`
+    throw new CommandError('USAGE', message)
+  })
+}
+
+/** Records keep their times, so retention may take at once what was just brought back. */
+function remarkOnRetention(
+  shell: Shell,
+  { facts, manifests }: TopicBackup,
+  config: readonly { readonly key: string; readonly value: string }[],
+): void {
+  const valueOf = (key: string): string => config.find((entry) => entry.key === key)?.value ?? ''
+  const retentionMs = Number(valueOf('retention.ms'))
+  const objects = [...manifests.values()].flatMap((manifest) => manifest.objects)
+  const isExpired = (atMs: number): boolean => atMs >= 0 && Date.now() - atMs > retentionMs
+  const bytes = bytesOf(objects.filter(({ maxTimestampMs }) => isExpired(maxTimestampMs)))
+  if (retentionMs < 0 || bytes === 0 || !valueOf('cleanup.policy').includes('delete')) return
+  shell.note(
+    `${roughBytes(bytes)} of ${facts.name} are older than its retention.ms, so the cluster deletes them. To keep them, restore it with --config retention.ms=-1.`,
+  )
+}
+
+function sentenceOn({ name, partitions, groups, groupsLeftOut }: RestoredTopic): string {
+  const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
+  const where = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`
+  const positions = groups.length === 0 ? '' : `, and the positions of ${groups.join(', ')}`
+  const leftOut = groupsLeftOut.map(
+    ({ group, reason }) => ` Group ${group} keeps its own positions: ${reason}.`,
+  )
+  return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${leftOut.join('')}`
+}
+
+function unreadableSentence(reasons: readonly string[]): string {
+  const what = reasons.length === 1 ? 'One topic' : `${reasons.length} topics`
+  return `${what} in the store cannot be read: ${reasons.join('; ')}.`
+}
+
+async function find(
+  shell: Shell,
+  options: StoreOptions,
+): Promise<FoundBackups & { readonly backups: Backups }> {
+  const ofNode = storeAddressOf((await readConfig({ file: options.nodeConfig })).settings)
+  const { store: url = ofNode.url, endpoint = ofNode.endpoint, region = ofNode.region } = options
+  if (url === '')
+    throw new CommandError(
+      'USAGE',
+      'Say where the store is: --store s3://BUCKET/PREFIX, or --node-config FILE.',
+    )
+  const store = await openObjectStore({ url, endpoint, region }).catch((cause: unknown) => {
+    throw cause instanceof ObjectStoreFault ? new CommandError('USAGE', cause.message) : cause
+  })
+  const clock = systemClock()
+  const timeoutMs = shell.options.timeoutMs ?? defaultTimeoutMs
+  const backups = new Backups(new Bucket({ store, clock, timeoutMs, signal: shell.signal }), clock)
+  const { topics, unreadable } = await backups.list()
+  const { cluster } = options
+  const chosen = topics.filter(({ clusterId }) => cluster === undefined || clusterId === cluster)
+  return { backups, topics: chosen, unreadable }
+}

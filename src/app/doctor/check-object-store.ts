@@ -1,0 +1,66 @@
+/** Checks the object store of a cluster, and says for how long the disks can do without it. */
+import { type DescribedLogDir } from '../../core/api/log-directories.ts'
+import { bad, type Finding, ok } from './finding.ts'
+import { roughBytes, roughTime } from './roughly.ts'
+
+/** A log directory of a broker that answers. */
+export interface StoreDirectory extends Pick<DescribedLogDir, 'path' | 'disk' | 'objectStore'> {
+  readonly broker: number
+}
+
+const check = 'object-store'
+
+/** No finding for a cluster that has no object store and asks for none. */
+export function checkObjectStore(directories: readonly StoreDirectory[]): readonly Finding[] {
+  const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
+  if (states.length === 0) return []
+  const waiting = roughBytes(states.reduce((sum, { waitingBytes }) => sum + waitingBytes, 0))
+  const failing = directories.find(({ objectStore }) => objectStore?.problem !== undefined)
+  if (failing !== undefined) {
+    const { problem = '', failingMs } = failing.objectStore ?? {}
+    if (failingMs === undefined) return [bad(check, `On broker ${failing.broker}, ${problem}.`)]
+    const what = `The object store has failed broker ${failing.broker} for ${roughTime(failingMs)}: ${problem}`
+    return [
+      bad(
+        check,
+        `${what}. Records stay on the brokers meanwhile, and ${waiting} wait. ${roomLeft(directories)}`,
+      ),
+    ]
+  }
+  const urls = new Map(
+    directories.map(({ broker, objectStore }) => [objectStore?.url ?? '', broker]),
+  )
+  if (urls.size > 1) {
+    const each = [...urls].map(
+      ([url, broker]) => `broker ${broker} has ${url === '' ? 'none' : url}`,
+    )
+    return [
+      bad(
+        check,
+        `Brokers have different object stores, ${each.join(', ')}: give all the same remote.log.storage.url.`,
+      ),
+    ]
+  }
+  const stored = roughBytes(states.reduce((sum, { storedBytes }) => sum + storedBytes, 0))
+  return [
+    ok(
+      check,
+      `${[...urls.keys()].join()} has ${stored} of records, and ${waiting} wait for their upload.`,
+    ),
+  ]
+}
+
+/** A sentence on the disk that reaches its reserve first. */
+function roomLeft(directories: readonly StoreDirectory[]): string {
+  const lasting = directories.flatMap(({ broker, path, disk, objectStore }) => {
+    const perSecond = objectStore?.growthBytesPerSecond ?? 0
+    if (disk === undefined || perSecond === 0) return []
+    const hours = Math.max(0, disk.freeBytes - disk.reserveBytes) / perSecond / 3600
+    return [{ broker, path, perSecond, hours }]
+  })
+  const [first] = lasting.toSorted((one, other) => one.hours - other.hours)
+  if (first === undefined) return 'The disks do not fill while nothing is written to such topics.'
+  const { broker, path, perSecond, hours } = first
+  const left = hours < 10 ? hours.toFixed(1) : String(Math.floor(hours))
+  return `At ${roughBytes(perSecond)} a second, ${path} of broker ${broker} has room for ${left} hours; then producers are refused.`
+}

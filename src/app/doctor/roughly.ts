@@ -1,0 +1,21 @@
+/** Sizes and times in a word or two, for people. */
+
+const timeUnits = [
+  ['days', 86_400_000],
+  ['hours', 3_600_000],
+  ['minutes', 60_000],
+] as const
+
+/** In the largest unit of which there are two: `90 s`, `5 minutes`, `36 hours`. */
+export function roughTime(ms: number): string {
+  const [name, unitMs] = timeUnits.find(([, unitMs]) => ms >= 2 * unitMs) ?? ['s', 1000]
+  return `${Math.floor(ms / unitMs)} ${name}`
+}
+
+/** `812 bytes`, `1.5 MB`, in powers of 1000. */
+export function roughBytes(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3))
+  return power === 0
+    ? `${bytes} bytes`
+    : `${(bytes / 1000 ** power).toFixed(1)} ${'kMGT'.charAt(power - 1)}B`
+}

@@ -1,0 +1,88 @@
+/**
+ * Decides on the settings that send a topic's records to the object store, as Kafka does (KIP-405, KIP-950). A cluster without a store takes
+ * them as it takes Kafka's other settings, since tools copy topics with all that they have.
+ */
+import { type TopicId } from '../../../base/id.ts'
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import { clusterResource, dynamicSetting, topicResource } from '../../config/effective-config.ts'
+import { deletedTopicPrefix, restoreKey } from '../../config/remote-settings.ts'
+import { knowsExtensions, refuseExtension } from '../../metadata/features.ts'
+import { type MetadataImage } from '../../metadata/image/image.ts'
+import { type ConfigRecord } from '../../metadata/records/config.ts'
+import { type ClusterView } from '../decision.ts'
+
+type Configs = Readonly<Record<string, string | undefined>>
+
+const enable = 'remote.storage.enable'
+const deleteOnDisable = 'remote.log.delete.on.disable'
+
+/** Refuses a change of a topic's own configs from `before` to `after`. A new topic has no `before`. */
+export function refuseRemote(
+  view: ClusterView,
+  { before, after }: { readonly before?: Configs; readonly after: Configs },
+): Refusal | undefined {
+  const isBegun = after[restoreKey] !== undefined && before?.[restoreKey] === undefined
+  if (isBegun && before !== undefined)
+    return refuse(
+      'INVALID_CONFIG',
+      `Only a new topic can be restored, so ${restoreKey} cannot be set later.`,
+    )
+  const tooEarly = isBegun ? refuseExtension(view.image, 'A restore') : undefined
+  return tooEarly ?? refuseStorage(view, { before: before ?? {}, after })
+}
+
+function refuseStorage(
+  { image, viewer }: ClusterView,
+  { before, after }: { readonly before: Configs; readonly after: Configs },
+): Refusal | undefined {
+  const hasStore = viewer.settings['remote.log.storage.url'] !== ''
+  const wasOn = before[enable] === 'true'
+  if (after[enable] !== 'true') {
+    const isUsed = wasOn && hasStore && knowsExtensions(image)
+    if (!isUsed || after[deleteOnDisable] === 'true') return undefined
+    return refuse(
+      'INVALID_CONFIG',
+      `Without ${enable} the records that only the object store has are gone. To delete them, set ${deleteOnDisable}=true as well; to keep them and stop uploads, set remote.log.copy.disable=true instead.`,
+    )
+  }
+  // A topic that was given such settings while they meant nothing can still be changed in other ways.
+  const isNew = (...keys: readonly string[]): boolean =>
+    !wasOn || keys.some((key) => before[key] !== after[key])
+  const policy = after['cleanup.policy'] ?? dynamicSetting(image, viewer, 'log.cleanup.policy')
+  if (isNew('cleanup.policy') && policy.includes('compact'))
+    return refuse(
+      'INVALID_CONFIG',
+      `Compacted topics stay on the brokers: ${enable} needs cleanup.policy=delete, not ${policy}.`,
+    )
+  for (const unit of ['ms', 'bytes'] as const) {
+    const [localKey, totalKey] = [`local.retention.${unit}`, `retention.${unit}`]
+    const local = Number(after[localKey] ?? -2)
+    const total = Number(after[totalKey] ?? dynamicSetting(image, viewer, `log.retention.${unit}`))
+    if (isNew(localKey, totalKey) && total >= 0 && (local === -1 || local > total))
+      return refuse(
+        'INVALID_CONFIG',
+        `${localKey} is ${local}, which keeps more than ${totalKey} does with ${total}: lower the one or raise the other. ${totalKey} counts for brokers and object store together.`,
+      )
+  }
+  return hasStore && !wasOn ? refuseExtension(image, 'A topic in the object store') : undefined
+}
+
+/** The record by which the cluster remembers that a deleted topic may have objects; none for other topics. */
+export function deletedTopicRecords(
+  image: MetadataImage,
+  topic: { readonly id: TopicId; readonly name: string },
+): readonly ConfigRecord[] {
+  const own = image.configs.get(topicResource(topic.name)) ?? {}
+  const mayHaveObjects = own[enable] === 'true' || own[deleteOnDisable] === 'true'
+  if (!mayHaveObjects || !knowsExtensions(image)) return []
+  const key = `${deletedTopicPrefix}${topic.id}`
+  return [{ type: 'config', resource: clusterResource, key, value: topic.name }]
+}
+
+/** Whether a topic asks for the object store, or is being restored from one. */
+export function usesObjectStore(image: MetadataImage): boolean {
+  return [...image.topics.values()].some(({ name }) => {
+    const own = image.configs.get(topicResource(name)) ?? {}
+    return own[enable] === 'true' || restoreKey in own
+  })
+}

@@ -1,0 +1,162 @@
+/**
+ * Writes and reads the JSON documents in a bucket: manifests, their pages, positions of groups, the note of a deletion. They are JSON so that
+ * people can read a backup without Sluice. Readers throw `MalformedBytesError`, also for a format that this build does not know.
+ */
+import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
+import * as kinds from '../api/shape.ts'
+import { type Manifest, type StoredObject, type TopicFacts, unpaged } from './manifest.ts'
+
+/** The committed offset of a group in one partition. */
+export interface StoredPosition {
+  readonly group: string
+  readonly partition: number
+  readonly committed: number
+}
+
+type JsonObject = Readonly<Record<string, unknown>>
+
+const format = 1
+
+export function encodeManifest(manifest: Manifest): Uint8Array {
+  return encode({ ...manifest, objects: unpaged(manifest) })
+}
+
+/** The manifest without the objects of its pages: `withPages` adds those. */
+export function decodeManifest(bytes: Uint8Array): Manifest {
+  const fields = decode(bytes)
+  const epochs = listAt(fields, 'epochs').map((entry) => ({
+    epoch: kinds.readNumber(kinds.epoch, numberAt(entry, 'epoch')),
+    startOffset: kinds.readNumber(kinds.offset, numberAt(entry, 'startOffset')),
+  }))
+  const isOrdered = epochs.every((entry, index) => {
+    const before = epochs[index - 1] ?? { epoch: -1, startOffset: -1 }
+    return before.epoch < entry.epoch && before.startOffset < entry.startOffset
+  })
+  if (!isOrdered) throw new MalformedBytesError('its epochs are out of order')
+  return {
+    leaderEpoch: kinds.readNumber(kinds.epoch, numberAt(fields, 'leaderEpoch')),
+    revision: numberAt(fields, 'revision'),
+    topic: topicOf(objectOf(fields['topic'])),
+    start: kinds.readNumber(kinds.offset, numberAt(fields, 'start')),
+    objects: listAt(fields, 'objects').map(storedObjectOf),
+    pages: listAt(fields, 'pages').map((page) => ({
+      name: nameIn(page),
+      next: kinds.readNumber(kinds.offset, numberAt(page, 'next')),
+    })),
+    epochs,
+    setAside: listAt(fields, 'setAside').map((aside) => ({
+      name: nameIn(aside),
+      atMs: numberAt(aside, 'atMs'),
+    })),
+    copiedAtMs: numberAt(fields, 'copiedAtMs'),
+  }
+}
+
+/** The whole manifest, from what `decodeManifest` gave and the objects of its pages. */
+export function withPages(manifest: Manifest, paged: readonly StoredObject[]): Manifest {
+  const objects = [...paged, ...manifest.objects].filter(({ next }) => next > manifest.start)
+  objects.forEach(({ name, base, next }, index) => {
+    const before = objects[index - 1]
+    const goesOn = before === undefined ? base <= manifest.start : base === before.next
+    if (!goesOn || next <= base) throw new MalformedBytesError(`offsets before ${name} are missing`)
+  })
+  return { ...manifest, objects }
+}
+
+export function encodePage(objects: readonly StoredObject[]): Uint8Array {
+  return encode({ objects })
+}
+
+export function decodePage(bytes: Uint8Array): readonly StoredObject[] {
+  return listAt(decode(bytes), 'objects').map(storedObjectOf)
+}
+
+export function encodePositions(positions: readonly StoredPosition[]): Uint8Array {
+  return encode({ positions })
+}
+
+export function decodePositions(bytes: Uint8Array): readonly StoredPosition[] {
+  return listAt(decode(bytes), 'positions').map((position) => ({
+    group: textAt(position, 'group'),
+    partition: kinds.readNumber(kinds.partition, numberAt(position, 'partition')),
+    committed: numberAt(position, 'committed'),
+  }))
+}
+
+export function encodeDeletion(atMs: number): Uint8Array {
+  return encode({ atMs })
+}
+
+/** The time of day at which the topic was found deleted. */
+export function decodeDeletion(bytes: Uint8Array): number {
+  return numberAt(decode(bytes), 'atMs')
+}
+
+function topicOf(fields: JsonObject): TopicFacts {
+  const configs = objectOf(fields['configs'])
+  return {
+    name: textAt(fields, 'name'),
+    partitionCount: kinds.readNumber(kinds.partition, numberAt(fields, 'partitionCount')),
+    replicationFactor: numberAt(fields, 'replicationFactor'),
+    configs: Object.fromEntries(Object.keys(configs).map((key) => [key, textAt(configs, key)])),
+    asOf: numberAt(fields, 'asOf'),
+  }
+}
+
+function storedObjectOf(fields: JsonObject): StoredObject {
+  return {
+    name: nameIn(fields),
+    base: kinds.readNumber(kinds.offset, numberAt(fields, 'base')),
+    next: kinds.readNumber(kinds.offset, numberAt(fields, 'next')),
+    bytes: kinds.readNumber(kinds.count, numberAt(fields, 'bytes')),
+    indexBytes: kinds.readNumber(kinds.count, numberAt(fields, 'indexBytes')),
+    maxTimestampMs: numberAt(fields, 'maxTimestampMs'),
+  }
+}
+
+/** A name becomes the end of a key, and of a path where the store is a folder. */
+function nameIn(fields: JsonObject): string {
+  const name = textAt(fields, 'name')
+  if (/^\w[\w.-]*$/.test(name)) return name
+  throw new MalformedBytesError('it names something that is not beside it')
+}
+
+function encode(fields: object): Uint8Array {
+  return utf8(`${JSON.stringify({ format, ...fields })}\n`)
+}
+
+function decode(bytes: Uint8Array): JsonObject {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(textOf(bytes))
+  } catch {
+    throw new MalformedBytesError('it is not JSON')
+  }
+  const fields = objectOf(parsed)
+  const found = numberAt(fields, 'format')
+  if (found === format) return fields
+  throw new MalformedBytesError(`it has format ${found}, and this version reads format ${format}`)
+}
+
+function objectOf(value: unknown): JsonObject {
+  if (typeof value === 'object' && value !== null) return value as JsonObject
+  throw new MalformedBytesError('an object is missing in it')
+}
+
+function listAt(fields: JsonObject, key: string): readonly JsonObject[] {
+  const value = fields[key]
+  if (Array.isArray(value)) return value.map(objectOf)
+  throw new MalformedBytesError(`its ${key} is no list`)
+}
+
+function numberAt(fields: JsonObject, key: string): number {
+  const value = fields[key]
+  if (typeof value === 'number') return value
+  throw new MalformedBytesError(`its ${key} is no number`)
+}
+
+function textAt(fields: JsonObject, key: string): string {
+  const value = fields[key]
+  if (typeof value === 'string') return value
+  throw new MalformedBytesError(`its ${key} is no text`)
+}

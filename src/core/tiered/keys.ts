@@ -1,0 +1,41 @@
+/**
+ * Names everything in a bucket. Topics go by id, so a topic that is made anew or restored never meets the objects of another.
+ *
+ *   CLUSTER/TOPIC/PARTITION/manifest.json             the only key that is written conditionally again and again
+ *   CLUSTER/TOPIC/PARTITION/OFFSET-EPOCH-UUID.KIND    written once, by the leader of that epoch
+ *   CLUSTER/TOPIC/groups/N.json                       positions of the groups in partition N of __consumer_offsets
+ *   CLUSTER/TOPIC/deleted.json                        when the topic was found deleted
+ */
+import { type Epoch, type Offset } from '../../base/id.ts'
+
+/** A topic in a bucket. */
+export interface TopicPlace {
+  readonly clusterId: string
+  readonly topicId: string
+}
+
+export const manifestName = 'manifest.json'
+export const deletedName = 'deleted.json'
+export const groupsFolder = 'groups/'
+
+export function topicPrefix({ clusterId, topicId }: TopicPlace): string {
+  return `${clusterId}/${topicId}/`
+}
+
+export function partitionPrefix(topic: TopicPlace, partition: number): string {
+  return `${topicPrefix(topic)}${partition}/`
+}
+
+/** `records`: batches and their index. `page`: old entries of a manifest. `aside`: a whole manifest from before a loss. */
+export function objectName(
+  kind: 'records' | 'page' | 'aside',
+  of: { readonly base: Offset; readonly leaderEpoch: Epoch; readonly uuid: string },
+): string {
+  return `${String(of.base).padStart(16, '0')}-${of.leaderEpoch}-${of.uuid}.${kind}`
+}
+
+/** The epoch of the leader that wrote an object; undefined for a name that `objectName` did not make. */
+export function writerEpoch(name: string): number | undefined {
+  const [, epoch] = /^\d{16}-(\d+)-[\w-]{22}\.(?:records|page|aside)$/.exec(name) ?? []
+  return epoch === undefined ? undefined : Number(epoch)
+}

@@ -1,0 +1,119 @@
+/**
+ * The index at the end of each object of records. With it alone the object can be searched, checked and shown to readers of committed
+ * records, and a replica learns the producers whose records it never had.
+ *
+ *   object: block | block | … | index            a block is whole batches, as they were in the log
+ *   index: format u8 | blocks | epochs | aborted | producers | CRC32C of all this u32; a list has its count before it, a varint
+ *   block: next offset i64 | bytes i32 | greatest timestamp i64 | CRC32C u32      epoch: epoch i32 | first offset i64
+ *   aborted: producer i64 | first i64 | marker i64                                producers: bytes of `producer-snapshot.ts`
+ */
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
+import { uint32At } from '../../base/fields.ts'
+import { epoch, offset, type Offset } from '../../base/id.ts'
+import {
+  baseOffset,
+  forEachBatch,
+  leaderEpoch,
+  maxTimestampMs,
+  nextOffset,
+} from '../record/batch-header.ts'
+import { type EpochEntry } from '../record/epoch-history.ts'
+import { type RetainedSegment } from '../replica/segment-plan.ts'
+import { type AbortedRange } from '../replica/transactions.ts'
+
+/** The part of an object that is read and checked at once. */
+export interface Block extends RetainedSegment {
+  /** Where it lies in the object. */
+  readonly position: number
+  readonly crc: number
+}
+
+export interface ObjectIndex {
+  readonly blocks: readonly Block[]
+  readonly epochs: readonly EpochEntry[]
+  /** Aborted transactions with records in the object. Their markers may lie beyond it. */
+  readonly aborted: readonly AbortedRange[]
+  /** The producers at the end of the last block. */
+  readonly producers: Uint8Array
+}
+
+const format = 1
+const crcBytes = 4
+
+/** The blocks and epochs of runs of whole batches that follow each other from `base` on. */
+export function describeBlocks(
+  base: Offset,
+  runs: readonly Uint8Array[],
+): Pick<ObjectIndex, 'blocks' | 'epochs'> {
+  const blocks: Block[] = []
+  const epochs: EpochEntry[] = []
+  for (const run of runs) {
+    const place = placeAfter(blocks, base)
+    let next = place.base
+    let greatestMs = -1
+    forEachBatch(run, (at) => {
+      if (epochs.at(-1)?.epoch !== leaderEpoch(run, at))
+        epochs.push({ epoch: leaderEpoch(run, at), startOffset: baseOffset(run, at) })
+      greatestMs = Math.max(greatestMs, maxTimestampMs(run, at))
+      next = nextOffset(run, at)
+    })
+    // A producer may claim any time, and the index has room for whole numbers up to 2^53.
+    const claimedMs = Math.min(greatestMs, Number.MAX_SAFE_INTEGER)
+    blocks.push({ ...place, next, bytes: run.length, maxTimestampMs: claimedMs, crc: crc32c(run) })
+  }
+  return { blocks, epochs }
+}
+
+export function encodeIndex({ blocks, epochs, aborted, producers }: ObjectIndex): Uint8Array {
+  const writer = new ByteWriter().uint8(format).varint(blocks.length)
+  for (const block of blocks)
+    writer.int64(block.next).int32(block.bytes).int64(block.maxTimestampMs).uint32(block.crc)
+  writer.varint(epochs.length)
+  for (const entry of epochs) writer.int32(entry.epoch).int64(entry.startOffset)
+  writer.varint(aborted.length)
+  for (const range of aborted) writer.int64(range.producerId).int64(range.first).int64(range.last)
+  const body = writer.varint(producers.length).bytes(producers).finish()
+  return new ByteWriter(body.length + crcBytes).bytes(body).uint32(crc32c(body)).finish()
+}
+
+/** The index of the object that begins at `base`. Throws `MalformedBytesError`. */
+export function decodeIndex(bytes: Uint8Array, base: Offset): ObjectIndex {
+  const body = bytes.subarray(0, -crcBytes)
+  if (body.length === 0 || crc32c(body) !== uint32At(bytes, body.length))
+    throw new MalformedBytesError('its index has a wrong checksum')
+  const reader = new ByteReader(body)
+  if (reader.uint8() !== format) throw new MalformedBytesError('a newer version wrote it')
+  const blocks: Block[] = []
+  for (let left = reader.count(24); left > 0; left--)
+    blocks.push({
+      ...placeAfter(blocks, base),
+      next: offset(reader.int64()),
+      bytes: reader.int32(),
+      maxTimestampMs: reader.int64(),
+      crc: reader.uint32(),
+    })
+  const epochs = Array.from({ length: reader.count(12) }, () => ({
+    epoch: epoch(reader.int32()),
+    startOffset: offset(reader.int64()),
+  }))
+  const aborted = Array.from({ length: reader.count(24) }, () => ({
+    producerId: reader.int64(),
+    first: offset(reader.int64()),
+    last: offset(reader.int64()),
+  }))
+  return { blocks, epochs, aborted, producers: reader.bytes(reader.count(1)) }
+}
+
+/** The bytes of a block, if they are those that were uploaded; else throws `MalformedBytesError`. */
+export function checkedBlock(bytes: Uint8Array, block: Block): Uint8Array {
+  if (bytes.length === block.bytes && crc32c(bytes) === block.crc) return bytes
+  throw new MalformedBytesError(`offsets ${block.base} to ${block.next - 1} have a wrong checksum`)
+}
+
+function placeAfter(blocks: readonly Block[], base: Offset): Pick<Block, 'base' | 'position'> {
+  const last = blocks.at(-1)
+  return last === undefined
+    ? { base, position: 0 }
+    : { base: last.next, position: last.position + last.bytes }
+}

@@ -1,0 +1,196 @@
+/**
+ * A folder of this machine as an object store, for several processes at once: a key is a path. An object is written as a draft, synced, and
+ * renamed into its place, so it is there as a whole or not at all. Conditional writes of a key take turns by a lock on a folder of their own.
+ */
+import { createHash, randomUUID } from 'node:crypto'
+import fs from 'node:fs/promises'
+import path from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { StorageFault } from '../../engine/ports/fault.ts'
+import { type DirectoryLock } from '../../engine/ports/file-store.ts'
+import {
+  type ByteRange,
+  type ObjectStore,
+  ObjectStoreFault,
+  type Versioned,
+} from '../../engine/ports/object-store.ts'
+import { lockDirectory } from '../system/directory-lock.ts'
+import { systemCodeOf } from '../system/file-fault.ts'
+import { systemFileStore } from '../system/system-file-store.ts'
+
+/** Holds drafts and locks. No key begins with a dot. */
+const ownFolder = '.sluice'
+/** A draft that is so old was left by a process that died. */
+const draftMsMax = 3_600_000
+const lockPauseMs = 2
+
+export class FolderStore implements ObjectStore {
+  readonly url: string
+  readonly #root: string
+  readonly #files = systemFileStore()
+  #tidiedAtMs = -Infinity
+
+  constructor(url: string, root: string) {
+    this.url = url
+    this.#root = path.resolve(root)
+  }
+
+  async get(key: string): Promise<Versioned | undefined> {
+    const bytes = await this.#try(`reading ${key}`, async () =>
+      orAbsent(fs.readFile(this.#pathOf(key))),
+    )
+    return bytes && { bytes, version: versionOf(bytes) }
+  }
+
+  async read(key: string, { position, length }: ByteRange): Promise<Uint8Array | undefined> {
+    return this.#try(`reading ${key}`, async () => {
+      const file = await orAbsent(this.#files.open(this.#pathOf(key), { mode: 'read' }))
+      if (file === undefined) return undefined
+      try {
+        const bytes = await file.read(position, length)
+        if (bytes.length === length) return bytes
+      } finally {
+        await file.close()
+      }
+      throw new StorageFault('corrupt', `it ends before byte ${position + length}`)
+    })
+  }
+
+  async put(key: string, slices: readonly Uint8Array[]): Promise<void> {
+    await this.#try(`writing ${key}`, async () => this.#write(key, slices))
+  }
+
+  async swap(
+    key: string,
+    { bytes, version }: { readonly bytes: Uint8Array; readonly version: string | undefined },
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    return this.#try(`writing ${key}`, async () => {
+      const lock = await this.#lock(key, signal)
+      try {
+        if ((await this.get(key))?.version !== version) return undefined
+        await this.#write(key, [bytes])
+        return versionOf(bytes)
+      } finally {
+        await lock.release()
+      }
+    })
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.#try(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
+    // A prefix without keys does not exist. A write into such a folder makes it again.
+    for (let folder = path.posix.dirname(key); folder !== '.'; folder = path.posix.dirname(folder))
+      if (
+        !(await fs.rmdir(this.#pathOf(folder)).then(
+          () => true,
+          () => false,
+        ))
+      )
+        return
+  }
+
+  async list(prefix: string): Promise<readonly string[]> {
+    const entries = await this.#try(`listing /${prefix}`, async () =>
+      orAbsent(fs.readdir(this.#pathOf(prefix), { withFileTypes: true })),
+    )
+    return (entries ?? [])
+      .filter(({ name }) => !name.startsWith('.'))
+      .map((entry) => (entry.isDirectory() ? `${entry.name}/` : entry.name))
+      .toSorted()
+  }
+
+  async #write(key: string, slices: readonly Uint8Array[]): Promise<void> {
+    const drafts = path.join(this.#root, ownFolder, 'drafts')
+    const [draft, target] = [path.join(drafts, randomUUID()), this.#pathOf(key)]
+    await this.#files.makeDirectory(drafts)
+    await this.#tidy(drafts)
+    try {
+      const file = await this.#files.open(draft, { mode: 'create' })
+      try {
+        await file.write(0, slices)
+        await file.sync()
+      } finally {
+        await file.close()
+      }
+      await this.#place(draft, target)
+    } catch (cause) {
+      await fs.rm(draft, { force: true })
+      throw cause
+    }
+  }
+
+  async #place(draft: string, target: string): Promise<void> {
+    const folder = path.dirname(target)
+    // `remove` may take the empty folder away in between.
+    for (let triesLeft = 3; ; triesLeft--)
+      try {
+        await this.#files.makeDirectory(folder)
+        await this.#files.rename(draft, target)
+        break
+      } catch (cause) {
+        if (!isAbsent(cause) || triesLeft === 0) throw cause
+      }
+    await this.#files.syncDirectory(folder)
+  }
+
+  async #tidy(drafts: string): Promise<void> {
+    if (performance.now() - this.#tidiedAtMs < draftMsMax) return
+    this.#tidiedAtMs = performance.now()
+    for (const name of await fs.readdir(drafts)) {
+      const found = await orAbsent(fs.stat(path.join(drafts, name)))
+      if (found !== undefined && Date.now() - found.mtimeMs > draftMsMax)
+        await fs.rm(path.join(drafts, name), { force: true })
+    }
+  }
+
+  /** Keys share 256 locks, so that locks need not be cleared away. */
+  async #lock(key: string, signal: AbortSignal): Promise<DirectoryLock> {
+    const name = versionOf(Buffer.from(key)).slice(0, 2)
+    const folder = path.join(this.#root, ownFolder, 'locks', name)
+    await this.#files.makeDirectory(folder)
+    for (;;)
+      try {
+        return await lockDirectory(folder)
+      } catch (cause) {
+        if (!(cause instanceof StorageFault) || cause.code !== 'locked' || signal.aborted)
+          throw cause
+        await delay(lockPauseMs)
+      }
+  }
+
+  #pathOf(key: string): string {
+    return path.join(this.#root, key)
+  }
+
+  async #try<T>(what: string, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (cause) {
+      if (
+        !(cause instanceof Error) ||
+        systemCodeOf(cause) === '' ||
+        cause instanceof ObjectStoreFault
+      )
+        throw cause
+      throw new ObjectStoreFault(`${what} in ${this.url} failed: ${cause.message}`)
+    }
+  }
+}
+
+function versionOf(bytes: Uint8Array): string {
+  return createHash('sha256').update(bytes).digest('hex')
+}
+
+function isAbsent(cause: unknown): boolean {
+  return ['ENOENT', 'not-found'].includes(systemCodeOf(cause))
+}
+
+async function orAbsent<T>(work: Promise<T>): Promise<T | undefined> {
+  try {
+    return await work
+  } catch (cause) {
+    if (isAbsent(cause)) return undefined
+    throw cause
+  }
+}

@@ -1,0 +1,208 @@
+/**
+ * A bucket of S3, or of a store that speaks it, through Amazon's SDK. The SDK finds the login as it does for every program: variables, files, the
+ * role of a pod or a machine. It tries nothing again here, since a conditional write that is repeated would be refused by its own first try.
+ */
+import { Readable } from 'node:stream'
+import { crc32c } from '../../base/crc32c.ts'
+import {
+  type ByteRange,
+  type ObjectStore,
+  ObjectStoreFault,
+  type Versioned,
+} from '../../engine/ports/object-store.ts'
+import { optionalModule } from '../system/optional-module.ts'
+
+export interface S3Address {
+  readonly url: string
+  readonly endpoint: string
+  readonly region: string
+  readonly bucket: string
+  /** Empty, or ends in `/`. */
+  readonly prefix: string
+}
+
+type Call<T> = (input: object, options: { readonly abortSignal: AbortSignal }) => Promise<T>
+
+/** The part of the SDK that is used. Its own declarations would double the time that the compiler takes. */
+interface S3Client {
+  readonly getObject: Call<{
+    readonly Body: AsyncIterable<Uint8Array> & { readonly destroy: () => void }
+    readonly ContentLength?: number
+    readonly ETag?: string
+  }>
+  readonly putObject: Call<{ readonly ETag?: string }>
+  readonly deleteObject: Call<unknown>
+  readonly listObjectsV2: Call<{
+    readonly Contents?: readonly { readonly Key: string }[]
+    readonly CommonPrefixes?: readonly { readonly Prefix: string }[]
+    readonly NextContinuationToken?: string
+  }>
+}
+
+const packageName = '@aws-sdk/client-s3'
+
+/** By the name of an error: what to do about it. */
+const advice: Readonly<Record<string, string>> = {
+  CredentialsProviderError: 'give the node a role, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+  InvalidAccessKeyId: 'check AWS_ACCESS_KEY_ID',
+  SignatureDoesNotMatch: 'check AWS_SECRET_ACCESS_KEY',
+  AccessDenied: 'the login needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket',
+  NoSuchBucket: 'make the bucket first',
+  PermanentRedirect: 'the bucket is in another region',
+  AuthorizationHeaderMalformed: 'the bucket may be in another region',
+}
+
+export class S3Store implements ObjectStore {
+  readonly url: string
+  readonly #address: S3Address
+  readonly #client: S3Client
+
+  private constructor(address: S3Address, client: S3Client) {
+    this.url = address.url
+    this.#address = address
+    this.#client = client
+  }
+
+  /** Rejects with an `ObjectStoreFault` of the code `unfit` when the SDK is not installed. */
+  static async open(address: S3Address): Promise<S3Store> {
+    const sdk = (await optionalModule(packageName)) as
+      | { readonly S3: new (options: object) => S3Client }
+      | undefined
+    if (sdk === undefined)
+      throw new ObjectStoreFault(
+        `${address.url} needs the optional package ${packageName}: install Sluice without --omit=optional`,
+        'unfit',
+      )
+    const { endpoint } = address
+    const regions = [address.region, process.env['AWS_REGION'], process.env['AWS_DEFAULT_REGION']]
+    const nothing = (): void => undefined
+    const client = new sdk.S3({
+      region: regions.find((region) => region !== undefined && region !== '') ?? 'us-east-1',
+      ...(endpoint !== '' && { endpoint, forcePathStyle: true }),
+      maxAttempts: 1,
+      // Checksums are ours: the SDK's would frame bodies in a way that many stores do not take.
+      requestChecksumCalculation: 'WHEN_REQUIRED',
+      responseChecksumValidation: 'WHEN_REQUIRED',
+      // Without it the SDK writes to the console, between the node's lines of JSON.
+      logger: { trace: nothing, debug: nothing, info: nothing, warn: nothing, error: nothing },
+    })
+    return new S3Store(address, client)
+  }
+
+  async get(key: string, signal: AbortSignal): Promise<Versioned | undefined> {
+    return this.#download(key, undefined, signal)
+  }
+
+  async read(key: string, range: ByteRange, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return (await this.#download(key, range, signal))?.bytes
+  }
+
+  async put(key: string, slices: readonly Uint8Array[], abortSignal: AbortSignal): Promise<void> {
+    const input = {
+      ...this.#placeOf(key),
+      // Of a stream the SDK takes no SHA-256, which would hold up the event loop for 20 ms and more.
+      Body: Readable.from(slices),
+      ContentLength: slices.reduce((sum, { length }) => sum + length, 0),
+      ChecksumCRC32C: checksumOf(slices),
+    }
+    await this.#try(`writing ${key}`, [], async () =>
+      this.#client.putObject(input, { abortSignal }),
+    )
+  }
+
+  async swap(
+    key: string,
+    { bytes, version }: { readonly bytes: Uint8Array; readonly version: string | undefined },
+    abortSignal: AbortSignal,
+  ): Promise<string | undefined> {
+    const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version }
+    const input = { ...this.#placeOf(key), ...condition, Body: bytes }
+    return this.#try(`writing ${key}`, ['PreconditionFailed', 'NoSuchKey'], async () =>
+      tagOf(await this.#client.putObject(input, { abortSignal })),
+    )
+  }
+
+  async remove(key: string, abortSignal: AbortSignal): Promise<void> {
+    await this.#try(`removing ${key}`, ['NoSuchKey'], async () =>
+      this.#client.deleteObject(this.#placeOf(key), { abortSignal }),
+    )
+  }
+
+  async list(prefix: string, abortSignal: AbortSignal): Promise<readonly string[]> {
+    const { Bucket, Key: Prefix } = this.#placeOf(prefix)
+    const keys: string[] = []
+    let token: string | undefined
+    do {
+      const input = { Bucket, Prefix, Delimiter: '/', ContinuationToken: token }
+      const page = await this.#try(`listing /${prefix}`, [], async () =>
+        this.#client.listObjectsV2(input, { abortSignal }),
+      )
+      keys.push(...(page?.Contents ?? []).map((object) => object.Key))
+      keys.push(...(page?.CommonPrefixes ?? []).map((folder) => folder.Prefix))
+      token = page?.NextContinuationToken
+    } while (token !== undefined && token !== '')
+    // Consoles make an empty object with the name of each folder.
+    return keys
+      .map((key) => key.slice(Prefix.length))
+      .filter((name) => name !== '')
+      .toSorted()
+  }
+
+  async #download(
+    key: string,
+    range: ByteRange | undefined,
+    abortSignal: AbortSignal,
+  ): Promise<Versioned | undefined> {
+    const Range = range && `bytes=${range.position}-${range.position + range.length - 1}`
+    return this.#try(`reading ${key}`, ['NoSuchKey'], async () => {
+      const answer = await this.#client.getObject({ ...this.#placeOf(key), Range }, { abortSignal })
+      const length = range?.length ?? answer.ContentLength
+      const chunks: Uint8Array[] = []
+      let count = 0
+      for await (const chunk of answer.Body) {
+        count += chunk.length
+        // A store that passes over the range sends the whole object.
+        if (count > (length ?? Infinity)) break
+        chunks.push(chunk)
+      }
+      if (count !== (length ?? count)) throw new Error(`other than the ${length ?? 0} bytes came`)
+      return { bytes: Buffer.concat(chunks), version: tagOf(answer) }
+    })
+  }
+
+  #placeOf(key: string): { readonly Bucket: string; readonly Key: string } {
+    return { Bucket: this.#address.bucket, Key: this.#address.prefix + key }
+  }
+
+  /** Undefined after an error with one of the `expected` names. */
+  async #try<T>(
+    what: string,
+    expected: readonly string[],
+    work: () => Promise<T>,
+  ): Promise<T | undefined> {
+    try {
+      return await work()
+    } catch (cause) {
+      const { name, message } = cause instanceof Error ? cause : new Error(String(cause))
+      if (expected.includes(name)) return undefined
+      if (name === 'NotImplemented')
+        throw new ObjectStoreFault(`${this.url} lacks what ${what} needs: ${message}`, 'unfit')
+      const said = message.replace(/\.$/, '')
+      const why = name === 'Error' ? said : `${name}, ${said}`
+      const next = advice[name] === undefined ? '' : `: ${advice[name]}`
+      throw new ObjectStoreFault(`${what} in ${this.url} failed (${why})${next}`)
+    }
+  }
+}
+
+function tagOf({ ETag }: { readonly ETag?: string }): string {
+  if (ETag === undefined) throw new Error('the answer has no ETag')
+  return ETag
+}
+
+/** The store refuses an object whose bytes do not match it. */
+function checksumOf(slices: readonly Uint8Array[]): string {
+  const bytes = Buffer.alloc(4)
+  bytes.writeUInt32BE(slices.reduce((crc, slice) => crc32c(slice, crc), 0))
+  return bytes.toString('base64')
+}

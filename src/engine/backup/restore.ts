@@ -1,0 +1,223 @@
+/**
+ * Restores one topic of a backup into a cluster, as a client of both. The topic's own setting `remote.restore.from` says how far that has come,
+ * and keeps producers out meanwhile. So a restore that was ended anywhere goes on when it is run again:
+ *
+ *   no topic ──create──▶ CLUSTER/TOPIC ──copy all──▶ CLUSTER/TOPIC/copied ──end each partition, commit positions──▶ no setting
+ *
+ * Ending a partition takes offsets. So nothing is copied after the second step, though the backup of a living cluster may have grown by then.
+ */
+import { offset, partitionIndex, type Offset, type TopicId } from '../../base/id.ts'
+import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
+import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
+import { restoreKey } from '../../core/config/remote-settings.ts'
+import { countMachines } from '../../core/metadata/machines.ts'
+import { encodeGap } from '../../core/record/producer-reset.ts'
+import { type StoredPosition } from '../../core/tiered/documents.ts'
+import { endOf } from '../../core/tiered/manifest.ts'
+import { type Admin } from '../client/admin.ts'
+import { askLeaders, untilAnswered } from '../client/ask-leaders.ts'
+import { type ClusterView } from '../client/cluster-view.ts'
+import { CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { SluiceError } from '../client/errors.ts'
+import { type Deadline } from '../client/waiting.ts'
+import { mapBounded } from '../runtime/gate.ts'
+import { type Backups, type TopicBackup } from './backups.ts'
+
+export interface RestoreOptions {
+  /** Default: the name that it had. */
+  readonly name?: string
+  /** Default: as it was, or the number of machines if they are fewer. */
+  readonly replicationFactor?: number
+  /** Laid over the settings that it had. */
+  readonly config?: Readonly<Record<string, string>>
+  /** How long one step may be tried. */
+  readonly timeoutMs: number
+  /** Called with the bytes of each run of batches that the cluster has taken. */
+  readonly onCopied?: (bytes: number) => void
+}
+
+export interface RestoredTopic {
+  readonly name: string
+  /** The offsets that came from the backup. */
+  readonly partitions: readonly { readonly start: Offset; readonly end: Offset }[]
+  readonly groups: readonly string[]
+  /** Groups whose positions the cluster did not take, each with the reason. */
+  readonly groupsLeftOut: readonly { readonly group: string; readonly reason: string }[]
+}
+
+/** The part of a client that a restore uses. */
+export interface RestoringClient {
+  readonly admin: Admin
+  readonly connection: () => ClusterView
+}
+
+const partitionsTogetherMax = 4
+const attemptMsMax = 10_000
+/** Settings that name brokers of the old cluster. */
+const leftBehind = /\.throttled\.replicas$/
+
+/** Rejects with `SluiceError` or `ObjectStoreFault`; with `TOPIC_ALREADY_EXISTS` when a topic of the name is not this restore's. */
+export async function restoreTopic(
+  client: RestoringClient,
+  from: { readonly backups: Backups; readonly backup: TopicBackup },
+  options: RestoreOptions,
+): Promise<RestoredTopic> {
+  const cluster = client.connection()
+  const name = options.name ?? from.backup.facts.name
+  cluster.use(name)
+  try {
+    return await new Restore({ ...from, admin: client.admin, cluster, name, options }).run()
+  } finally {
+    cluster.release(name)
+  }
+}
+
+interface RestoreParts {
+  readonly backups: Backups
+  readonly backup: TopicBackup
+  readonly admin: Admin
+  readonly cluster: ClusterView
+  readonly name: string
+  readonly options: RestoreOptions
+}
+
+class Restore {
+  readonly #parts: RestoreParts
+  readonly #source: string
+
+  constructor(parts: RestoreParts) {
+    this.#parts = parts
+    this.#source = `${parts.backup.clusterId}/${parts.backup.topicId}`
+  }
+
+  async run(): Promise<RestoredTopic> {
+    const { admin, backups, backup, name } = this.#parts
+    const resource = { type: 'topic', name } as const
+    const copied = `${this.#source}/copied`
+    // Read first: later ones may lie beyond what is copied.
+    const positions = await backups.positions(backup)
+    await this.#create()
+    const mark = (await admin.describeConfig(resource)).find(({ key }) => key === restoreKey)?.value
+    if (mark !== this.#source && mark !== copied)
+      throw new SluiceError(
+        'TOPIC_ALREADY_EXISTS',
+        `Topic ${name} exists, and a restore writes over nothing: delete it, or restore under another name with --as`,
+      )
+    const { id, partitions: described } = await admin.describeTopic(name)
+    const indexes = described.map(({ partition }) => partition)
+    if (mark !== copied) {
+      await mapBounded(partitionsTogetherMax, indexes, async (index) => this.#copy(index))
+      await admin.alterConfig(resource, { [restoreKey]: copied })
+    }
+    const partitions = await mapBounded(partitionsTogetherMax, indexes, async (index) =>
+      this.#end(index),
+    )
+    const groups = await this.#commitAll(id, positions, partitions)
+    await admin.alterConfig(resource, { [restoreKey]: undefined })
+    return { name, partitions, ...groups }
+  }
+
+  async #create(): Promise<void> {
+    const { admin, backup, name, options } = this.#parts
+    const { facts } = backup
+    const { brokers } = await admin.describeCluster()
+    const kept = Object.entries(facts.configs).filter(([key]) => !leftBehind.test(key))
+    await admin.createTopic(name, {
+      partitions: facts.partitionCount,
+      replicationFactor:
+        options.replicationFactor ?? Math.min(facts.replicationFactor, countMachines(brokers)),
+      config: { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source },
+      ifNotExists: true,
+    })
+  }
+
+  async #copy(partition: number): Promise<void> {
+    const { backups, backup, options } = this.#parts
+    const start = backup.manifests.get(partition)?.start ?? offset(0)
+    let reached = await this.#send(partition, { reached: offset(0), records: [] })
+    const from = offset(Math.max(start, reached))
+    for await (const run of backups.batches(backup, partition, from)) {
+      reached = await this.#send(partition, { reached, records: [run] })
+      options.onCopied?.(run.length)
+    }
+    // All its records were deleted, and new ones must not get their offsets.
+    if (reached < start) await this.#send(partition, { reached, records: [encodeGap(start)] })
+  }
+
+  async #end(partition: number): Promise<RestoredTopic['partitions'][number]> {
+    const manifest = this.#parts.backup.manifests.get(partition)
+    const start = manifest?.start ?? offset(0)
+    const logEnd = await this.#send(partition, {
+      reached: offset(0),
+      records: [],
+      finalStart: start,
+    })
+    return { start, end: offset(Math.min(manifest === undefined ? 0 : endOf(manifest), logEnd)) }
+  }
+
+  /** Gives the end of the partition's log. Each request may be repeated. */
+  async #send(
+    partition: number,
+    request: Omit<RestoreRecordsRequest, 'topicId' | 'partition'>,
+  ): Promise<Offset> {
+    const { cluster, name: topic, options } = this.#parts
+    const inquiry = { topic, partition }
+    const timeoutMs = Math.min(attemptMsMax, options.timeoutMs)
+    const answers = await untilAnswered(cluster, [inquiry], this.#deadline(), async (open) => {
+      const outcomes = await askLeaders(cluster, open, {
+        onFault: 'BROKER_NOT_AVAILABLE',
+        ask: async (leader, [located]) => {
+          if (located === undefined) return { ok: true, value: [] }
+          const whole = { ...located.place, ...request }
+          const outcome = await cluster.request(leader, 'restore-records', whole, { timeoutMs })
+          return { ok: true, value: [outcome] }
+        },
+      })
+      return outcomes.map(passing)
+    })
+    return answers.get(inquiry)?.endOffset ?? request.reached
+  }
+
+  /** A position beyond the backup's end is of records that are lost: left so, the group would pass by as many new ones. */
+  async #commitAll(
+    topicId: TopicId,
+    positions: readonly StoredPosition[],
+    ranges: RestoredTopic['partitions'],
+  ): Promise<Pick<RestoredTopic, 'groups' | 'groupsLeftOut'>> {
+    const groups: string[] = []
+    const groupsLeftOut: { group: string; reason: string }[] = []
+    for (const group of [...new Set(positions.map((position) => position.group))].toSorted()) {
+      const partitions = positions.flatMap(({ group: of, partition, committed }) => {
+        const end = ranges[partition]?.end
+        if (of !== group || end === undefined || committed < 0) return []
+        const at = offset(Math.min(committed, end))
+        return [{ topicId, partition: partitionIndex(partition), offset: at, metadata: '' }]
+      })
+      const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+      const outcome = await calls.ask(
+        'commit-offsets',
+        { groupId: group, partitions },
+        this.#deadline(),
+      )
+      const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
+      if (error === undefined) groups.push(group)
+      // A caller that is no member may commit only while the group has none.
+      else if (error.code === 'UNKNOWN_MEMBER_ID')
+        groupsLeftOut.push({ group, reason: 'it has members' })
+      else throw new SluiceError(error.code, `positions of group ${group}: ${error.message}`)
+    }
+    return { groups, groupsLeftOut }
+  }
+
+  #deadline(): Deadline {
+    const { cluster, options } = this.#parts
+    return { atMs: cluster.ports.clock.nowMs() + options.timeoutMs }
+  }
+}
+
+/** An unknown outcome is worth another try here, and so is a full disk, on which uploads make room. */
+function passing<T>(outcome: Outcome<T>): Outcome<T> {
+  if (outcome.ok || isRetriable(outcome.code)) return outcome
+  const passes = outcome.code === 'UNKNOWN_OUTCOME' || outcome.code === 'STORAGE_FULL'
+  return passes ? { ...outcome, code: 'NOT_READY' } : outcome
+}

@@ -1,0 +1,55 @@
+/** Appends the records of a backup to a partition led here, and ends its restore. `engine/backup` sends them. */
+import { concatBytes } from '../../../base/bytes.ts'
+import { offset } from '../../../base/id.ts'
+import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import {
+  type RestoreRecordsRequest,
+  type RestoreRecordsResponse,
+} from '../../../core/api/restore-records.ts'
+import { checkCopied } from '../../../core/record/copied-batches.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+import { moveStart } from './delete-records.ts'
+import { notHosted } from './not-hosted.ts'
+
+export async function restoreRecords(
+  parts: BrokerParts,
+  request: RestoreRecordsRequest,
+  context: RequestContext,
+): Promise<Outcome<RestoreRecordsResponse>> {
+  const { appender, announcer, purgatory } = parts
+  const hosted = parts.partitions.find(request)
+  if (hosted === undefined) return { ok: false, ...notHosted(parts, request) }
+  const name = `${hosted.topicName}-${hosted.partition}`
+  if (!hosted.isRestoring) return refuse('POLICY_VIOLATION', `${name} is not being restored`)
+  const refusal = appender.copyRefusal(hosted)
+  const leader = hosted.state.leader()
+  if (refusal !== undefined || leader === undefined)
+    return refusal ?? refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
+  if (!purgatory.hasRoom('append')) return refuse('THROTTLED', 'too many requests wait here')
+  if (!leader.hasEnoughInSync())
+    return refuse('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)
+  const { log } = hosted
+  if (log.endOffset() < request.reached)
+    return refuse(
+      'OFFSET_OUT_OF_RANGE',
+      `${name} has lost what came after offset ${log.endOffset()}`,
+    )
+  // A copy, since the log stamps the bytes and keeps them.
+  const checked = checkCopied(concatBytes(request.records), log.endOffset())
+  if (!checked.ok) return refuse('INVALID_RECORD', `${name}: ${checked.message}`)
+  if (checked.batches.length > 0) appender.appendCopy(hosted, leader, checked.batches)
+  const copiedEnd = log.endOffset()
+  if (request.finalStart !== undefined) appender.takeOver(hosted, leader)
+  announcer.moved(hosted)
+  announcer.flush()
+  const landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
+  const isCommitted = await appender.committed(hosted, landed, context.deadlineAtMs)
+  if (!isCommitted || hosted.state.leader() !== leader)
+    return refuse('UNKNOWN_OUTCOME', `${name}: appended, but not known to be kept`)
+  const start = offset(Math.min(request.finalStart ?? 0, copiedEnd))
+  const error = start > 0 ? await moveStart(parts, hosted, { start, until: context }) : undefined
+  return error === undefined
+    ? { ok: true, value: { endOffset: landed.endOffset } }
+    : { ok: false, ...error }
+}

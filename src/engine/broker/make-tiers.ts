@@ -1,0 +1,60 @@
+/** Joins the object store (`engine/tiered`) to the other parts of a broker. */
+import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { type StoreCheck } from '../tiered/store-check.ts'
+import { type TierChores, Tiers } from '../tiered/tiers.ts'
+import { type TierSurroundings } from '../tiered/tier-parts.ts'
+import { type Announcer } from '../partitions/announcer.ts'
+import { type Partitions } from '../partitions/partitions.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+import { type BrokerIdentity } from './broker-identity.ts'
+import { type ControllerLink } from './controller-link.ts'
+import { type Standing } from './standing.ts'
+
+interface TierGround extends Pick<
+  TierSurroundings,
+  'ports' | 'time' | 'viewer' | 'background' | 'storage'
+> {
+  readonly identity: BrokerIdentity
+  readonly metadata: MetadataPublisher
+  readonly partitions: Partitions
+  readonly standing: Standing
+  readonly announcer: Announcer
+}
+
+const timeoutMs = 10_000
+
+export function makeTiers(ground: TierGround, check: StoreCheck): Tiers {
+  const { ports, time, viewer, background, storage, announcer } = ground
+  const around: TierSurroundings = {
+    ports,
+    time,
+    viewer,
+    background,
+    storage,
+    clusterId: ground.identity.clusterId,
+    image: () => ground.metadata.current(),
+    hosted: () => ground.partitions.all(),
+    isServing: () => ground.standing.isServing(),
+    moved: (hosted) => {
+      announcer.moved(hosted)
+      announcer.flush()
+    },
+  }
+  return new Tiers(around, check)
+}
+
+export function tierChores(groups: GroupCoordinator, link: ControllerLink): TierChores {
+  return {
+    positions: async () => groups.positionsBySeat(Infinity, timeoutMs),
+    forget: async (key) => {
+      const resources = [{ resource: { type: 'cluster', name: '' }, changes: [{ key }] }] as const
+      try {
+        await link.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
+      } catch (cause) {
+        // While the config is there, each turn asks again.
+        if (!(cause instanceof TransportFault)) throw cause
+      }
+    },
+  }
+}

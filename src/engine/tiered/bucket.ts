@@ -1,0 +1,131 @@
+/**
+ * The object store as the rest of this folder uses it: no call outlasts its time-out or the end of its owner, whatever the store does, and
+ * bytes that cannot be decoded are a fault that names their key. Every method rejects with `ObjectStoreFault`; none tries again.
+ */
+import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type ByteRange, type ObjectStore, ObjectStoreFault } from '../ports/object-store.ts'
+
+export interface BucketOptions {
+  readonly store: ObjectStore
+  readonly clock: Clock
+  readonly timeoutMs: number
+  /** Ends all calls. */
+  readonly signal: AbortSignal
+}
+
+/** Turns bytes into a value, or throws `MalformedBytesError`. */
+type Decode<T> = (bytes: Uint8Array) => T
+
+export class Bucket {
+  readonly url: string
+  readonly #options: BucketOptions
+  readonly #store: ObjectStore
+  readonly #running = new Set<() => void>()
+
+  constructor(options: BucketOptions) {
+    this.url = options.store.url
+    this.#options = options
+    this.#store = options.store
+    options.signal.addEventListener('abort', () => {
+      for (const giveUp of [...this.#running]) giveUp()
+    })
+  }
+
+  /** A small object and its version; undefined when there is none. */
+  async get<T>(
+    key: string,
+    decode: Decode<T>,
+  ): Promise<{ readonly value: T; readonly version: string } | undefined> {
+    const found = await this.#call(`reading ${key}`, async (signal) => this.#store.get(key, signal))
+    return found && { value: this.sound(key, () => decode(found.bytes)), version: found.version }
+  }
+
+  /** An object that a manifest names, or a range of it. */
+  async read<T>(key: string, decode: Decode<T>, range?: ByteRange): Promise<T> {
+    const bytes = await this.#call(`reading ${key}`, async (signal) =>
+      range === undefined
+        ? (await this.#store.get(key, signal))?.bytes
+        : this.#store.read(key, range, signal),
+    )
+    if (bytes !== undefined) return this.sound(key, () => decode(bytes))
+    const why = 'a rule of the bucket or somebody else may have removed it'
+    throw new ObjectStoreFault(`${this.url} lacks ${key}, which its manifest names: ${why}`)
+  }
+
+  async put(key: string, slices: readonly Uint8Array[]): Promise<void> {
+    await this.#call(`writing ${key}`, async (signal) => this.#store.put(key, slices, signal))
+  }
+
+  /** See `ObjectStore.swap`. */
+  async swap(key: string, bytes: Uint8Array, version?: string): Promise<string | undefined> {
+    return this.#call(`writing ${key}`, async (signal) =>
+      this.#store.swap(key, { bytes, version }, signal),
+    )
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.#call(`removing ${key}`, async (signal) => this.#store.remove(key, signal))
+  }
+
+  /** See `ObjectStore.list`. */
+  async list(prefix: string): Promise<readonly string[]> {
+    return this.#call(`listing /${prefix}`, async (signal) => this.#store.list(prefix, signal))
+  }
+
+  /** The result of `decode`, which works on what was read under `key`. */
+  sound<T>(key: string, decode: () => T): T {
+    try {
+      return decode()
+    } catch (cause) {
+      if (!(cause instanceof MalformedBytesError)) throw cause
+      throw new ObjectStoreFault(`${key} in ${this.url} cannot be used: ${cause.message}`)
+    }
+  }
+
+  /**
+   * Tries whether the store keeps conditional writes, on a key of its own below `prefix`. Rejects with the code `unfit` when it does not:
+   * there a deposed leader could write over the manifest of the next.
+   */
+  async checkConditions(prefix: string, uuid: string): Promise<void> {
+    const key = `${prefix}${uuid}`
+    const unfit = (what: string): ObjectStoreFault =>
+      new ObjectStoreFault(
+        `${this.url} does not keep conditional writes: it ${what}. Two leaders could then write over each other's records: use a store that keeps If-Match and If-None-Match`,
+        'unfit',
+      )
+    const first = await this.swap(key, utf8('1'))
+    const isReplaced = (await this.swap(key, utf8('2'))) !== undefined
+    const second =
+      first === undefined || isReplaced ? undefined : await this.swap(key, utf8('3'), first)
+    const isStale = second !== undefined && (await this.swap(key, utf8('4'), first)) !== undefined
+    // Also the keys of earlier tries, which ended half-way.
+    for (const name of await this.list(prefix)) await this.remove(`${prefix}${name}`)
+    if (isReplaced && first !== undefined) throw unfit('wrote over an object that had to be absent')
+    if (isStale) throw unfit('wrote over an object that had changed')
+    if (second === undefined)
+      throw new ObjectStoreFault(`${this.url} refused a conditional write whose condition held`)
+  }
+
+  async #call<T>(what: string, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { clock, timeoutMs, signal } = this.#options
+    if (signal.aborted) throw new ObjectStoreFault(`${what} in ${this.url} was called off`)
+    const abort = new AbortController()
+    let giveUp = (): void => undefined
+    const givenUp = new Promise<never>((_, reject) => {
+      giveUp = () => {
+        const why = signal.aborted ? 'was called off' : `got no answer in ${timeoutMs} ms`
+        reject(new ObjectStoreFault(`${what} in ${this.url} ${why}`))
+        abort.abort()
+      }
+    })
+    const timer = clock.after(timeoutMs, giveUp)
+    this.#running.add(giveUp)
+    try {
+      return await Promise.race([givenUp, call(abort.signal)])
+    } finally {
+      timer.cancel()
+      this.#running.delete(giveUp)
+    }
+  }
+}

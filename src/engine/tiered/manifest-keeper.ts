@@ -1,0 +1,159 @@
+/**
+ * Keeps a replica's copy of its partition's manifest, and changes the manifest while the replica leads, one change at a time.
+ *
+ * Invariants:
+ * - The first write of a leader is its claim: the manifest as it found it, with its own epoch. From then on no write of an earlier leader
+ *   can succeed, since each names the version before it.
+ * - A write that was not answered may still arrive. So the leader claims anew before it does anything else, and that write fails, too.
+ */
+import { type Offset } from '../../base/id.ts'
+import { topicResource } from '../../core/config/effective-config.ts'
+import { settledReplicas } from '../../core/metadata/image/move.ts'
+import { type Leader } from '../../core/replica/leader.ts'
+import { encodeManifest } from '../../core/tiered/documents.ts'
+import { objectName } from '../../core/tiered/keys.ts'
+import { endOf, type Manifest, planClaim, type TopicFacts } from '../../core/tiered/manifest.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { Gate } from '../runtime/gate.ts'
+import { type StoredManifest, type StoredPartition } from './stored-partition.ts'
+import { type TierParts } from './tier-parts.ts'
+
+/** This broker does not lead the partition any more. */
+export class DeposedError extends Error {
+  override readonly name = 'DeposedError'
+}
+
+export class ManifestKeeper {
+  readonly #parts: TierParts
+  readonly #hosted: HostedPartition
+  readonly #stored: StoredPartition
+  readonly #changes = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  /** `leader`: the one that has read or written it; absent when a follower has read it. */
+  #copy: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
+  /** The last write, while no other was tried since. */
+  #written: (StoredManifest & { readonly leader: Leader }) | undefined
+
+  constructor(parts: TierParts, hosted: HostedPartition, stored: StoredPartition) {
+    this.#parts = parts
+    this.#hosted = hosted
+    this.#stored = stored
+  }
+
+  /** The newest manifest that this replica has seen; others may have changed it since. */
+  copy(): Manifest | undefined {
+    return this.#copy?.manifest
+  }
+
+  /** The manifest, if this replica leads and has seen it since it does. */
+  current(): Manifest | undefined {
+    const leader = this.#hosted.state.leader()
+    return leader !== undefined && this.#copy?.leader === leader ? this.#copy.manifest : undefined
+  }
+
+  /** Reads the manifest without a claim; undefined when there is none. */
+  async look(): Promise<Manifest | undefined> {
+    return this.#changes.run(async () => {
+      const manifest = (await this.#parts.errands.run(async () => this.#stored.load()))?.manifest
+      if (manifest !== undefined && this.current() === undefined) this.#copy = { manifest }
+      return manifest
+    })
+  }
+
+  /**
+   * Claims the manifest if that is due, and writes what `plan` makes of it, unless that is the same object. Gives the manifest that the bucket
+   * has then. Rejects with `ObjectStoreFault` or `DeposedError`.
+   */
+  async change(leader: Leader, plan: (manifest: Manifest) => Manifest): Promise<Manifest> {
+    return this.#changes.run(async () => {
+      const { manifest, version } = await this.#claimed(leader)
+      const planned = plan(manifest)
+      return planned === manifest
+        ? manifest
+        : (await this.#write(leader, planned, version)).manifest
+    })
+  }
+
+  /** A fresh name for an object that this leader writes. */
+  nameFor(leader: Leader, kind: Parameters<typeof objectName>[0], base: Offset): string {
+    const { leaderEpoch } = leader.registration()
+    return objectName(kind, { base, leaderEpoch, uuid: this.#parts.ports.entropy.uuid() })
+  }
+
+  /** The topic as the newest image has it. Throws `DeposedError` when it is deleted. */
+  topicFacts(leader: Leader): TopicFacts {
+    const image = this.#parts.image()
+    const topic = image.topics.get(this.#hosted.topicId)
+    if (topic === undefined) throw new DeposedError()
+    return {
+      name: topic.name,
+      partitionCount: topic.partitions.length,
+      replicationFactor: settledReplicas(leader.registration()).length,
+      configs: image.configs.get(topicResource(topic.name)) ?? {},
+      asOf: image.offset,
+    }
+  }
+
+  /** Throws `DeposedError` unless this leader still leads. */
+  assertLeads(leader: Leader): void {
+    if (this.#hosted.state.leader() !== leader || !this.#parts.isServing()) throw new DeposedError()
+  }
+
+  async #claimed(leader: Leader): Promise<StoredManifest> {
+    this.assertLeads(leader)
+    const { log } = this.#hosted
+    const written = this.#written
+    // The local start lies beyond the manifest when retention has moved it while the topic did not use the store.
+    if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
+    const found = await this.#parts.errands.run(async () => this.#stored.load())
+    this.assertLeads(leader)
+    const { leaderEpoch } = leader.registration()
+    const foundEpoch = found?.manifest.leaderEpoch ?? leaderEpoch
+    if (foundEpoch > leaderEpoch)
+      throw new ObjectStoreFault(
+        `the manifest in ${this.#stored.prefix} is of leader epoch ${foundEpoch}, and this broker leads epoch ${leaderEpoch}`,
+      )
+    const { manifest, isLoss } = planClaim(found?.manifest, {
+      leaderEpoch,
+      localStart: log.startOffset(),
+      epochStart: leader.epochStartOffset,
+      epochs: log.epochs(),
+      topic: this.topicFacts(leader),
+    })
+    // Readers need not wait for the write: a store that is full, or takes no writes, still has their records.
+    this.#copy = { manifest, leader }
+    await this.#parts.checked()
+    const aside =
+      isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
+    const setAside = [...manifest.setAside, ...aside]
+    return this.#write(leader, { ...manifest, setAside }, found?.version)
+  }
+
+  /** The bucket may be all that is left of these records, so they can be restored for as long as those of a deleted topic. */
+  async #setAside(leader: Leader, found: Manifest): Promise<Manifest['setAside'][number]> {
+    const { bucket, ports, errands } = this.#parts
+    const name = this.nameFor(leader, 'aside', found.start)
+    const bytes = encodeManifest({ ...found, pages: [] })
+    await errands.run(async () => bucket.put(this.#stored.prefix + name, [bytes]))
+    const { topicName: topic, partition } = this.#hosted
+    const reason =
+      'This leader lacks records that the object store has. They are set aside there: see sluice backup list'
+    ports.telemetry.log('warn', 'objects-set-aside', { topic, partition, to: endOf(found), reason })
+    return { name, atMs: ports.clock.wallMs() }
+  }
+
+  async #write(
+    leader: Leader,
+    manifest: Manifest,
+    version: string | undefined,
+  ): Promise<StoredManifest> {
+    const written = await this.#parts.errands.run(async () => {
+      this.assertLeads(leader)
+      this.#written = undefined
+      return this.#stored.write(manifest, version, (base) => this.nameFor(leader, 'page', base))
+    })
+    this.#written = { ...written, leader }
+    this.#copy = { manifest: written.manifest, leader }
+    return written
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Reads the records of a partition that only the object store has. A read never waits: it gives the batches that are in the cache, and has those
+ * loaded that follow, so that a later read finds them.
+ */
+import { type Offset } from '../../base/id.ts'
+import { type AbortedRange } from '../../core/replica/transactions.ts'
+import { type Manifest, objectIndexAt, type StoredObject } from '../../core/tiered/manifest.ts'
+import { type Block, type ObjectIndex } from '../../core/tiered/object-index.ts'
+import { type OldQuery, type OldRead } from '../partitions/old-records.ts'
+import { type ObjectStoreFault } from '../ports/object-store.ts'
+import { cutRun, lesser } from '../storage/log/run.ts'
+import { type StoredPartition } from './stored-partition.ts'
+import { type TierParts } from './tier-parts.ts'
+
+/** One read, while it goes from block to block. */
+interface Walk {
+  readonly query: OldQuery
+  readonly slices: Uint8Array[]
+  /** By the offset of their marker: a transaction may reach over several objects. */
+  readonly aborted: Map<Offset, AbortedRange>
+  nextOffset: Offset
+  bytes: number
+  fault?: ObjectStoreFault
+  /** Present once the answer is complete: what was asked of the cache since then. */
+  ahead?: { count: number; bytes: number }
+}
+
+const aheadCountMax = 16
+const aheadBytesMax = 16 * 1024 * 1024
+/** What an entry of the cache costs beside its bytes. Without it a million tiny objects would count as nothing. */
+const entryBytes = 4096
+
+export class OldReader {
+  readonly #parts: TierParts
+  readonly #stored: StoredPartition
+  readonly #arrived: () => void
+
+  /** `arrived` is called when a read may give more than before. */
+  constructor(parts: TierParts, stored: StoredPartition, arrived: () => void) {
+    this.#parts = parts
+    this.#stored = stored
+    this.#arrived = arrived
+  }
+
+  /** Nothing is loaded that begins at `localStart` or later. */
+  read(manifest: Manifest, localStart: Offset, query: OldQuery): OldRead {
+    const walk: Walk = { query, slices: [], aborted: new Map(), nextOffset: query.from, bytes: 0 }
+    for (let at = objectIndexAt(manifest, query.from); !isFarEnough(walk); at++) {
+      const object = manifest.objects[at]
+      if (object === undefined || object.base >= localStart) break
+      const index = this.#index(walk, object)
+      for (const block of index?.blocks ?? []) {
+        if (isFarEnough(walk) || block.base >= lesser(localStart, object.next)) break
+        if (block.next > query.from)
+          this.#block(walk, { object, block, aborted: index?.aborted ?? [] })
+      }
+    }
+    const { slices, nextOffset, bytes, fault } = walk
+    const failed = fault !== undefined && slices.length === 0 && { fault }
+    return { slices, nextOffset, bytes, aborted: [...walk.aborted.values()], ...failed }
+  }
+
+  #index(walk: Walk, object: StoredObject): ObjectIndex | undefined {
+    const { indexes, download } = this.#parts
+    const key = this.#stored.prefix + object.name
+    const { value, fault } = indexes.take({
+      key,
+      bytes: object.indexBytes + entryBytes,
+      isAhead: walk.ahead !== undefined,
+      load: async () => download(object.indexBytes, async () => this.#stored.index(object)),
+      arrived: this.#arrived,
+    })
+    if (fault !== undefined) walk.fault = fault
+    if (value === undefined) goAhead(walk, object.bytes)
+    else if (walk.ahead === undefined) indexes.finished(key)
+    return value
+  }
+
+  #block(
+    walk: Walk,
+    place: { readonly object: StoredObject; readonly block: Block } & Pick<ObjectIndex, 'aborted'>,
+  ): void {
+    const { blocks, download } = this.#parts
+    const { object, block } = place
+    const key = `${this.#stored.prefix}${object.name}@${block.position}`
+    const { value, fault } = blocks.take({
+      key,
+      bytes: block.bytes + entryBytes,
+      isAhead: walk.ahead !== undefined,
+      load: async () => download(block.bytes, async () => this.#stored.block(object, block)),
+      arrived: this.#arrived,
+    })
+    if (fault !== undefined) walk.fault = fault
+    const from = walk.nextOffset
+    const bound = {
+      upTo: lesser(walk.query.upTo, object.next),
+      bytesMax: walk.query.bytesMax - walk.bytes,
+      atLeastOne: walk.bytes === 0,
+    }
+    const cut = value && walk.ahead === undefined ? cutRun(value, from, bound) : undefined
+    if (cut !== undefined) {
+      walk.slices.push(cut.slice)
+      walk.bytes += cut.slice.length
+      walk.nextOffset = cut.next
+      for (const range of place.aborted)
+        if (range.last >= from && range.first < cut.next && !walk.aborted.has(range.last))
+          walk.aborted.set(range.last, range)
+    }
+    if (cut?.next === block.next) blocks.finished(key)
+    else goAhead(walk, block.bytes)
+  }
+}
+
+function goAhead(walk: Walk, bytes: number): void {
+  walk.ahead ??= { count: 0, bytes: 0 }
+  walk.ahead.count += 1
+  walk.ahead.bytes += bytes
+}
+
+function isFarEnough({ ahead }: Walk): boolean {
+  return ahead !== undefined && (ahead.count >= aheadCountMax || ahead.bytes >= aheadBytesMax)
+}

@@ -1,0 +1,208 @@
+/**
+ * One replica of a topic that uses the object store, as the handlers of requests see it. Its log has the records from the local start on
+ * (`log.startOffset()`), and the bucket those from the first offset on (`firstOffset()`).
+ *
+ * Invariant: a leader that has not seen the manifest yet never takes the local start for the first offset. Readers would be told that their
+ * records are gone, and pass them by.
+ */
+import { offset, type Epoch, type Offset } from '../../base/id.ts'
+import { EpochHistory, type EpochEnd } from '../../core/record/epoch-history.ts'
+import { type Leader } from '../../core/replica/leader.ts'
+import { partitionPrefix } from '../../core/tiered/keys.ts'
+import { bytesOf, endOf, notUploaded, withStart } from '../../core/tiered/manifest.ts'
+import { type TierPolicy } from '../../core/tiered/policy.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type OldQuery, type OldRead, type OldRecords } from '../partitions/old-records.ts'
+import { type TimedLog } from '../partitions/time-lookup.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { Backoff } from '../runtime/retry.ts'
+import { lesser } from '../storage/log/run.ts'
+import { DeposedError, ManifestKeeper } from './manifest-keeper.ts'
+import { OldReader } from './old-reader.ts'
+import { StoredPartition } from './stored-partition.ts'
+import { type TierParts } from './tier-parts.ts'
+import { TierUpkeep } from './tier-upkeep.ts'
+import { type SearchedManifest, WholeTimes } from './whole-times.ts'
+
+/** Why the last turn failed, and since when turns do, by the monotonic clock. */
+export interface TierProblem {
+  readonly message: string
+  readonly sinceMs: number
+}
+
+export class PartitionTier implements OldRecords {
+  readonly times: TimedLog
+  arrivalCount = 0
+  readonly #parts: TierParts
+  readonly #hosted: HostedPartition
+  readonly #keeper: ManifestKeeper
+  readonly #upkeep: TierUpkeep
+  readonly #reader: OldReader
+  readonly #backoff: Backoff
+  #policy: TierPolicy | undefined
+  #isInTurn = false
+  #dueAtMs = 0
+  /** The leader during the last turn; undefined as a follower. */
+  #leader: Leader | undefined
+  #problem: TierProblem | undefined
+  /** Whether a reader was told of the problem since it was last met. */
+  #isProblemTold = false
+
+  constructor(parts: TierParts, hosted: HostedPartition) {
+    const place = { clusterId: parts.clusterId, topicId: hosted.topicId }
+    const stored = new StoredPartition(parts.bucket, partitionPrefix(place, hosted.partition))
+    const keeper = new ManifestKeeper(parts, hosted, stored)
+    const arrived = (): void => {
+      this.#arrived()
+    }
+    this.#parts = parts
+    this.#hosted = hosted
+    this.#keeper = keeper
+    this.#upkeep = new TierUpkeep({ ...parts, partition: hosted, stored, keeper, arrived })
+    this.#reader = new OldReader(parts, stored, arrived)
+    const intervalMs = parts.viewer.settings['remote.log.manager.task.interval.ms']
+    this.#backoff = new Backoff(
+      { initialMs: 100, maxMs: Math.max(100, intervalMs) },
+      parts.ports.entropy,
+    )
+    const manifest = (): SearchedManifest => this.#manifest()
+    this.times = new WholeTimes({ log: hosted.log, stored, download: parts.download, manifest })
+  }
+
+  /** Takes the policy of the newest image. */
+  follow(policy: TierPolicy | undefined): void {
+    if (policy?.mode !== this.#policy?.mode) this.#dueAtMs = 0
+    this.#policy = policy
+  }
+
+  /** True while records below the local start are read from the bucket. */
+  isInUse(): boolean {
+    return this.#policy !== undefined && this.#policy.mode !== 'emptying'
+  }
+
+  firstOffset(): Offset {
+    const current = this.#keeper.current()
+    if (current !== undefined) return current.start
+    return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())
+  }
+
+  /** While the store is away, the copy from the time as a follower has to do. */
+  whyFirstIsUnknown(): string | undefined {
+    if (this.#keeper.current() !== undefined || this.#hosted.log.startOffset() === 0)
+      return undefined
+    this.turnIfDue()
+    const hasCopy = this.#problem !== undefined && this.#keeper.copy() !== undefined
+    return hasCopy ? undefined : this.#whyUnknown()
+  }
+
+  read(query: OldQuery): OldRead {
+    const manifest = this.#keeper.current()
+    if (manifest !== undefined)
+      return this.#reader.read(manifest, this.#hosted.log.startOffset(), query)
+    this.turnIfDue()
+    const none = { slices: [], nextOffset: query.from, bytes: 0, aborted: [] }
+    if (this.#problem === undefined || this.#isProblemTold) return none
+    this.#isProblemTold = true
+    return { ...none, fault: new ObjectStoreFault(this.#whyUnknown()) }
+  }
+
+  endOfEpoch(epoch: Epoch): EpochEnd | undefined {
+    const manifest = this.#keeper.current()
+    if (manifest === undefined) return undefined
+    const { log } = this.#hosted
+    const found = new EpochHistory(manifest.epochs).endOffsetFor(epoch, endOf(manifest))
+    const { endOffset } = found ?? { endOffset: manifest.start }
+    return { epoch: found?.epoch ?? epoch, endOffset: lesser(endOffset, log.startOffset()) }
+  }
+
+  async deleteBefore(start: Offset): Promise<string | undefined> {
+    const leader = this.#hosted.state.leader()
+    try {
+      if (leader === undefined) throw new DeposedError()
+      await this.#keeper.change(leader, (found) => withStart(found, start))
+      return undefined
+    } catch (cause) {
+      if (cause instanceof DeposedError) return 'it is not led here any more'
+      if (cause instanceof ObjectStoreFault) return cause.message
+      throw cause
+    } finally {
+      this.#upkeep.sweeper.suspect()
+    }
+  }
+
+  problem(): TierProblem | undefined {
+    return this.#policy === undefined ? undefined : this.#problem
+  }
+
+  /** Bytes in the bucket, and bytes that wait to go there; undefined unless this replica leads. */
+  sizes(): { readonly storedBytes: number; readonly waitingBytes: number } | undefined {
+    const { state, log } = this.#hosted
+    if (state.leader() === undefined || !this.isInUse()) return undefined
+    const manifest = this.#keeper.current()
+    const waiting = manifest === undefined ? log.segments() : notUploaded(manifest, log.segments())
+    return { storedBytes: bytesOf(manifest?.objects ?? []), waitingBytes: bytesOf(waiting) }
+  }
+
+  /** Begins a turn of the background work if one is due. A new leader's is due at once. */
+  turnIfDue(): void {
+    const { background, ports, isServing } = this.#parts
+    const leader = this.#hosted.state.leader()
+    const isDue = leader !== this.#leader || ports.clock.nowMs() >= this.#dueAtMs
+    if (this.#isInTurn || !isDue || !isServing()) return
+    if (leader !== this.#leader) this.#upkeep.sweeper.suspect()
+    this.#leader = leader
+    this.#isInTurn = true
+    background.spawn('object-store', async (signal) => {
+      const pauseMs = await this.#turns(leader, signal)
+      this.#dueAtMs = ports.clock.nowMs() + pauseMs
+      this.#isInTurn = false
+    })
+  }
+
+  /** Does turns while more is due at once; gives the pause until the next. */
+  async #turns(leader: Leader | undefined, signal: AbortSignal): Promise<number> {
+    const { viewer, storage } = this.#parts
+    try {
+      for (let hasMore = true; hasMore && this.#policy !== undefined && !signal.aborted;) {
+        if (leader === undefined && this.isInUse()) await this.#upkeep.follow()
+        hasMore = leader !== undefined && (await this.#upkeep.lead(leader, this.#policy))
+        this.#problem = undefined
+        this.#backoff.reset()
+      }
+      return viewer.settings['remote.log.manager.task.interval.ms']
+    } catch (cause) {
+      if (cause instanceof StorageFault) {
+        // `not-found`: records were deleted, or the log was cut, while they were read.
+        if (cause.code !== 'not-found') storage.readFailed(this.#hosted, cause)
+        if (cause.code === 'corrupt') this.#failed(cause.message)
+      } else if (cause instanceof ObjectStoreFault) this.#failed(cause.message)
+      else if (!(cause instanceof DeposedError)) throw cause
+      this.#upkeep.sweeper.suspect()
+      return this.#backoff.nextMs()
+    }
+  }
+
+  #failed(message: string): void {
+    this.#problem = { message, sinceMs: this.#problem?.sinceMs ?? this.#parts.ports.clock.nowMs() }
+    this.#isProblemTold = false
+    this.#arrived()
+  }
+
+  #arrived(): void {
+    this.arrivalCount += 1
+    this.#parts.moved(this.#hosted)
+  }
+
+  #manifest(): SearchedManifest {
+    const manifest = this.#keeper.current()
+    if (manifest !== undefined) return manifest
+    if (this.#hosted.log.startOffset() === 0) return { start: offset(0), objects: [] }
+    this.turnIfDue()
+    throw new ObjectStoreFault(this.#whyUnknown())
+  }
+
+  #whyUnknown(): string {
+    return this.#problem?.message ?? 'its manifest is being read from the object store'
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Does the background work for one replica of a topic that uses the object store, one turn at a time. A leader claims the manifest, applies
+ * retention to it, uploads, moves the local start, and sweeps. A follower keeps its copy of the manifest. Both learn the producers that they lack.
+ *
+ * Invariant: the local start moves only up to the end of a manifest that the store has acknowledged to this leader.
+ */
+import { type AgeOf, Ages } from '../../base/ages.ts'
+import { offset } from '../../base/id.ts'
+import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { EpochHistory } from '../../core/record/epoch-history.ts'
+import { type Leader } from '../../core/replica/leader.ts'
+import { planRetention } from '../../core/replica/segment-plan.ts'
+import {
+  bytesOf,
+  emptied,
+  endOf,
+  type Manifest,
+  notUploaded,
+  withObject,
+  withStart,
+  withTopic,
+} from '../../core/tiered/manifest.ts'
+import { type TierPolicy } from '../../core/tiered/policy.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { greater, lesser } from '../storage/log/run.ts'
+import { type ManifestKeeper } from './manifest-keeper.ts'
+import { type StoredPartition } from './stored-partition.ts'
+import { Sweeper } from './sweeper.ts'
+import { type TierParts } from './tier-parts.ts'
+import { Uploader } from './uploader.ts'
+
+export interface TierUpkeepParts extends TierParts {
+  readonly partition: HostedPartition
+  readonly stored: StoredPartition
+  readonly keeper: ManifestKeeper
+  /** Called when the manifest may have become known, or has changed. */
+  readonly arrived: () => void
+}
+
+export class TierUpkeep {
+  readonly sweeper: Sweeper
+  readonly #parts: TierUpkeepParts
+  readonly #uploader: Uploader
+  /** Of local segments and of the last upload; asked about in each turn. */
+  readonly #localAges = new Ages()
+  /** Of objects; asked about each `log.retention.check.interval.ms`. */
+  readonly #totalAges = new Ages()
+  #retentionAtMs = 0
+  /** The leader that has found nothing to empty. */
+  #foundNothing: Leader | undefined
+  /** The local start for which this follower has read the manifest. */
+  #lookedAt = -1
+
+  constructor(parts: TierUpkeepParts) {
+    this.#parts = parts
+    this.sweeper = new Sweeper(parts, parts.stored)
+    this.#uploader = new Uploader(parts, parts.partition, parts.stored)
+  }
+
+  /** One turn of a leader; true when the next is due at once. Rejects with `ObjectStoreFault`, `StorageFault` or `DeposedError`. */
+  async lead(leader: Leader, policy: TierPolicy): Promise<boolean> {
+    const { keeper, partition, time } = this.#parts
+    if (policy.mode === 'emptying') return this.#empty(leader)
+    this.#foundNothing = undefined
+    const wasKnown = keeper.current() !== undefined
+    let manifest = await this.#change(leader, (found) =>
+      this.#retained(withTopic(found, keeper.topicFacts(leader)), leader, policy),
+    )
+    if (!wasKnown) this.#parts.arrived()
+    await this.#learnProducers(manifest)
+    const ageOf = this.#localAges.at(time.now())
+    // First, so that a full disk gets room even if the store takes no more.
+    await this.#moveLocalStart(leader, manifest, { policy, ageOf })
+    const end = endOf(manifest)
+    if (policy.mode === 'copying' && this.#isUploadDue(manifest, ageOf))
+      manifest = await this.#upload(leader, manifest)
+    this.#localAges.sweep()
+    const hasMore = await this.#sweep(leader)
+    return (hasMore || endOf(manifest) > end) && !partition.isDropped()
+  }
+
+  /** One turn of a follower. Rejects as `lead` does. */
+  async follow(): Promise<void> {
+    const { keeper, partition } = this.#parts
+    const localStart = partition.log.startOffset()
+    const copy = keeper.copy()
+    // A log that has all its records needs nothing from the store.
+    const isBehind = localStart > (copy === undefined ? 0 : endOf(copy))
+    if (isBehind && this.#lookedAt !== localStart) await keeper.look()
+    this.#lookedAt = localStart
+    const manifest = keeper.copy()
+    if (manifest !== undefined) await this.#learnProducers(manifest)
+  }
+
+  async #empty(leader: Leader): Promise<boolean> {
+    const { keeper } = this.#parts
+    if (this.#foundNothing === leader) return false
+    if (keeper.current() === undefined && (await keeper.look()) === undefined) {
+      this.#foundNothing = leader
+      return false
+    }
+    await this.#change(leader, (found) => emptied(withTopic(found, keeper.topicFacts(leader))))
+    return this.#sweep(leader)
+  }
+
+  async #change(leader: Leader, plan: (manifest: Manifest) => Manifest): Promise<Manifest> {
+    let before: Manifest | undefined
+    const after = await this.#parts.keeper.change(leader, (found) => plan((before = found)))
+    this.sweeper.changed(before ?? after, after)
+    return after
+  }
+
+  /** The manifest without what `retention.ms` and `retention.bytes` let go, and without what was set aside long enough. */
+  #retained(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
+    const { partition: hosted, ports, time, viewer, image } = this.#parts
+    const nowMs = ports.clock.nowMs()
+    if (nowMs < this.#retentionAtMs) return manifest
+    this.#retentionAtMs = nowMs + viewer.settings['log.retention.check.interval.ms']
+    const ageOf = this.#totalAges.at(time.now())
+    const parts = [...manifest.objects, ...notUploaded(manifest, hosted.log.segments())]
+    const highWatermark = leader.highWatermark()
+    const start = planRetention(parts, { ...total, highWatermark, ageOf }) ?? manifest.start
+    const keepMs = dynamicSetting(image(), viewer, 'remote.log.keep.after.delete.ms')
+    const setAside = manifest.setAside.filter(({ name, atMs }) => ageOf(name, atMs) < keepMs)
+    this.#totalAges.sweep()
+    if (start > manifest.start) {
+      const where = { topic: hosted.topicName, partition: hosted.partition }
+      ports.telemetry.log('debug', 'log-start-due', { ...where, from: manifest.start, to: start })
+    }
+    const isSame = setAside.length === manifest.setAside.length
+    return withStart(isSame ? manifest : { ...manifest, setAside }, start)
+  }
+
+  #isUploadDue(manifest: Manifest, ageOf: AgeOf): boolean {
+    const { partition: hosted, image, viewer } = this.#parts
+    const { copiedAtMs } = manifest
+    const idleMs = copiedAtMs < 0 ? Infinity : ageOf('upload', copiedAtMs)
+    const stable = hosted.lastStableOffset()
+    if (stable <= endOf(manifest)) return false
+    const waiting = notUploaded(manifest, hosted.log.segments())
+    const [first, second] = waiting
+    const isSealed = first !== undefined && second !== undefined && first.next <= stable
+    // Behind an open transaction much may wait of which little can go.
+    const ready = stable < hosted.state.highWatermark() && !isSealed ? [] : waiting
+    return (
+      isSealed ||
+      bytesOf(ready) >= dynamicSetting(image(), viewer, 'remote.log.object.bytes') ||
+      idleMs >= dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
+    )
+  }
+
+  async #upload(leader: Leader, manifest: Manifest): Promise<Manifest> {
+    const { keeper, partition: hosted, ports, upload, image, viewer } = this.#parts
+    const name = keeper.nameFor(leader, 'records', endOf(manifest))
+    const bytes = Math.min(
+      bytesOf(notUploaded(manifest, hosted.log.segments())),
+      dynamicSetting(image(), viewer, 'remote.log.object.bytes'),
+    )
+    const uploaded = await upload(bytes, async () => {
+      keeper.assertLeads(leader)
+      return this.#uploader.upload(manifest, name)
+    })
+    if (uploaded === undefined) return manifest
+    const atMs = ports.clock.wallMs()
+    const after = await keeper.change(leader, (found) => withObject(found, { ...uploaded, atMs }))
+    if (after.objects.at(-1)?.name !== name) this.sweeper.suspect()
+    const { base: from, next: to } = uploaded.object
+    const where = { topic: hosted.topicName, partition: hosted.partition }
+    ports.telemetry.log('debug', 'records-uploaded', { ...where, from, to })
+    return after
+  }
+
+  async #moveLocalStart(
+    leader: Leader,
+    manifest: Manifest,
+    { policy, ageOf }: { readonly policy: TierPolicy; readonly ageOf: AgeOf },
+  ): Promise<void> {
+    const { keeper, partition: hosted, ports, moved } = this.#parts
+    keeper.assertLeads(leader)
+    const from = hosted.log.startOffset()
+    const highWatermark = lesser(leader.highWatermark(), endOf(manifest))
+    const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
+    const to = greater(planned ?? from, lesser(manifest.start, highWatermark))
+    if (to <= from || !(await hosted.startAt(to))) return
+    const where = { topic: hosted.topicName, partition: hosted.partition, from, to }
+    ports.telemetry.log('info', 'local-start-moved', where)
+    moved(hosted)
+  }
+
+  async #sweep(leader: Leader): Promise<boolean> {
+    const { keeper, partition } = this.#parts
+    const claimed = async (): Promise<Manifest> => keeper.change(leader, (found) => found)
+    return this.sweeper.sweep(claimed, partition.config()['file.delete.delay.ms'])
+  }
+
+  /** A replica that began at the local start has seen no record of the producers that wrote only before it. */
+  async #learnProducers({ objects, epochs }: Manifest): Promise<void> {
+    const { partition, stored, errands, ports } = this.#parts
+    const { log, producers } = partition
+    if (!producers.mayLackSome()) return
+    const object = objects.findLast(({ next }) => next <= log.endOffset())
+    if (object === undefined || object.next < log.startOffset()) return
+    const earlier = await errands.run(async () => stored.producers(object, ports.clock.nowMs()))
+    const last = offset(object.next - 1)
+    const isOfThisLog =
+      object.next === log.startOffset() ||
+      log.epochs().epochAt(last) === new EpochHistory(epochs).epochAt(last)
+    if (earlier !== undefined && isOfThisLog) await producers.learnFrom(earlier)
+  }
+}

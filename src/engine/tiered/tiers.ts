@@ -1,0 +1,232 @@
+/**
+ * The object store of one broker: finds the tier of each replica whose topic uses it, runs their background work, and says how the store
+ * does. A broker without `remote.log.storage.url` has none of this.
+ */
+import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { type ObjectStoreState } from '../../core/api/log-directories.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { bytesOf } from '../../core/tiered/manifest.ts'
+import { tierPolicy } from '../../core/tiered/policy.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { Gate } from '../runtime/gate.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { Throttle } from '../runtime/throttle.ts'
+import { Bucket } from './bucket.ts'
+import { DeletedTopics } from './deleted-topics.ts'
+import { GroupBackup, type PositionsBySeat } from './group-backup.ts'
+import { PartitionTier, type TierProblem } from './partition-tier.ts'
+import { ReadCache } from './read-cache.ts'
+import { type StoreCheck } from './store-check.ts'
+import { type TierParts, type TierSurroundings, type Transfer } from './tier-parts.ts'
+
+/** What the work for the whole broker needs beside its partitions. */
+export interface TierChores {
+  readonly positions: () => Promise<PositionsBySeat>
+  /** Asks the controller to take a config of the cluster away. */
+  readonly forget: (key: string) => Promise<void>
+}
+
+interface KnownReplica {
+  image: MetadataImage | undefined
+  config: unknown
+  tier: PartitionTier | undefined
+  /** Bytes of its log at the last look, and how fast it has grown in the last minutes. */
+  growth: { readonly atMs: number; readonly bytes: number; readonly perSecond: number } | undefined
+}
+
+/** Each upload holds its object in memory. */
+const uploadsTogetherMax = 4
+const downloadsTogetherMax = 16
+const errandsTogetherMax = 16
+const lookMsMax = 500
+const growthLookMs = 5000
+const growthMemoryMs = 300_000
+/** The part of the cache that is for indexes. */
+const indexShare = 1 / 16
+
+export class Tiers {
+  readonly #parts: TierParts
+  readonly #known = new WeakMap<HostedPartition, KnownReplica>()
+  /** Of the work for the whole broker, by its name. */
+  readonly #problems = new Map<string, TierProblem>()
+  #wasFailing = false
+
+  constructor(around: TierSurroundings, check: StoreCheck) {
+    const { ports, viewer, background } = around
+    const bucket = new Bucket({
+      store: check.store,
+      clock: ports.clock,
+      timeoutMs: viewer.settings['remote.log.request.timeout.ms'],
+      signal: background.signal,
+    })
+    const cacheBytes = viewer.settings['remote.log.cache.bytes']
+    this.#parts = {
+      ...around,
+      bucket,
+      checked: async () => check.passed(bucket),
+      errands: new Gate({ widthMax: errandsTogetherMax, queueCountMax: Infinity }),
+      upload: transfers(around, 'copy', uploadsTogetherMax),
+      download: transfers(around, 'fetch', downloadsTogetherMax),
+      indexes: new ReadCache(around, cacheBytes * indexShare),
+      blocks: new ReadCache(around, cacheBytes * (1 - indexShare)),
+    }
+  }
+
+  /** The tier of a replica; undefined when all its records are in its log. */
+  of(hosted: HostedPartition): PartitionTier | undefined {
+    const { tier } = this.#knownOf(hosted)
+    return tier?.isInUse() === true ? tier : undefined
+  }
+
+  /** Starts the background work. */
+  start({ positions, forget }: TierChores): void {
+    const { background, viewer, image, checked } = this.#parts
+    const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
+    const groups = new GroupBackup(this.#parts, positions)
+    const deleted = new DeletedTopics(this.#parts, forget)
+    const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
+    background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, lookMsMax), signal))
+    this.#repeat('store-check', checked, () => taskMs)
+    this.#repeat('group-backup', async () => groups.turn(), uploadMs)
+    this.#repeat(
+      'deleted-topics',
+      async () => deleted.turn(),
+      () => taskMs,
+    )
+  }
+
+  /** How the store does for the logs in one directory. */
+  stateOf(path: string): ObjectStoreState {
+    const { hosted, bucket, ports, blocks, indexes } = this.#parts
+    const here = [...hosted()].filter(({ log }) => log.home().path === path)
+    const known = here.map((each) => this.#knownOf(each))
+    const sizes = known.flatMap(({ tier }) => tier?.sizes() ?? [])
+    const sum = (values: readonly number[]): number =>
+      Math.round(values.reduce((all, value) => all + value, 0))
+    const problem = this.#oldestProblem()
+    return {
+      url: bucket.url,
+      storedBytes: sum(sizes.map(({ storedBytes }) => storedBytes)),
+      waitingBytes: sum(sizes.map(({ waitingBytes }) => waitingBytes)),
+      growthBytesPerSecond: sum(known.map(({ growth }) => growth?.perSecond ?? 0)),
+      cacheBytes: blocks.bytes() + indexes.bytes(),
+      ...(problem !== undefined && {
+        problem: problem.message,
+        failingMs: Math.round(ports.clock.nowMs() - problem.sinceMs),
+      }),
+    }
+  }
+
+  #knownOf(hosted: HostedPartition): KnownReplica {
+    const image = this.#parts.image()
+    const config = hosted.config()
+    let known = this.#known.get(hosted)
+    if (known === undefined) {
+      known = { image: undefined, config, tier: undefined, growth: undefined }
+      this.#known.set(hosted, known)
+    }
+    if (known.image === image && known.config === config) return known
+    known.image = image
+    known.config = config
+    // The settings of a deleted topic are gone before its replicas are, or are those of the next topic of its name.
+    if (!image.topics.has(hosted.topicId)) return known
+    const policy = tierPolicy(image, this.#parts.viewer, { name: hosted.topicName, config })
+    if (policy !== undefined) known.tier ??= new PartitionTier(this.#parts, hosted)
+    known.tier?.follow(policy)
+    return known
+  }
+
+  async #run(lookMs: number, signal: AbortSignal): Promise<void> {
+    const { ports, hosted, blocks, indexes } = this.#parts
+    while (!signal.aborted) {
+      for (const each of hosted()) {
+        const known = this.#knownOf(each)
+        known.tier?.turnIfDue()
+        if (known.tier?.isInUse() === true) measureGrowth(known, each, ports.clock.nowMs())
+      }
+      blocks.forgetIdle()
+      indexes.forgetIdle()
+      this.#tellChange()
+      await sleep(ports.clock, lookMs, signal)
+    }
+  }
+
+  /** Repeats work for the whole broker while it serves. `everyMs` is asked often, since it may change. */
+  #repeat(name: string, work: () => Promise<void>, everyMs: () => number): void {
+    const { background, ports, isServing, viewer } = this.#parts
+    const { clock } = ports
+    const lookMs = viewer.settings['remote.log.manager.task.interval.ms']
+    background.spawn(name, async (signal) => {
+      for (let doneAtMs = -Infinity; !signal.aborted;) {
+        const nowMs = clock.nowMs()
+        const isDue = isServing() && nowMs - doneAtMs >= everyMs()
+        if (isDue && (await this.#succeeds(name, work))) doneAtMs = nowMs
+        await sleep(clock, lookMs, signal)
+      }
+    })
+  }
+
+  async #succeeds(name: string, work: () => Promise<void>): Promise<boolean> {
+    const sinceMs = this.#problems.get(name)?.sinceMs ?? this.#parts.ports.clock.nowMs()
+    try {
+      await work()
+      this.#problems.delete(name)
+      return true
+    } catch (cause) {
+      if (!(cause instanceof ObjectStoreFault)) throw cause
+      this.#problems.set(name, { message: cause.message, sinceMs })
+      return false
+    }
+  }
+
+  #oldestProblem(): TierProblem | undefined {
+    let oldest: TierProblem | undefined
+    const tiers = Array.from(this.#parts.hosted(), (each) => this.#known.get(each)?.tier?.problem())
+    for (const problem of [...this.#problems.values(), ...tiers])
+      if (problem !== undefined && problem.sinceMs < (oldest?.sinceMs ?? Infinity)) oldest = problem
+    return oldest
+  }
+
+  /** One line when the store begins to fail and one when it works again, however many partitions there are. */
+  #tellChange(): void {
+    const problem = this.#oldestProblem()
+    const { telemetry } = this.#parts.ports
+    if (problem !== undefined && !this.#wasFailing)
+      telemetry.log('warn', 'object-store-failed', { reason: problem.message })
+    if (problem === undefined && this.#wasFailing) telemetry.log('info', 'object-store-works')
+    this.#wasFailing = problem !== undefined
+  }
+}
+
+/** The queue has no bound of its own: a partition has one upload at a time, and the cache bounds reads. */
+function transfers(
+  { ports, image, viewer, background }: TierSurroundings,
+  way: 'copy' | 'fetch',
+  widthMax: number,
+): Transfer {
+  const gate = new Gate({ widthMax, queueCountMax: Infinity })
+  const throttle = new Throttle(ports.clock, () => {
+    const rate = dynamicSetting(image(), viewer, `remote.log.manager.${way}.max.bytes.per.second`)
+    return rate < 0 ? Infinity : rate
+  })
+  return async (bytes, work) =>
+    gate.run(async () => {
+      await throttle.take(bytes, background.signal)
+      return work()
+    })
+}
+
+/** Follows how fast a log grows. A look at which it has shrunk tells nothing. */
+function measureGrowth(known: KnownReplica, { log }: HostedPartition, nowMs: number): void {
+  const before = known.growth
+  if (before !== undefined && nowMs - before.atMs < growthLookMs) return
+  const bytes = bytesOf(log.segments())
+  let perSecond = before?.perSecond ?? 0
+  if (before !== undefined && bytes >= before.bytes) {
+    const elapsedMs = nowMs - before.atMs
+    const weight = perSecond === 0 ? 1 : Math.min(1, elapsedMs / growthMemoryMs)
+    perSecond += weight * (((bytes - before.bytes) * 1000) / elapsedMs - perSecond)
+  }
+  known.growth = { atMs: nowMs, bytes, perSecond }
+}

@@ -1,0 +1,120 @@
+/**
+ * Finds batches by time in all of a partition: in its objects below the local start, then in its log. Objects and blocks whose greatest
+ * timestamp cannot match are passed by without a read. `TimeLookup` opens the batches.
+ *
+ * Invariant: the local start may move while a search waits, and the log then passes by records that only the store has. So such a search is
+ * made again.
+ */
+import { type Offset } from '../../base/id.ts'
+import { maxTimestampMs, nextOffset } from '../../core/record/batch-header.ts'
+import { type RetainedSegment } from '../../core/replica/segment-plan.ts'
+import { type Manifest, type StoredObject } from '../../core/tiered/manifest.ts'
+import { type Block } from '../../core/tiered/object-index.ts'
+import { type TimedLog } from '../partitions/time-lookup.ts'
+import { type GreatestQuery, type TimeQuery } from '../storage/log-query.ts'
+import { batchesOf, greater, lesser } from '../storage/log/run.ts'
+import { type StoredPartition } from './stored-partition.ts'
+import { type Transfer } from './tier-parts.ts'
+
+export type SearchedManifest = Pick<Manifest, 'start' | 'objects'>
+
+export interface WholeTimesParts {
+  readonly log: TimedLog
+  readonly stored: StoredPartition
+  readonly download: Transfer
+  /** Throws `ObjectStoreFault` while it is not known. */
+  readonly manifest: () => SearchedManifest
+}
+
+interface OffsetSpan {
+  readonly from: Offset
+  readonly upTo: Offset
+}
+
+export class WholeTimes implements TimedLog {
+  readonly #parts: WholeTimesParts
+
+  constructor(parts: WholeTimesParts) {
+    this.#parts = parts
+  }
+
+  startOffset(): Offset {
+    return this.#parts.manifest().start
+  }
+
+  async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
+    const { log, manifest } = this.#parts
+    for (let from = greater(query.from, this.startOffset()); ;) {
+      const localStart = log.startOffset()
+      const span = { from, upTo: lesser(localStart, query.upTo) }
+      const old = await this.#oldBatchAt(manifest(), span, query.timestampMs)
+      if (old !== undefined) return old
+      from = greater(from, localStart)
+      const local = await log.batchAtTime({ ...query, from })
+      if (log.startOffset() === localStart) return local
+    }
+  }
+
+  async greatestTimestampMs(query: GreatestQuery): Promise<number> {
+    const { log, manifest } = this.#parts
+    const localMs = await log.greatestTimestampMs(query)
+    // Asked afterwards: the objects then cover all that the log may have dropped meanwhile.
+    const span = { from: this.startOffset(), upTo: lesser(log.startOffset(), query.upTo) }
+    let bestMs = localMs
+    /** Whether only a look inside tells what a part adds; else its timestamp is taken. */
+    const isUnclear = (part: RetainedSegment): boolean => {
+      if (part.maxTimestampMs <= bestMs || !reachesInto(part, span)) return false
+      const isWhole = part.base >= span.from && part.next <= span.upTo
+      if (!isWhole || part.maxTimestampMs >= query.below) return true
+      bestMs = part.maxTimestampMs
+      return false
+    }
+    for (const object of manifest().objects.toReversed()) {
+      if (!isUnclear(object)) continue
+      for (const block of await this.#blocksOf(object)) {
+        if (!isUnclear(block)) continue
+        const times = (await this.#batchesIn(object, block, span)).map((one) =>
+          maxTimestampMs(one, 0),
+        )
+        bestMs = times.reduce((best, ms) => (ms < query.below ? Math.max(best, ms) : best), bestMs)
+      }
+    }
+    return bestMs
+  }
+
+  async #oldBatchAt(
+    { objects }: SearchedManifest,
+    span: OffsetSpan,
+    timestampMs: number,
+  ): Promise<Uint8Array | undefined> {
+    const mayHave = (part: RetainedSegment): boolean =>
+      part.maxTimestampMs >= timestampMs && reachesInto(part, span)
+    for (const object of objects.filter(mayHave))
+      for (const block of (await this.#blocksOf(object)).filter(mayHave)) {
+        const batches = await this.#batchesIn(object, block, span)
+        const found = batches.find((batch) => maxTimestampMs(batch, 0) >= timestampMs)
+        if (found !== undefined) return found
+      }
+    return undefined
+  }
+
+  async #blocksOf(object: StoredObject): Promise<readonly Block[]> {
+    const { download, stored } = this.#parts
+    return (await download(object.indexBytes, async () => stored.index(object))).blocks
+  }
+
+  async #batchesIn(
+    object: StoredObject,
+    block: Block,
+    { from, upTo }: OffsetSpan,
+  ): Promise<readonly Uint8Array[]> {
+    const { download, stored } = this.#parts
+    const bytes = await download(block.bytes, async () => stored.block(object, block))
+    const end = lesser(upTo, object.next)
+    return batchesOf(bytes).filter((one) => nextOffset(one, 0) > from && nextOffset(one, 0) <= end)
+  }
+}
+
+function reachesInto({ base, next }: RetainedSegment, { from, upTo }: OffsetSpan): boolean {
+  return next > from && base < upTo && from < upTo
+}

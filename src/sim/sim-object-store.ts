@@ -1,0 +1,148 @@
+/**
+ * An object store under a seed, shared by all nodes of a cluster. It keeps what S3 promises: whole objects, conditional writes, and that an
+ * answered write is seen by all. Everything else goes wrong while `faults` say so:
+ *
+ * - `refused`: 500, 503 SlowDown, 403, or 409 for a conditional write; nothing happened.
+ * - `unanswered`: it happened, and the connection broke, or a body was cut off.
+ * - `late`: the caller gets an error or gives up, and the request takes effect afterwards, even when its process is dead.
+ * - `hung`: no answer ever. `slow`: the request or its answer takes seconds.
+ * - `garbled`: a bit of a range flips on the way. S3 has checksums for whole objects only.
+ *
+ * A list is not of one moment: what is written or removed while it runs may or may not be in it. Equal bytes have equal versions, as ETags do.
+ */
+import { concatBytes } from '../base/bytes.ts'
+import { crc32c } from '../base/crc32c.ts'
+import { type Random } from '../base/random.ts'
+import { type ObjectStore, ObjectStoreFault, type Versioned } from '../engine/ports/object-store.ts'
+import { type SimProcess } from './sim-process.ts'
+import { type Timeline } from './timeline.ts'
+
+export const storeFaultKinds = ['refused', 'unanswered', 'late', 'hung', 'slow', 'garbled'] as const
+export type StoreFaultKind = (typeof storeFaultKinds)[number]
+
+export interface StoreRequest {
+  readonly operation: 'get' | 'read' | 'put' | 'swap' | 'remove' | 'list'
+  readonly key: string
+  /** The machine that sends it. */
+  readonly from: string
+}
+
+/** A key was written, or with `bytes` undefined, removed. */
+export type StoreChange = (key: string, bytes: Uint8Array | undefined) => void
+
+const url = 'sim://bucket'
+const usualMsMax = 10
+const slowMsMax = 3000
+
+export class SimObjectStore {
+  /** By key. Tests may change it, as somebody with access to the bucket could. */
+  readonly objects = new Map<string, Uint8Array>()
+  /** Says of each request what goes wrong with it, if anything. */
+  faults: (request: StoreRequest) => StoreFaultKind | undefined = () => undefined
+  /** False: it writes whatever the condition, as some stores do. */
+  keepsConditions = true
+  onChange: StoreChange = () => undefined
+  /** Requests that have not taken effect yet, and still will. */
+  pendingCount = 0
+  readonly #timeline: Timeline
+  readonly #random: Random
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline
+    this.#random = timeline.random.fork('object-store')
+  }
+
+  /** The port of one process. */
+  portOf(process: SimProcess): ObjectStore {
+    const ask = async <T>(
+      operation: StoreRequest['operation'],
+      key: string,
+      act: (isGarbled: boolean) => T | ObjectStoreFault,
+    ): Promise<T> => this.#ask(process, { operation, key, from: process.name }, act)
+    return {
+      url,
+      get: async (key) => ask('get', key, () => this.#get(key)),
+      read: async (key, { position, length }) =>
+        ask('read', key, (isGarbled) => {
+          const bytes = this.objects.get(key)?.slice(position, position + length)
+          if (bytes === undefined) return undefined
+          if (bytes.length < length) return new ObjectStoreFault(`${key} in ${url} is shorter`)
+          const at = isGarbled ? this.#random.below(length) : -1
+          if (isGarbled) bytes[at] = (bytes[at] ?? 0) ^ (1 << this.#random.below(8))
+          return bytes
+        }),
+      put: async (key, slices) => {
+        const bytes = concatBytes(slices)
+        await ask('put', key, () => this.#set(key, bytes))
+      },
+      swap: async (key, { bytes, version }) =>
+        ask('swap', key, () => {
+          if (this.keepsConditions && this.#get(key)?.version !== version) return undefined
+          return this.#set(key, bytes.slice())
+        }),
+      remove: async (key) => {
+        await ask('remove', key, () => {
+          if (this.objects.delete(key)) this.onChange(key, undefined)
+        })
+      },
+      list: async (prefix) => {
+        const before = this.#namesBelow(prefix)
+        return ask('list', prefix, () => {
+          const after = this.#namesBelow(prefix)
+          const isSeen = (name: string): boolean =>
+            (before.has(name) && after.has(name)) || this.#random.chance(0.5)
+          return [...new Set([...before, ...after])].filter(isSeen).toSorted()
+        })
+      },
+    }
+  }
+
+  async #ask<T>(
+    process: SimProcess,
+    request: StoreRequest,
+    act: (isGarbled: boolean) => T | ObjectStoreFault,
+  ): Promise<T> {
+    const fault = this.faults(request)
+    const delayMs = (isSlow: boolean): number =>
+      this.#random.next() * (isSlow ? slowMsMax : usualMsMax)
+    const failed = new ObjectStoreFault(
+      `${request.operation} of ${request.key} in ${url}: ${fault ?? ''}`,
+    )
+    return new Promise((resolve, reject) => {
+      const answer = (outcome: T | ObjectStoreFault): void => {
+        process.after(delayMs(fault === 'slow'), () => {
+          if (outcome instanceof ObjectStoreFault) reject(outcome)
+          else resolve(outcome)
+        })
+      }
+      if (fault === 'refused' || fault === 'late') answer(failed)
+      if (fault === 'refused' || fault === 'hung') return
+      this.pendingCount += 1
+      this.#timeline.after(delayMs(fault === 'slow' || fault === 'late'), () => {
+        this.pendingCount -= 1
+        const outcome = act(fault === 'garbled')
+        if (fault !== 'late') answer(fault === 'unanswered' ? failed : outcome)
+      })
+    })
+  }
+
+  #get(key: string): Versioned | undefined {
+    const bytes = this.objects.get(key)
+    return bytes && { bytes: bytes.slice(), version: versionOf(bytes) }
+  }
+
+  #set(key: string, bytes: Uint8Array): string {
+    this.objects.set(key, bytes)
+    this.onChange(key, bytes)
+    return versionOf(bytes)
+  }
+
+  #namesBelow(prefix: string): ReadonlySet<string> {
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(prefix))
+    return new Set(keys.map((key) => key.slice(prefix.length).replace(/\/.*/, '/')))
+  }
+}
+
+function versionOf(bytes: Uint8Array): string {
+  return `${bytes.length}-${crc32c(bytes)}`
+}

@@ -1,0 +1,64 @@
+/**
+ * One seed of a cluster whose topics keep old records in an object store: the faults of the cluster scenario, and those of the store. In a
+ * third of the seeds the clients work in transactions, so that aborted records are read from the store.
+ */
+import { type Random } from '../../base/random.ts'
+import { type ClusterShape, clusterShape } from '../cluster/cluster-shape.ts'
+import { clusterScenario } from '../cluster/run-cluster-seed.ts'
+import { storeFaultKinds } from '../sim-object-store.ts'
+import { transactionsShape } from '../transactions/run-transactions-seed.ts'
+import { type TransactionPlan, TransactionWork } from '../transactions/transaction-work.ts'
+import { type StorePlan, TieredWork } from './tiered-work.ts'
+
+interface TieredShape extends ClusterShape {
+  readonly store: StorePlan
+  readonly transactions?: TransactionPlan
+}
+
+/** The tiered scenario. */
+export const runTieredSeed = clusterScenario({
+  name: 'tiered',
+  shapeOf: tieredShape,
+  guests: (place, { store, transactions }) =>
+    new TieredWork(place, store, transactions && new TransactionWork(place, transactions)),
+})
+
+function tieredShape(random: Random): TieredShape {
+  const own = random.fork('tiered')
+  const between = (low: number, high: number): string => String(low + own.below(high - low))
+  const shape = own.chance(1 / 3) ? transactionsShape(random) : plainShape(random)
+  const faultKinds = storeFaultKinds.filter(() => own.chance(0.6))
+  return {
+    ...shape,
+    settings: {
+      ...shape.settings,
+      'remote.log.storage.url': 'sim://bucket',
+      'remote.log.manager.task.interval.ms': between(50, 400),
+      'remote.log.upload.interval.ms': between(100, 1500),
+      'remote.log.object.bytes': between(1024, 40_000),
+      'remote.log.cache.bytes': own.chance(0.3) ? '100000' : '10000000',
+      'remote.log.request.timeout.ms': between(500, 2500),
+      'log.retention.check.interval.ms': '200',
+    },
+    topicConfig: {
+      'remote.storage.enable': 'true',
+      'segment.bytes': '16384',
+      'segment.ms': between(100, 1000),
+      // Never more than the retention of the whole, which would be refused.
+      'local.retention.ms': between(0, 500),
+      'local.retention.bytes': own.chance(0.5) ? '0' : '-2',
+    },
+    store: {
+      faultKinds: faultKinds.length === 0 ? ['refused'] : faultKinds,
+      faultChance: [0, 0.03, 0.1, 0.25][own.below(4)] ?? 0,
+      hasOutages: own.chance(0.5),
+    },
+  }
+}
+
+/** Compacted topics stay on the brokers. */
+function plainShape(random: Random): ClusterShape {
+  const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = clusterShape(random)
+  delete shape.compaction
+  return shape
+}

@@ -1,0 +1,47 @@
+/** Looks into the simulated bucket directly, without a request and without the brokers' reader, for the rules. */
+import { present } from '../../base/assert.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { decodeManifest, decodePage, withPages } from '../../core/tiered/documents.ts'
+import { manifestName } from '../../core/tiered/keys.ts'
+import { endOf, type Manifest } from '../../core/tiered/manifest.ts'
+import { type SimObjectStore } from '../sim-object-store.ts'
+
+interface PartitionPlace {
+  readonly topicId: string
+  readonly partition: number
+}
+
+/** The manifest below a partition's prefix; undefined when there is none. Throws when it is not sound. */
+export function manifestAt({ objects }: SimObjectStore, prefix: string): Manifest | undefined {
+  const bytes = objects.get(prefix + manifestName)
+  if (bytes === undefined) return undefined
+  const own = decodeManifest(bytes)
+  const pageOf = (name: string): Uint8Array => present(objects.get(prefix + name), `page ${name}`)
+  return withPages(
+    own,
+    own.pages.flatMap(({ name }) => decodePage(pageOf(name))),
+  )
+}
+
+/** The prefix of a partition that has a manifest. */
+export function prefixOf(
+  store: SimObjectStore,
+  { topicId, partition }: PartitionPlace,
+): string | undefined {
+  const end = `/${topicId}/${partition}/${manifestName}`
+  return [...store.objects.keys()].find((key) => key.endsWith(end))?.slice(0, -manifestName.length)
+}
+
+/** All batches that a partition's manifest names; undefined when it has none. */
+export function storedBatches(
+  store: SimObjectStore,
+  place: PartitionPlace,
+): { readonly start: number; readonly end: number; readonly bytes: Uint8Array } | undefined {
+  const prefix = prefixOf(store, place)
+  const manifest = prefix === undefined ? undefined : manifestAt(store, prefix)
+  if (manifest === undefined) return undefined
+  const runs = manifest.objects.map(({ name, bytes }) =>
+    present(store.objects.get(`${prefix ?? ''}${name}`), name).subarray(0, bytes),
+  )
+  return { start: manifest.start, end: endOf(manifest), bytes: concatBytes(runs) }
+}

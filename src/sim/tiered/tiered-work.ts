@@ -1,0 +1,173 @@
+/**
+ * The object store of one seed: its faults, its rules, and readers that begin at the first offset again and again, so that they read what only
+ * the store has. Their records are judged with those of all other clients. Other guests may run inside of it.
+ */
+import { type Random } from '../../base/random.ts'
+import { asksForStore } from '../../core/tiered/policy.ts'
+import { ClusterClient } from '../../engine/client/client.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Violation } from '../checker/history.ts'
+import { partitionsOf } from '../cluster/final-state.ts'
+import { type Guests } from '../cluster/guests.ts'
+import { topicsOf, type WorkloadPlace } from '../cluster/start-workload.ts'
+import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
+import { type StoreFaultKind, type StoreRequest } from '../sim-object-store.ts'
+import { BucketRules } from './bucket-rules.ts'
+
+/** How the store of one seed fails. */
+export interface StorePlan {
+  readonly faultKinds: readonly StoreFaultKind[]
+  /** Share of requests that fail. */
+  readonly faultChance: number
+  /** Whether there are times in which all requests fail, or all of one node. */
+  readonly hasOutages: boolean
+}
+
+const lookMs = 20
+const readerStayMsMax = 2500
+const outageMsMax = 2500
+
+export class TieredWork implements Guests {
+  readonly topics: readonly WorkTopic[]
+  readonly #place: WorkloadPlace
+  readonly #plan: StorePlan
+  readonly #inner: Guests | undefined
+  readonly #rules: BucketRules
+  readonly #random: Random
+  readonly #client: ClusterClient
+  readonly #running: Promise<unknown>[] = []
+  #reader: ConsumerWork | undefined
+  /** The reader that began after the faults, and reads to the end. */
+  #lastReader: ConsumerWork | undefined
+  #outage: { readonly untilMs: number; readonly host: string | undefined } | undefined
+  #phase: 'faults' | 'finishing' | 'closed' = 'faults'
+
+  constructor(place: WorkloadPlace, plan: StorePlan, inner: Guests | undefined) {
+    const { cluster } = place
+    this.#place = place
+    this.#plan = plan
+    this.#inner = inner
+    this.topics = inner?.topics ?? []
+    this.#random = cluster.scheduler.random.fork('store-faults')
+    this.#rules = new BucketRules(cluster.objectStore)
+    cluster.objectStore.onChange = (key, bytes) => {
+      this.#rules.changed(key, bytes === undefined)
+      if (key.endsWith('.records')) place.count(bytes === undefined ? 'objects removed' : 'objects')
+    }
+    const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+  }
+
+  start(): void {
+    this.#place.cluster.objectStore.faults = (request) => this.#faultOf(request)
+    this.#inner?.start()
+    this.#running.push(this.#watch(), this.#readAgainAndAgain())
+  }
+
+  finish(): void {
+    this.#phase = 'finishing'
+    this.#inner?.finish()
+  }
+
+  missing(): string | undefined {
+    // A broken rule need not wait for what may never come.
+    if (this.#rules.violations.length > 0) return undefined
+    return this.#inner?.missing() ?? this.#unfinished()
+  }
+
+  async close(): Promise<readonly Violation[]> {
+    this.#phase = 'closed'
+    await this.#reader?.close()
+    await Promise.all(this.#running)
+    await this.#client.close()
+    if (this.#rules.violations.length > 0) return this.#rules.violations
+    return (await this.#inner?.close()) ?? []
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    return this.#inner?.counts() ?? {}
+  }
+
+  #faultOf({ operation, from }: StoreRequest): StoreFaultKind | undefined {
+    const { cluster, count } = this.#place
+    if (operation === 'read') count('ranges read')
+    if (this.#phase !== 'faults') return undefined
+    const { faultKinds, faultChance } = this.#plan
+    const outage = this.#outage
+    const isOut =
+      outage !== undefined &&
+      cluster.scheduler.nowMs() < outage.untilMs &&
+      (outage.host ?? from) === from
+    if (!isOut && !this.#random.chance(faultChance)) return undefined
+    count('store faults')
+    return faultKinds[this.#random.below(faultKinds.length)]
+  }
+
+  /** Looks at all replicas, and begins outages. */
+  async #watch(): Promise<void> {
+    const { cluster } = this.#place
+    const random = this.#random.fork('outages')
+    while (this.#phase !== 'closed') {
+      this.#lookAtReplicas()
+      if (this.#plan.hasOutages && random.chance(lookMs / (2 * outageMsMax))) {
+        const host = cluster.nodes[random.below(2 * cluster.nodes.length)]?.host
+        this.#outage = { untilMs: cluster.scheduler.nowMs() + random.next() * outageMsMax, host }
+      }
+      await sleep(cluster.clock, lookMs)
+    }
+  }
+
+  #lookAtReplicas(): void {
+    const { cluster, watch } = this.#place
+    const image = watch.image()
+    if (image === undefined) return
+    for (const node of cluster.nodes)
+      for (const hosted of cluster.partsOf(node)?.hosted() ?? [])
+        if (asksForStore(image, hosted.topicName)) this.#rules.lookAt(node.host, hosted)
+  }
+
+  async #readAgainAndAgain(): Promise<void> {
+    const { cluster, shape, history, watch } = this.#place
+    const random = this.#random.fork('readers')
+    const parts = {
+      topics: topicsOf(shape),
+      clock: cluster.clock,
+      isCompacted: false,
+      isBulky: false,
+      record: history.observe.bind(history),
+      highWatermarkOf: watch.highWatermarkOf.bind(watch),
+    }
+    for (let count = 0; this.#phase !== 'closed'; count++) {
+      const reader = new ConsumerWork(parts, `again-${count}`, this.#client)
+      this.#reader = reader
+      const reading = Promise.all(parts.topics.map(async ({ name }) => reader.run(name)))
+      if (this.#phase === 'finishing') {
+        this.#lastReader = reader
+        await reading
+        return
+      }
+      await sleep(cluster.clock, random.next() * readerStayMsMax)
+      await reader.close()
+      await reading
+    }
+  }
+
+  #unfinished(): string | undefined {
+    const { cluster, watch, history, shape } = this.#place
+    const image = watch.image()
+    if (image === undefined || cluster.objectStore.pendingCount > 0) return 'the store is at work'
+    for (const { topic, topicId, partition } of partitionsOf(image)) {
+      if (!asksForStore(image, topic)) continue
+      const name = `${topic}-${partition}`
+      const end = watch.highWatermarkOf(topic, partition)
+      const stored = this.#rules.endOf(`${topicId}/${partition}`)
+      if (stored < end) return `O4: ${name} is uploaded to ${stored} of ${end}`
+      const read = Math.max(this.#lastReader?.position(name) ?? 0, history.deletedTo(name))
+      const isRead = read >= end || !topicsOf(shape).some((own) => own.name === topic)
+      if (!isRead) return `${name} is read once more to ${read} of ${end}`
+    }
+    const ids = new Set<string>(image.topics.keys())
+    const litter = this.#rules.litter((topicId) => ids.has(topicId))
+    return litter === undefined ? undefined : `O4: nothing names ${litter}`
+  }
+}

@@ -1,0 +1,100 @@
+/** What every object store promises. The gate runs it on a folder and on the simulator, `npm run interop` on a server that speaks S3. */
+import { expect, test } from 'vitest'
+import { type ObjectStore, ObjectStoreFault } from '../../src/engine/ports/object-store.ts'
+import { mapBounded } from '../../src/engine/runtime/gate.ts'
+import { bytes, text } from './storage-subjects.ts'
+
+/** Runs one test on an empty store. */
+export type UseStore = (work: (store: ObjectStore) => Promise<void>) => Promise<void>
+
+const { signal } = new AbortController()
+
+/** Declares the tests. `manyCount`: keys in the longest list. */
+export function objectStoreContract(use: UseStore, manyCount: number): void {
+  test('an object is its slices one after the other, as a whole and by ranges', async () => {
+    await use(async (store) => {
+      await store.put('a/b', [bytes('old')], signal)
+      await store.put('a/b', [bytes('one'), bytes(''), bytes('two')], signal)
+      expect(text((await store.get('a/b', signal))?.bytes)).toBe('onetwo')
+      expect(text(await store.read('a/b', { position: 2, length: 3 }, signal))).toBe('etw')
+      expect(text(await store.read('a/b', { position: 5, length: 1 }, signal))).toBe('o')
+    })
+  })
+
+  test('a range that the object does not have wholly is a fault, never fewer bytes', async () => {
+    await use(async (store) => {
+      await store.put('a', [bytes('one')], signal)
+      for (const position of [1, 3, 9])
+        await expect(store.read('a', { position, length: 3 }, signal)).rejects.toThrow(
+          ObjectStoreFault,
+        )
+    })
+  })
+
+  test('an absent object is no fault', async () => {
+    await use(async (store) => {
+      expect(await store.get('a/b', signal)).toBeUndefined()
+      expect(await store.read('a/b', { position: 0, length: 1 }, signal)).toBeUndefined()
+      expect(await store.list('a/', signal)).toEqual([])
+      await store.remove('a/b', signal)
+    })
+  })
+
+  test('a conditional write happens only on the version that it names', async () => {
+    await use(async (store) => {
+      const swap = async (value: string, version?: string) =>
+        store.swap('a/m', { bytes: bytes(value), version }, signal)
+      const first = await swap('1')
+      expect((await store.get('a/m', signal))?.version).toBe(first)
+      expect(await swap('2')).toBeUndefined()
+      const second = await swap('3', first)
+      expect(second).toBeDefined()
+      expect(await swap('4', first)).toBeUndefined()
+      expect(text((await store.get('a/m', signal))?.bytes)).toBe('3')
+      await store.remove('a/m', signal)
+      expect(await swap('5', second)).toBeUndefined()
+      expect(await store.get('a/m', signal)).toBeUndefined()
+    })
+  })
+
+  test('of eight conditional writes at once, one wins', async () => {
+    await use(async (store) => {
+      let version: string | undefined
+      for (const round of ['new', 'known']) {
+        const before = version
+        const values = Array.from({ length: 8 }, (_, index) => `${round} ${index}`)
+        // S3 may answer a loser with 409, which is a fault.
+        const outcomes = await Promise.allSettled(
+          values.map(async (value) =>
+            store.swap('m', { bytes: bytes(value), version: before }, signal),
+          ),
+        )
+        const versions = outcomes.map((outcome) =>
+          outcome.status === 'fulfilled' ? outcome.value : undefined,
+        )
+        const winners = values.filter((_, index) => versions[index] !== undefined)
+        expect(winners).toEqual([text((await store.get('m', signal))?.bytes)])
+        version = versions.find((one) => one !== undefined)
+      }
+    })
+  })
+
+  test('a list has the names right below its prefix, and none that were removed', async () => {
+    await use(async (store) => {
+      for (const key of ['-c_1/b/x', '-c_1/b/y', '-c_1/a', '-c_10/z'])
+        await store.put(key, [bytes('.')], signal)
+      expect(await store.list('', signal)).toEqual(['-c_1/', '-c_10/'])
+      expect(await store.list('-c_1/', signal)).toEqual(['a', 'b/'])
+      await store.remove('-c_1/b/x', signal)
+      expect(await store.list('-c_1/b/', signal)).toEqual(['y'])
+    })
+  })
+
+  test('a long list is whole', async () => {
+    await use(async (store) => {
+      const names = Array.from({ length: manyCount }, (_, index) => String(index).padStart(4, '0'))
+      await mapBounded(8, names, async (name) => store.put(`many/${name}`, [bytes('.')], signal))
+      expect(await store.list('many/', signal)).toEqual(names)
+    })
+  })
+}

@@ -1,0 +1,31 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import os from 'node:os'
+import path from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { describe } from 'vitest'
+import { openObjectStore } from '../../src/edge/object-store/open-store.ts'
+import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { SimMachine } from '../../src/sim/sim-machine.ts'
+import { SimObjectStore } from '../../src/sim/sim-object-store.ts'
+import { SimScheduler } from '../../src/sim/sim-scheduler.ts'
+import { objectStoreContract } from './object-store-contract.ts'
+
+describe('a folder as object store', () => {
+  objectStoreContract(async (work) => {
+    const root = await mkdtemp(path.join(os.tmpdir(), 'sluice contract ü-'))
+    try {
+      const url = pathToFileURL(path.join(root, 'new')).href
+      await work(await openObjectStore({ url, endpoint: '', region: '' }))
+    } finally {
+      await rm(root, { recursive: true, force: true })
+    }
+  }, 20)
+})
+
+describe('the simulated object store', () => {
+  objectStoreContract(async (work) => {
+    const sim = new SimScheduler({ seed: 1, host: openSimHost() })
+    const { process } = new SimMachine(sim, 'one').start()
+    await sim.run(async () => work(new SimObjectStore(sim).portOf(process)))
+  }, 20)
+})

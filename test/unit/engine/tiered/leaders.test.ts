@@ -1,0 +1,252 @@
+/** The manifest of a partition through changes of its leader, and through the faults of its store. */
+import { expect, test } from 'vitest'
+import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
+import { present } from '../../../../src/base/assert.ts'
+import { textOf, utf8 } from '../../../../src/base/bytes.ts'
+import { nodeId } from '../../../../src/base/id.ts'
+import { namesIn } from '../../../../src/core/tiered/manifest.ts'
+import { Node } from '../../../../src/engine/node/node.ts'
+import { numbers, onTiers, type TieredStage } from './tiered-stage.ts'
+
+async function doctor(stage: TieredStage): Promise<ReturnType<typeof checkObjectStore>> {
+  return checkObjectStore(
+    (await stage.admin.describeLogDirs(1)).map((one) => ({ ...one, broker: 1 })),
+  )
+}
+
+function unnamed(stage: TieredStage): readonly string[] {
+  const named = namesIn(present(stage.manifest(), 'a manifest'))
+  return stage.keys('.records').filter((key) => !named.has(key.split('/').at(-1) ?? ''))
+}
+
+test('a new leader writes its epoch into the manifest before anything else, and the late write of the old one leaves no litter', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1, 2, 3])
+    await stage.send(0, 5)
+    await stage.leftBrokers([1, 2, 3], 5)
+    const writes: string[] = []
+    const process = stage.node(1).machine.process()
+    stage.store.faults = ({ operation, from, key }) => {
+      // Held up between the upload of an object and the write of the manifest.
+      if (operation === 'put' && from === 'node-1' && writes.length === 0) process?.pause()
+      if (['put', 'swap', 'remove'].includes(operation) && from === 'node-2') writes.push(key)
+      return undefined
+    }
+    await stage.send(5, 6)
+    await stage.on.until(() => stage.replica(2)?.state.leader() !== undefined)
+    await stage.send(6, 10)
+    await stage.leftBrokers([2, 3], 10)
+    expect(writes[0]).toMatch(/manifest\.json$/)
+    process?.resume()
+    await stage.on.sleep(3000)
+    expect(stage.manifest()?.leaderEpoch).toBe(stage.replica(2)?.state.registration()?.leaderEpoch)
+    expect(stage.keys('.records').length).toBeGreaterThan(0)
+    expect(unnamed(stage)).toEqual([])
+    expect(await stage.values()).toEqual(numbers(0, 10))
+  })
+})
+
+test('an object whose manifest was not written is uploaded anew, though no record follows, and the first goes', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.on.until(() => stage.manifest() !== undefined)
+    stage.store.faults = ({ operation }) => (operation === 'swap' ? 'hung' : undefined)
+    await stage.send(0, 1)
+    await stage.on.until(() => unnamed(stage).length === 1)
+    stage.on.cluster.stop(stage.node(1), 'kill')
+    stage.store.faults = () => undefined
+    stage.on.cluster.start(stage.node(1))
+    await stage.leftBrokers([1], 1)
+    await stage.on.until(() => unnamed(stage).length === 0)
+    expect(await stage.values()).toEqual(['0'])
+  })
+})
+
+test('a node does not start on a store that writes whatever the condition, and starts on one that does not answer', async () => {
+  await onTiers(1, async (stage) => {
+    const { cluster } = stage.on
+    const node = stage.node(1)
+    cluster.stop(node, 'kill')
+    stage.store.keepsConditions = false
+    const { ports } = cluster.clientMachine(node.machine)
+    await expect(
+      Node.start({ ports, settings: node.settings, nodeId: nodeId(1) }),
+    ).rejects.toMatchObject({
+      code: 'INVALID_CONFIG',
+      message: expect.stringMatching(
+        /remote\.log\.storage\.url.*does not keep conditional writes/,
+      ) as unknown,
+    })
+    expect(stage.keys('')).toEqual([])
+    cluster.stop(node, 'kill')
+    stage.store.faults = () => 'hung'
+    cluster.start(node)
+    await stage.on.until(() => node.node?.status().broker?.state === 'running')
+    await stage.create([1])
+    await stage.send(0, 3)
+    // When it answers at last, it is tried before it gets anything.
+    stage.store.faults = () => undefined
+    await stage.on.sleep(8000)
+    expect(stage.manifest()).toBeUndefined()
+    expect((await doctor(stage))[0]?.message).toMatch(/does not keep conditional writes/)
+  })
+})
+
+test('while the store is gone records stay until the reserve, doctor tells the hours that are left, and then all goes on', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1], { 'segment.bytes': '65536' })
+      await stage.on.until(() => stage.manifest() !== undefined)
+      expect(await doctor(stage)).toMatchObject([{ isOk: true }])
+      stage.store.faults = () => 'refused'
+      const { disk } = stage.node(1).machine
+      disk.capacityBytes = disk.usedBytes() + 2_000_000 + 360_000_000
+      const producer = stage.client.producer({
+        lingerMs: 0,
+        deliveryTimeoutMs: 2000,
+        requestTimeoutMs: 1000,
+      })
+      const send = async () => producer.send('t', { value: 'x'.repeat(10_000) })
+      for (let count = 0; count < 20; count++) await Promise.all([send(), stage.on.sleep(1000)])
+      expect(stage.replica(1)?.log.startOffset()).toBe(0)
+      expect((await doctor(stage))[0]).toMatchObject({
+        isOk: false,
+        message: expect.stringMatching(
+          /has failed broker 1 for \d+ s.*has room for (9\.\d|10|11) hours/,
+        ) as unknown,
+      })
+      disk.capacityBytes = disk.usedBytes() + 1_950_000
+      await stage.on.sleep(1500)
+      await expect(send()).rejects.toThrow(/reserve/)
+      stage.store.faults = () => undefined
+      await stage.leftBrokers([1], 20)
+      await stage.on.sleep(3000)
+      expect(await send()).toMatchObject({ offset: 20 })
+      expect(await doctor(stage)).toMatchObject([{ isOk: true }])
+    },
+    { 'log.dir.reserve.bytes': '2000000', 'log.dir.ballast.bytes': '0' },
+  )
+})
+
+test('a replica that is added copies only what is local, and knows the producers of the rest when it leads', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1])
+    await stage.send(0, 30)
+    await stage.leftBrokers([1], 30)
+    await stage.alter({ 'local.retention.bytes': '-1' })
+    await stage.send(30, 32)
+    const producersOf = (id: number) =>
+      stage
+        .replica(id)
+        ?.producers.describe()
+        ?.map(({ producerId, lastSequence }) => ({ producerId, lastSequence }))
+        .toSorted((one, other) => one.producerId - other.producerId)
+    const before = producersOf(1)
+    expect(before).toHaveLength(2)
+    await stage.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
+    await stage.on.until(() => stage.replica(2)?.state.leader() !== undefined)
+    expect(stage.replica(2)?.log.startOffset()).toBe(30)
+    expect(await stage.values()).toEqual(numbers(0, 32))
+    expect(producersOf(2)).toEqual(before)
+  })
+})
+
+test('retention.bytes counts each record once, whoever leads; an object leaves the manifest first, and the store after a pause', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1, 2, 3], { 'local.retention.bytes': '-2', 'retention.bytes': '20000' })
+    await stage.send(0, 50)
+    await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 50)
+    await stage.failOver(1, 2)
+    await stage.on.sleep(2000)
+    expect(await stage.offsetOf({ type: 'earliest' })).toBe(0)
+    await stage.alter({ 'retention.bytes': '5000' })
+    await stage.on.until(() => (stage.manifest()?.start ?? 0) > 0)
+    await stage.on.sleep(500)
+    expect(unnamed(stage).length).toBeGreaterThan(0)
+    await stage.on.until(() => unnamed(stage).length === 0)
+    const start = stage.manifest()?.start ?? 0
+    expect(start).toBeLessThanOrEqual(34)
+    expect(await stage.values()).toEqual(numbers(start, 50))
+  })
+})
+
+test('retention.ms takes records from the store, and a deletion outlasts its leader', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1, 2, 3])
+    await stage.send(0, 20)
+    await stage.leftBrokers([1, 2, 3], 20)
+    await stage.admin.deleteRecords('t', [{ partition: 0, before: 7 }])
+    await stage.failOver(1, 2)
+    expect(await stage.values()).toEqual(numbers(7, 20))
+    await stage.alter({ 'retention.ms': '1' })
+    await stage.on.until(() => stage.keys('.records').length === 0)
+    expect(await stage.offsetOf({ type: 'earliest' })).toBe(20)
+  })
+})
+
+test('a leader that lacks records after an unclean election has one history, and the other is set aside for a time', async () => {
+  await onTiers(
+    3,
+    async (stage) => {
+      await stage.create([1, 2], {
+        'unclean.leader.election.enable': 'true',
+        'min.insync.replicas': '1',
+      })
+      await stage.send(0, 5)
+      await stage.leftBrokers([1, 2], 5)
+      stage.on.cluster.stop(stage.node(2), 'kill')
+      await stage.send(5, 20)
+      await stage.leftBrokers([1], 20)
+      stage.on.cluster.start(stage.node(2))
+      await stage.failOver(1, 2)
+      await stage.send(105, 110)
+      await stage.leftBrokers([2], 10)
+      expect(await stage.values()).toEqual([...numbers(0, 5), ...numbers(105, 110)])
+      await stage.on.sleep(3000)
+      expect(stage.keys('.aside')).toHaveLength(1)
+      expect(unnamed(stage).length).toBeGreaterThan(0)
+      await stage.on.until(() => unnamed(stage).length + stage.keys('.aside').length === 0)
+    },
+    { 'remote.log.keep.after.delete.ms': '10000' },
+  )
+})
+
+test('a manifest stays small however many objects there are, and a new leader finds them all', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1])
+      await using producer = stage.client.producer({ lingerMs: 0 })
+      for (const value of numbers(0, 300)) await producer.send('t', { value: value.padEnd(1100) })
+      await stage.leftBrokers([1], 300)
+      expect(stage.manifest()?.objects).toHaveLength(300)
+      const own = textOf(stage.store.objects.get(stage.keys('manifest.json')[0] ?? '') ?? utf8(''))
+      expect(own.match(/\.records/g)).toHaveLength(300 - 128)
+      stage.on.cluster.stop(stage.node(1), 'kill')
+      stage.on.cluster.start(stage.node(1))
+      expect(await stage.values()).toEqual(numbers(0, 300))
+      await stage.admin.deleteRecords('t', [{ partition: 0, before: 130 }])
+      await stage.on.until(
+        () => stage.keys('.page').length === 0 && stage.keys('.records').length === 170,
+      )
+    },
+    { 'remote.log.object.bytes': '1024' },
+  )
+})
+
+test('a manifest that cannot be read is not written over, and nothing is deleted by it', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+    const [key = ''] = stage.keys('manifest.json')
+    const objects = stage.keys('.records')
+    stage.store.objects.set(key, utf8('{"format":2}'))
+    await stage.send(5, 6)
+    await stage.on.sleep(5000)
+    expect((await doctor(stage))[0]?.message).toMatch(/manifest\.json .* has format 2/)
+    expect(stage.keys('.records')).toEqual(expect.arrayContaining([...objects]))
+    expect(stage.replica(1)?.log.startOffset()).toBe(5)
+  })
+})

@@ -1,0 +1,252 @@
+/** Readers of a topic in an object store notice nothing but time. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { batchOf, offsetsOf, onBrokers } from '../broker/stage.ts'
+import { numbers, onTiers, storeSettings, tiered } from './tiered-stage.ts'
+
+test('a partition has two starts: clients are told the first record, and get all from there', async () => {
+  await onBrokers(
+    1,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1], tiered)
+      const nowMs = stage.cluster.clock.wallMs()
+      const send = async () => stage.produce(1, topicId, { bytes: batchOf(['x'], nowMs) })
+      for (let count = 0; count < 5; count++) await send()
+      await stage.until(() => stage.replica(1, 't')?.log.startOffset() === 5)
+      expect(await send()).toMatchObject({ baseOffset: 5, logStartOffset: 0 })
+      const place = { topicId, partition: partitionIndex(0) }
+      const earliest = { ...place, question: { type: 'earliest' } } as const
+      const partitions = [earliest, { ...earliest, isLocal: true } as const]
+      expect(await stage.ask(1, 'list-offsets', { partitions })).toMatchObject({
+        value: { partitions: [{ offset: 0 }, { offset: 5 }] },
+      })
+      const beganAtMs = stage.nowMs()
+      const fetched = await stage.fetch(1, topicId, { from: 0, waitMs: 10_000 })
+      expect(offsetsOf(fetched)[0]).toBe(0)
+      expect(fetched?.logStartOffset).toBe(0)
+      // It is woken when the records have come, and does not sit out its wait.
+      expect(stage.nowMs() - beganAtMs).toBeLessThan(200)
+      const deletion = { waitMsMax: 1000, partitions: [{ ...place, before: offset(2) }] }
+      expect(await stage.ask(1, 'delete-records', deletion)).toMatchObject({
+        value: { partitions: [{ lowWatermark: 2 }] },
+      })
+      expect(await stage.fetch(1, topicId, { from: 1 })).toMatchObject({
+        error: { code: 'OFFSET_OUT_OF_RANGE' },
+        logStartOffset: 2,
+      })
+    },
+    storeSettings,
+  )
+})
+
+test('a fetch answers at once with what is local, though the store hangs', async () => {
+  await onBrokers(
+    1,
+    async (stage) => {
+      const [old, fresh] = [await stage.topic('old', [1], tiered), await stage.topic('fresh', [1])]
+      const bytes = () => batchOf(['x'], stage.cluster.clock.wallMs())
+      for (const topicId of [old, fresh]) await stage.produce(1, topicId, { bytes: bytes() })
+      await stage.until(() => stage.replica(1, 'old')?.log.startOffset() === 1)
+      stage.cluster.objectStore.faults = () => 'hung'
+      const beganAtMs = stage.nowMs()
+      const partitions = [old, fresh].map((topicId) => ({
+        topicId,
+        partition: partitionIndex(0),
+        fetchOffset: offset(0),
+        bytesMax: 1000,
+      }))
+      const request = {
+        waitMsMax: 5000,
+        bytesMin: 1,
+        bytesMax: 9000,
+        isolation: 'committed',
+        partitions,
+      } as const
+      const outcome = await stage.ask(1, 'fetch', request)
+      expect(stage.nowMs() - beganAtMs).toBeLessThan(10)
+      expect(outcome.ok && outcome.value.partitions.map(offsetsOf)).toEqual([[], [0]])
+    },
+    storeSettings,
+  )
+})
+
+test('aborted records stay hidden, also of a transaction that reaches over many objects, and after a restart', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    const [kept, lost] = ['kept', 'lost'].map((transactionalId) =>
+      stage.client.producer({ transactionalId }),
+    )
+    const aborting = lost?.transaction(async (aborted) => {
+      for (const value of numbers(0, 12)) {
+        await aborted.send('t', { value: 'lost'.padEnd(1000) })
+        await kept?.transaction(async (committed) => committed.send('t', { value }))
+      }
+      await stage.on.sleep(1000)
+      // Nothing is uploaded from the first record of an open transaction on.
+      expect(stage.manifest()?.objects).toEqual([])
+      throw new Error('abort')
+    })
+    await expect(aborting).rejects.toThrow('abort')
+    await stage.leftBrokers([1], 37)
+    expect(stage.manifest()?.objects.length).toBeGreaterThan(2)
+    stage.on.cluster.stop(stage.node(1), 'kill')
+    stage.on.cluster.start(stage.node(1))
+    expect(await stage.values()).toEqual(numbers(0, 12))
+    expect(await stage.values('uncommitted')).toHaveLength(24)
+  })
+})
+
+test('a time finds the same record as in a topic on disk, wherever the two starts lie', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.admin.createTopic('plain', { partitions: 1 })
+    const nowMs = stage.on.cluster.clock.wallMs() - 600_000
+    const timeOf = (index: number): number => nowMs + index * 10 + (index % 7 === 3 ? 300 : 0)
+    const producer = stage.client.producer({ lingerMs: 0 })
+    const send = async (from: number, to: number): Promise<void> => {
+      for (let index = from; index < to; index++)
+        for (const topic of ['t', 'plain'])
+          await producer.send(topic, { value: 'x'.repeat(400), timestampMs: timeOf(index) })
+    }
+    const compare = async (): Promise<void> => {
+      const times = [-5, 0, 35, 200, 335, 500, 680, 700, 900].map((ms) => nowMs + ms)
+      const questions = times.map((timestampMs) => ({ type: 'at-time', timestampMs }) as const)
+      for (const question of [...questions, { type: 'max-timestamp' } as const])
+        expect(await stage.offsetOf(question)).toBe(await stage.offsetOf(question, 'plain'))
+    }
+    await send(0, 40)
+    await stage.leftBrokers([1], 40)
+    await compare()
+    await stage.alter({ 'local.retention.bytes': '-1' })
+    await send(40, 50)
+    await compare()
+    for (const topic of ['t', 'plain'])
+      await stage.admin.deleteRecords(topic, [{ partition: 0, before: 18 }])
+    await compare()
+  })
+})
+
+test('a new leader that cannot reach the store never says that old records are gone', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1, 2, 3])
+    await stage.send(0, 20)
+    await stage.leftBrokers([1, 2, 3], 20)
+    await stage.on.sleep(500)
+    stage.store.faults = () => 'refused'
+    await stage.failOver(1, 2)
+    await stage.send(20, 22)
+    // By the copy of the manifest that it has from its time as a follower.
+    expect(await stage.offsetOf({ type: 'earliest' })).toBe(0)
+    const reading = stage.values()
+    await stage.on.sleep(5000)
+    stage.store.faults = () => undefined
+    expect(await reading).toEqual(numbers(0, 22))
+  })
+})
+
+test('a new leader reads from a store that takes no writes', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1, 2, 3])
+    await stage.send(0, 5)
+    await stage.leftBrokers([1, 2, 3], 5)
+    stage.store.faults = ({ operation }) =>
+      ['get', 'read'].includes(operation) ? undefined : 'refused'
+    await stage.failOver(1, 2)
+    expect(await stage.values()).toEqual(numbers(0, 5))
+  })
+})
+
+test('the end of an epoch is known when only the store has its records', async () => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1, 2, 3], tiered)
+      const send = async (to: number) =>
+        stage.produce(to, topicId, { bytes: batchOf(['x'], stage.cluster.clock.wallMs()) })
+      await send(1)
+      stage.cluster.stop(stage.node(1), 'kill')
+      await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
+      await send(2)
+      await stage.until(() => stage.replica(2, 't')?.log.startOffset() === 2)
+      const partitions = [{ topicId, partition: partitionIndex(0), epoch: epoch(0) }]
+      expect(await stage.ask(2, 'offset-for-leader-epoch', { partitions })).toMatchObject({
+        value: { partitions: [{ end: { epoch: 0, endOffset: 1 } }] },
+      })
+    },
+    storeSettings,
+  )
+})
+
+test.each([
+  ['is gone', /lacks .*\.records, which its manifest names/],
+  [
+    'is damaged',
+    /\.records in sim:\/\/bucket cannot be used: offsets 0 to \d+ have a wrong checksum/,
+  ],
+])(
+  'a reader hears which object %s, gets nothing wrong, and goes on when it is back',
+  async (how, said) => {
+    await onTiers(1, async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      const key = present(stage.keys('.records')[0], 'an object')
+      const sound = present(stage.store.objects.get(key), key)
+      if (how === 'is gone') stage.store.objects.delete(key)
+      else stage.store.objects.set(key, sound.with(7, 9))
+      const warnings: unknown[] = []
+      const log = (_level: string, _event: string, fields = {}): number =>
+        warnings.push(JSON.stringify(fields))
+      const consumer = stage.on.newClient({}, { telemetry: { log } }).consumer({ from: 'earliest' })
+      const first = consumer.subscribe('t').next()
+      await stage.on.sleep(6000)
+      expect(warnings.join()).toMatch(said)
+      stage.store.objects.set(key, sound)
+      expect(await first).toMatchObject({ value: { offset: 0 } })
+    })
+  },
+)
+
+test('many readers at different places get on with a cache that holds few blocks, which never grows beyond its bound', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      const topics = ['a', 'b', 'c', 'd', 'e', 'f']
+      for (const topic of topics) await stage.create([1], {}, topic)
+      await Promise.all(topics.map(async (topic) => stage.send(0, 30, topic)))
+      for (const topic of topics) await stage.leftBrokers([1], 30, topic)
+      let isRead = false
+      const reading = Promise.all(topics.map(async (topic) => stage.values('committed', topic)))
+      const sizes: number[] = []
+      const watching = async (): Promise<void> => {
+        while (!isRead) {
+          await stage.on.sleep(20)
+          sizes.push((await stage.admin.describeLogDirs(1))[0]?.objectStore?.cacheBytes ?? 0)
+        }
+      }
+      const [values] = await Promise.all([reading.finally(() => (isRead = true)), watching()])
+      expect(values).toEqual(topics.map(() => numbers(0, 30)))
+      expect(Math.max(...sizes)).toBeGreaterThan(0)
+      expect(Math.max(...sizes)).toBeLessThanOrEqual(80_000)
+    },
+    { 'remote.log.cache.bytes': '80000' },
+  )
+})
+
+test.each(['copy', 'fetch'])('remote.log.manager.%s.max.bytes.per.second holds', async (way) => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1])
+      const beganAtMs = stage.on.nowMs()
+      await stage.send(0, 100)
+      await stage.leftBrokers([1], 100)
+      expect(await stage.values()).toHaveLength(100)
+      // 31 kB, of which the last object is not waited for.
+      expect(stage.on.nowMs() - beganAtMs).toBeGreaterThan(8000)
+      expect(stage.on.nowMs() - beganAtMs).toBeLessThan(16_000)
+    },
+    { [`remote.log.manager.${way}.max.bytes.per.second`]: '3000' },
+  )
+})

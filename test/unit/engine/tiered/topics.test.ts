@@ -1,0 +1,148 @@
+/** Topics that begin and cease to use the object store, and topics that never do. */
+import { expect, test } from 'vitest'
+import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
+import { numbers, onTiers, tiered } from './tiered-stage.ts'
+
+test('a topic without remote.storage.enable causes no request, and its local.retention means nothing', async () => {
+  await onTiers(1, async (stage) => {
+    const requests: unknown[] = []
+    stage.store.faults = (request) => {
+      requests.push(request)
+      return undefined
+    }
+    await stage.admin.createTopic('t', { partitions: 1, config: { 'local.retention.bytes': '0' } })
+    await stage.send(0, 5)
+    await stage.admin.groups.resetOffsets('billing', 'latest', { topic: 't' })
+    await stage.on.sleep(2000)
+    expect(await stage.values()).toEqual(numbers(0, 5))
+    await stage.admin.deleteTopic('t')
+    await stage.on.sleep(2000)
+    expect(requests).toEqual([])
+  })
+})
+
+test('a cluster without a store takes such a topic and keeps its records, and doctor says that it has no copy', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.on.sleep(2000)
+      expect(stage.replica(1)?.log.startOffset()).toBe(0)
+      const directories = (await stage.admin.describeLogDirs(1)).map((one) => ({
+        ...one,
+        broker: 1,
+      }))
+      expect(checkObjectStore(directories)[0]?.message).toMatch(
+        /topic t .*remote\.log\.storage\.url is not set/,
+      )
+      await stage.alter({ 'remote.storage.enable': 'false' })
+    },
+    { 'remote.log.storage.url': '' },
+  )
+})
+
+test('settings that do not go together are refused, for a new topic and for one that exists', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    const refused = [
+      [{ 'cleanup.policy': 'compact' }, /Compacted topics stay on the brokers/],
+      [{ 'cleanup.policy': 'compact,delete' }, /Compacted topics stay on the brokers/],
+      [{ 'local.retention.ms': '2000', 'retention.ms': '1000' }, /local\.retention\.ms is 2000/],
+      [
+        { 'local.retention.bytes': '-1', 'retention.bytes': '1000' },
+        /local\.retention\.bytes is -1/,
+      ],
+    ] as const
+    for (const [config, said] of refused) {
+      await expect(stage.create([1], config, 'new')).rejects.toThrow(said)
+      await expect(stage.alter(config)).rejects.toThrow(said)
+    }
+    for (const value of ['false', undefined])
+      await expect(stage.alter({ 'remote.storage.enable': value })).rejects.toThrow(
+        /remote\.log\.delete\.on\.disable/,
+      )
+    await expect(stage.alter({ 'remote.restore.from': 'x' })).rejects.toThrow(/Only a new topic/)
+    const lower = async () =>
+      stage.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
+    await expect(lower()).rejects.toThrow(/object store/)
+    await stage.admin.deleteTopic('t')
+    await lower()
+    await expect(stage.create([1])).rejects.toThrow(/needs metadata\.version 4/)
+  })
+})
+
+test('a topic with records begins to use the store, stops uploads, leaves it, and comes back', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.admin.createTopic('t', { partitions: 1 })
+    await stage.send(0, 10)
+    await stage.admin.deleteRecords('t', [{ partition: 0, before: 3 }])
+    await stage.alter(tiered)
+    await stage.leftBrokers([1], 10)
+    await stage.alter({ 'remote.log.copy.disable': 'true' })
+    await stage.send(10, 15)
+    await stage.on.sleep(2000)
+    expect(stage.manifest()?.objects.at(-1)?.next).toBe(10)
+    expect(await stage.values()).toEqual(numbers(3, 15))
+    await stage.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    await stage.on.until(() => stage.keys('.records').length === 0)
+    expect(await stage.values()).toEqual(numbers(10, 15))
+    await stage.admin.deleteRecords('t', [{ partition: 0, before: 12 }])
+    await stage.alter({ 'remote.storage.enable': 'true', 'remote.log.copy.disable': undefined })
+    await stage.leftBrokers([1], 15)
+    expect(await stage.values()).toEqual(numbers(12, 15))
+  })
+})
+
+test('the objects of a deleted topic stay for their time and then go, also when all nodes restart meanwhile; those of other topics stay', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      const remembered = async () =>
+        (await stage.admin.describeConfig({ type: 'cluster', name: '' })).filter(({ key }) =>
+          key.startsWith('remote.log.deleted.'),
+        )
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      const { id } = await stage.admin.describeTopic('t')
+      const ofDeleted = () => stage.keys('').filter((key) => key.includes(id))
+      const [cluster = ''] = ofDeleted()[0]?.split('/') ?? []
+      // As after a disaster: the metadata never knew this one.
+      const stranger = `${cluster}/${'A'.repeat(22)}/0/manifest.json`
+      stage.store.objects.set(stranger, new Uint8Array(1))
+      await stage.admin.deleteTopic('t')
+      await stage.create([1])
+      await stage.send(100, 102)
+      await stage.on.sleep(4000)
+      stage.on.cluster.stop(stage.node(1), 'kill')
+      stage.on.cluster.start(stage.node(1))
+      await stage.on.sleep(4000)
+      expect(ofDeleted().filter((key) => key.endsWith('.records')).length).toBeGreaterThan(0)
+      expect(await remembered()).toMatchObject([{ key: `remote.log.deleted.${id}`, value: 't' }])
+      await stage.on.until(() => ofDeleted().length === 0)
+      await stage.on.sleep(500)
+      expect(await remembered()).toEqual([])
+      expect(stage.store.objects.has(stranger)).toBe(true)
+      expect(await stage.values()).toEqual(numbers(100, 102))
+    },
+    { 'remote.log.keep.after.delete.ms': '12000' },
+  )
+})
+
+test('the newest records are uploaded after the interval, however few they are, and not before', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1], { 'local.retention.bytes': '-2' })
+      await stage.send(0, 1)
+      await stage.on.until(() => stage.keys('.records').length === 1)
+      await stage.send(1, 3)
+      await stage.on.sleep(4000)
+      expect(stage.keys('.records')).toHaveLength(1)
+      await stage.on.sleep(1500)
+      expect(stage.manifest()?.objects.at(-1)?.next).toBe(3)
+    },
+    { 'remote.log.upload.interval.ms': '5000' },
+  )
+})
