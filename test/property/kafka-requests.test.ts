@@ -10,6 +10,7 @@ import { type ErrorCode, errorCodes, refuse } from '../../src/core/api/error-cod
 import { operationOf } from '../../src/core/api/operations.ts'
 import { codecOf } from '../../src/core/wire/codecs.ts'
 import { FetchSessions } from '../../src/core/wire/apis/fetch-sessions.ts'
+import { ShareSessions } from '../../src/core/wire/apis/share-sessions.ts'
 import { type KafkaApi, type Step } from '../../src/core/wire/apis/step.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import { errorNumbers } from '../../src/core/wire/error-numbers.ts'
@@ -85,6 +86,7 @@ function respondTo(
       nameOf: (id) => (id === known ? 'orders' : undefined),
     },
     sessions: new FetchSessions(),
+    shareSessions: new ShareSessions(),
     answerBytesMax: 1 << 20,
     digests: systemPasswords,
     wallMs: () => 0,

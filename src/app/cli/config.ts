@@ -15,6 +15,7 @@ Examples:
   sluice config show --source --config cluster/three-node/node-1.properties
   sluice config get topic orders
   sluice config set topic orders segment.bytes=1048576
+  sluice config set group resize share.partition.max.record.locks=5000
   sluice config unset broker 2 fetch.max.bytes
   sluice config set cluster min.insync.replicas=2
   sluice config set client billing producer_byte_rate=1048576
@@ -36,17 +37,19 @@ export function addCommand(program: Command): void {
     .action(show)
   config
     .command('get <type> [name] [key]')
-    .description('settings in force: topic NAME, broker ID, cluster, client ID, or clients')
+    .description(
+      'settings in force: topic NAME, group NAME, broker ID, cluster, client ID, or clients',
+    )
     .action(get)
   config
     .command('set <type> [words...]')
     .description(
-      'topic NAME, broker ID, cluster, client ID (its quotas) or clients, then key=value…',
+      'topic NAME, group NAME, broker ID, cluster, client ID (its quotas) or clients, then key=value…',
     )
     .action(set)
   config
     .command('unset <type> [words...]')
-    .description('topic NAME, broker ID, cluster, client ID or clients, then key…')
+    .description('topic NAME, group NAME, broker ID, cluster, client ID or clients, then key…')
     .action(unset)
 }
 
@@ -177,10 +180,10 @@ function resourceOf(
   if (type === 'clients') return { resource: { type: 'client', name: '' }, rest: words }
   const [name, ...rest] = words
   if (type === 'broker' && name !== undefined) wholeNumber(name, { what: 'A broker' })
-  if ((type === 'topic' || type === 'broker' || type === 'client') && name !== undefined)
-    return { resource: { type, name }, rest }
+  const isNamed = type === 'topic' || type === 'group' || type === 'broker' || type === 'client'
+  if (isNamed && name !== undefined) return { resource: { type, name }, rest }
   throw new CommandError(
     'USAGE',
-    `Say topic NAME, broker ID, cluster, client ID or clients, not '${[type, ...words].join(' ')}'.`,
+    `Say topic NAME, group NAME, broker ID, cluster, client ID or clients, not '${[type, ...words].join(' ')}'.`,
   )
 }

@@ -1,9 +1,10 @@
 /** `sluice consume --group`: records of a topic on stdout, as one member of a group. */
 import { once } from 'node:events'
+import { type Isolation } from '../../core/api/fetch.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { positionOf, remarkOnPosition } from './positions.ts'
-import { recordPrinter } from './record-format.ts'
+import { type RecordPrinter, recordPrinter } from './record-format.ts'
 import { type Shell, wholeNumber } from './shell.ts'
 import { requireTopic } from './topic-rules.ts'
 import { visibleBytes } from './visible.ts'
@@ -29,11 +30,6 @@ export async function consumeAsMember(
   options: MemberOptions,
   shell: Shell,
 ): Promise<void> {
-  for (const name of ['until', 'partition'] as const) {
-    if (options[name] === undefined) continue
-    const message = `--${name} does not go with --group: the group says which partitions are read here.`
-    throw new CommandError('USAGE', message)
-  }
   const position = positionOf(options.from ?? 'earliest', '--from')
   remarkOnPosition(shell, position, '--from')
   if (typeof position === 'object' && 'beforeEnd' in position) {
@@ -41,6 +37,53 @@ export async function consumeAsMember(
       'USAGE',
       '--from takes earliest, latest, an offset or a time with --group.',
     )
+  }
+  const { isolation, countMax, write, signal } = printingOf(options, shell)
+  await withClient(shell, async (client) => {
+    await requireTopic(client, topic)
+    const consumer = client.consumer({
+      group: options.group,
+      from: position,
+      isolation,
+      onEvent: ({ type, partitions, cause }) => {
+        if (consumer.isClosed) return // the command ends, as it was told to
+        const names = partitions.map((one) => `${one.topic}-${one.partition}`).join(', ')
+        shell.note(`${type}: ${names}. ${cause}`)
+      },
+    })
+    let count = 0
+    try {
+      if (countMax === 0) return
+      for await (const record of consumer.subscribe(topic, { signal })) {
+        await write(record)
+        record.done()
+        count += 1
+        if (count >= countMax) return
+      }
+    } catch (cause) {
+      if (!signal.aborted) throw cause
+      if (shell.signal.aborted) process.exitCode = shell.endedStatus
+    } finally {
+      await consumer.close()
+    }
+  })
+}
+
+/** How a member of a group of either kind prints, and when it stops. */
+interface Printing {
+  readonly isolation: Isolation
+  readonly countMax: number
+  readonly write: (record: Parameters<RecordPrinter>[0]) => Promise<void>
+  /** Aborted by Ctrl-C, and when the time of --timeout is over. */
+  readonly signal: AbortSignal
+}
+
+/** Checks the options that both kinds of members have, and catches Ctrl-C from now on. */
+export function printingOf(options: MemberOptions, shell: Shell): Printing {
+  for (const name of ['until', 'partition'] as const) {
+    if (options[name] === undefined) continue
+    const message = `--${name} does not go with --group: the group says which partitions are read here.`
+    throw new CommandError('USAGE', message)
   }
   const { isolation } = options
   if (isolation !== 'committed' && isolation !== 'uncommitted') {
@@ -58,35 +101,11 @@ export async function consumeAsMember(
   const { timeoutMs } = shell.options
   const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
   const signal = late === undefined ? shell.signal : AbortSignal.any([shell.signal, late])
-  await withClient(shell, async (client) => {
-    await requireTopic(client, topic)
-    const consumer = client.consumer({
-      group: options.group,
-      from: position,
-      isolation,
-      onEvent: ({ type, partitions, cause }) => {
-        if (consumer.isClosed) return // the command ends, as it was told to
-        const names = partitions.map((one) => `${one.topic}-${one.partition}`).join(', ')
-        shell.note(`${type}: ${names}. ${cause}`)
-      },
-    })
-    let count = 0
-    try {
-      if (countMax === 0) return
-      for await (const record of consumer.subscribe(topic, { signal })) {
-        const bytes = isQuoted ? visibleBytes(print(record)) : print(record)
-        if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
-          await once(process.stdout, 'drain')
-        }
-        record.done()
-        count += 1
-        if (count >= countMax) return
-      }
-    } catch (cause) {
-      if (!signal.aborted) throw cause
-      if (shell.signal.aborted) process.exitCode = shell.endedStatus
-    } finally {
-      await consumer.close()
+  const write: Printing['write'] = async (record) => {
+    const bytes = isQuoted ? visibleBytes(print(record)) : print(record)
+    if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
+      await once(process.stdout, 'drain')
     }
-  })
+  }
+  return { isolation, countMax, write, signal }
 }

@@ -13,6 +13,7 @@ import {
   type WantedRange,
   wantedRange,
 } from './consume-plan.ts'
+import { consumeAsWorker } from './consume-share.ts'
 import { CommandError } from './failure.ts'
 import { type RecordPrinter, recordPrinter } from './record-format.ts'
 import { leaderlessError, watchLeaders } from './leaders.ts'
@@ -24,6 +25,7 @@ interface ConsumeOptions extends RangeOptions {
   readonly format?: string
   readonly raw?: boolean
   readonly group?: string
+  readonly share?: boolean
 }
 
 /** The records to read, and how they are printed. */
@@ -52,7 +54,8 @@ Examples:
   sluice consume orders --from 2026-11-23T08:00:00Z --until end --format json
   sluice consume orders --partition 0 --from 1000 --max 10
   sluice consume orders --from -10                            the last ten of each partition
-  sluice consume orders --group billing                       until Ctrl-C; --from counts where the group has read nothing`
+  sluice consume orders --group billing                       until Ctrl-C; --from counts where the group has read nothing
+  sluice consume jobs --share --group resize                  as one of any number of workers of a queue`
 
 export function addCommand(program: Command): void {
   program
@@ -71,6 +74,10 @@ export function addCommand(program: Command): void {
       'share the topic with others of the group, and go on where it stopped',
     )
     .option(
+      '--share',
+      'with --group: take records one by one and in no order, as a worker of a queue',
+    )
+    .option(
       '--format <value|json|TEMPLATE>',
       'how a record is printed; default: value, with --json json',
     )
@@ -83,8 +90,11 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
     .action(async (topic: string, options: ConsumeOptions, command: Command) => {
       const shell = Shell.of(command)
-      if (options.group === undefined) await consume(topic, options, shell)
-      else await consumeAsMember(topic, { ...options, group: options.group }, shell)
+      const { group, share = false } = options
+      if (group !== undefined)
+        await (share ? consumeAsWorker : consumeAsMember)(topic, { ...options, group }, shell)
+      else if (share) throw new CommandError('USAGE', '--share needs a group: add --group NAME.')
+      else await consume(topic, options, shell)
     })
 }
 

@@ -30,7 +30,7 @@ interface ResetOptions {
 export function addCommand(program: Command): void {
   const group = program
     .command('group')
-    .description('Groups of consumers.')
+    .description('Groups of consumers, and of the workers of queues.')
     .addHelpText('after', help)
   group.command('list').description('names, types and states of all groups').action(list)
   group
@@ -82,6 +82,7 @@ async function describe(name: string, _: object, command: Command): Promise<void
   const { members, partitions, state, protocol } = group
   const json = {
     group: name,
+    ...(group.type === 'share' && { type: group.type }),
     state,
     protocol,
     members: members.map(({ memberId: id, clientId, host, assignment, tasks }) => {
@@ -108,12 +109,26 @@ function printed({
   end,
   lag: waiting,
   memberId,
+  shared,
 }: GroupProgress): object {
   const member = memberId ?? null
-  return { topic, partition, committed: committed ?? null, end, lag: waiting, member }
+  return { topic, partition, committed: committed ?? null, end, lag: waiting, member, ...shared }
 }
 
-function tableOf({ partitions, members }: GroupDetail): Table {
+/** Each member of a share group reads every partition, so a row has counts in place of a member. */
+function shareTableOf(partitions: readonly GroupProgress[]): Table {
+  return {
+    head: ['TOPIC', 'PARTITION', 'START', 'END', 'LAG', 'IN FLIGHT', 'RETRYING', 'DEAD'],
+    rows: partitions.map(({ topic, partition, committed, end, lag: waiting, shared }) => {
+      const counts = [partition, committed, end, waiting]
+      const handedOut = [shared?.inFlight, shared?.retrying, shared?.dead]
+      return [topic, ...[...counts, ...handedOut].map((count) => String(count ?? '-'))]
+    }),
+  }
+}
+
+function tableOf({ type, partitions, members }: GroupDetail): Table {
+  if (type === 'share') return shareTableOf(partitions)
   const clientOf = new Map(members.map(({ memberId, clientId }) => [memberId, clientId]))
   return {
     head: ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'MEMBER', 'CLIENT'],

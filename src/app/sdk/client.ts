@@ -23,6 +23,8 @@ import { type GroupConsumer } from '../../engine/client/group/group-consumer.ts'
 import { type GroupConsumerOptions } from '../../engine/client/group/group-options.ts'
 import { checkIsObject } from '../../engine/client/option-names.ts'
 import { type Producer } from '../../engine/client/producer.ts'
+import { type QueueOptions } from '../../engine/client/queue/queue-options.ts'
+import { type Queue } from '../../engine/client/queue/queue.ts'
 import { type CallOptions, type ProducerOptions } from '../../engine/client/records.ts'
 import { type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 import { type KeyValueStores } from '../../engine/ports/key-value-store.ts'
@@ -129,6 +131,18 @@ export class Client {
     return this.#client.consumer(options)
   }
 
+  /**
+   * A topic as a queue: any number of workers of a share group take its records one by one, in no order. Sends no request
+   * before `run`. Throws `INVALID_ARGUMENT` without a `group`.
+   */
+  queue<K = Uint8Array, V = Uint8Array | undefined>(
+    jobs: TopicHandle<K, V> | string,
+    options: QueueOptions,
+  ): Queue<K, V> {
+    keepFreedMemory()
+    return this.#client.queue(jobs, options)
+  }
+
   /** The connections that all parts of this client share. `StreamsApp` uses them too. */
   connection(): ClusterView {
     return this.#client.connection()
@@ -138,7 +152,7 @@ export class Client {
    * Closes the producers, which first send their remaining records, then the consumers and the connections. A
    * second call waits too. Records that are not acknowledged after `timeoutMs` fail with `CLOSED` (default:
    * when none was acknowledged for 10 s), also when `signal` aborts; `close` then rejects with the first
-   * reason. From inside a handler of `consumer.run` it returns at once, since the handler is waited for.
+   * reason. From inside a handler of a `run` it returns at once, since the handler is waited for.
    */
   async close(options: CallOptions = {}): Promise<void> {
     await this.#client.close(options)

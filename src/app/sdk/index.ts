@@ -38,6 +38,7 @@ export {
   type GroupProgress,
   type ResetOffset,
   type ResetOffsetsOptions,
+  type SharedProgress,
 } from '../../engine/client/group/group-admin.ts'
 export {
   type GroupBatchOptions,
@@ -58,6 +59,14 @@ export {
   type TransactionalRunOptions,
 } from '../../engine/client/group/run-options.ts'
 export { type Producer } from '../../engine/client/producer.ts'
+export { type Queue } from '../../engine/client/queue/queue.ts'
+export {
+  type QueueContext,
+  type QueuedRecord,
+  type QueueHandler,
+  type QueueOptions,
+  type QueueRunOptions,
+} from '../../engine/client/queue/queue-options.ts'
 export {
   type CallOptions,
   type HeadersInput,

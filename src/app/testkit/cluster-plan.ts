@@ -61,6 +61,7 @@ const always = {
   'group.consumer.session.timeout.ms': '6000',
   'group.initial.rebalance.delay.ms': '0',
   'offsets.topic.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
   'log.dir.ballast.bytes': '0',
   'log.dir.reserve.bytes': '0',

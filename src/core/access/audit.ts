@@ -71,8 +71,8 @@ const deeds: { readonly [A in ApiName]?: DeedsOf<A> } = {
       ? []
       : resources.map(({ resource: { type, name }, changes }) => {
           const keys = changes.map(({ key }) => key).join(', ')
-          return type === 'topic'
-            ? onTopic('alter-configs', name, keys)
+          return type === 'topic' || type === 'group'
+            ? { operation: 'alter-configs', resource: { type, name }, detail: keys }
             : onCluster('alter-configs', `${type} ${name}: ${keys}`)
         }),
   'delete-records': ({ partitions }, nameOf) =>
@@ -90,6 +90,9 @@ const deeds: { readonly [A in ApiName]?: DeedsOf<A> } = {
     groupIds.map((name) => ({ operation: 'delete', resource: { type: 'group', name } })),
   'delete-offsets': ({ groupId: name }) => [
     { operation: 'delete', resource: { type: 'group', name }, detail: 'offsets' },
+  ],
+  'alter-share-offsets': ({ groupId: name }) => [
+    { operation: 'alter', resource: { type: 'group', name }, detail: 'offsets' },
   ],
   'abort-transaction': ({ transactionalId: name }) => [
     { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },

@@ -55,6 +55,15 @@ import {
   describeAcls,
   describeUsers,
 } from './security.ts'
+import {
+  alterShareOffsets,
+  claimShareState,
+  describeShareOffsets,
+  resetShareState,
+  saveShareState,
+  shareFetch,
+  shareGroupHeartbeat,
+} from './share-groups.ts'
 import { streamsGroupHeartbeat } from './streams-groups.ts'
 import {
   abortTransaction,
@@ -89,6 +98,13 @@ export const apis = {
   'describe-groups': describeGroups,
   'list-groups': listGroups,
   'delete-groups': deleteGroups,
+  'share-group-heartbeat': shareGroupHeartbeat,
+  'share-fetch': shareFetch,
+  'describe-share-offsets': describeShareOffsets,
+  'alter-share-offsets': alterShareOffsets,
+  'claim-share-state': claimShareState,
+  'save-share-state': saveShareState,
+  'reset-share-state': resetShareState,
   'add-partitions-to-transaction': addPartitionsToTransaction,
   'add-offsets-to-transaction': addOffsetsToTransaction,
   'end-transaction': endTransaction,

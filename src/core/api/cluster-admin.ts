@@ -86,11 +86,11 @@ export type CreatePartitionsRequest = Value<typeof createPartitions.request>
 export type CreatePartitionsResponse = Value<typeof createPartitions.response>
 
 /**
- * A topic by name, a broker by id, `cluster` (name '') for all brokers' default, or somebody whose configs are quotas: a client by its
+ * A topic or a share group by name, a broker by id, `cluster` (name '') for all brokers' default, or somebody whose configs are quotas: a client by its
  * client id, a user, or an address (name '': all that have none of their own).
  */
 export const configResource = shape({
-  type: word(['topic', 'broker', 'cluster', 'client', 'user', 'ip']),
+  type: word(['topic', 'broker', 'cluster', 'client', 'user', 'ip', 'group']),
   name: text,
   /** Only of a user: the quotas hold for this user together with this client id ('': with any). */
   clientId: optional(text),
@@ -119,6 +119,7 @@ const configSource = word([
   'client',
   'user',
   'ip',
+  'group',
   'topic',
   'broker',
   'cluster',

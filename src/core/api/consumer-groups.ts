@@ -10,6 +10,7 @@ import {
   error,
   flag,
   list,
+  mark,
   nodeId,
   optional,
   partition,
@@ -86,8 +87,8 @@ export const consumerGroupHeartbeat = {
 export type ConsumerGroupHeartbeatRequest = Value<typeof consumerGroupHeartbeat.request>
 export type ConsumerGroupHeartbeatResponse = Value<typeof consumerGroupHeartbeat.response>
 
-/** `classic`: members assign the partitions among themselves. `streams`: members share out tasks. */
-export const groupType = word(['consumer', 'classic', 'streams'])
+/** `classic`: members assign the partitions among themselves. `streams`: members share out tasks. `share`: they share out records. */
+export const groupType = word(['consumer', 'classic', 'streams', 'share'])
 export type GroupType = Value<typeof groupType>
 
 /** Every state. */
@@ -114,14 +115,19 @@ export const listedGroup = shape({
   groupId: text,
   type: groupType,
   state: groupState,
-  /** `consumer` for groups of consumers, `streams` for streams groups; '' for one that only has offsets. */
+  /** `consumer` for groups of consumers, `streams` and `share` for those groups; '' for one that only has offsets. */
   protocolType: text,
 })
 export type ListedGroup = Value<typeof listedGroup>
 
 export const listGroups = {
   /** Groups of this coordinator; absent filters let everything through. */
-  request: shape({ states: some(groupState), types: some(groupType) }),
+  request: shape({
+    states: some(groupState),
+    types: some(groupType),
+    /** Share groups are listed too. A client of an older build could not read an answer that has one. */
+    knowsShareGroups: optional(mark),
+  }),
   /** Ordered by id. */
   response: shape({ groups: list(listedGroup) }),
 }

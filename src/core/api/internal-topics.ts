@@ -3,6 +3,9 @@
 /** Keeps groups and their offsets. */
 export const offsetsTopic = '__consumer_offsets'
 
+/** Keeps what share groups have handed out and done. */
+export const shareStateTopic = '__share_group_state'
+
 /** Keeps transactions. */
 export const transactionsTopic = '__transaction_state'
 
@@ -13,6 +16,7 @@ const internalTopics: ReadonlySet<string> = new Set([
   offsetsTopic,
   transactionsTopic,
   scheduledTopic,
+  shareStateTopic,
 ])
 
 /** Whether clients may only read a topic of this name. */

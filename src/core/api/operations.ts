@@ -26,6 +26,7 @@ type ControllerRole = 'active-controller' | 'quorum-leader' | 'voter'
 export type ServiceName =
   | 'Log'
   | 'Groups'
+  | 'Queues'
   | 'Transactions'
   | 'Scheduled'
   | 'Replication'
@@ -76,6 +77,15 @@ const operations = {
   'describe-groups': { service: 'Groups', answeredBy: 'group-coordinator', isRead: true },
   'list-groups': { service: 'Groups', answeredBy: 'group-coordinator', isRead: true },
   'delete-groups': { service: 'Groups', answeredBy: 'group-coordinator' },
+
+  'share-group-heartbeat': { service: 'Queues', answeredBy: 'group-coordinator' },
+  'share-fetch': { service: 'Queues', answeredBy: 'partition-leader' },
+  'describe-share-offsets': { service: 'Queues', answeredBy: 'group-coordinator', isRead: true },
+  'alter-share-offsets': { service: 'Queues', answeredBy: 'group-coordinator' },
+  // The partition is the group's in `__share_group_state`.
+  'claim-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
+  'save-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
+  'reset-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
 
   'add-partitions-to-transaction': {
     service: 'Transactions',

@@ -48,6 +48,14 @@ export const groupConsumerDefaults = {
   onEvent: (): void => undefined,
 } as const
 
+export const queueDefaults = {
+  group: '',
+  from: 'earliest',
+  isolation: 'committed',
+  lockMs: 15_000,
+  stopTimeoutMs: 30_000,
+} as const
+
 export const streamsDefaults = {
   applicationId: '',
   stateDir: '',
@@ -76,6 +84,8 @@ export const clientBounds = {
   cachedRowsMax: { min: 2, max: 1e9 },
   workers: { min: 0, max: 64 },
   rebalanceTimeoutMs: { min: 0, max: 1e9 },
+  lockMs: { min: 1000, max: 3_600_000 },
+  stopTimeoutMs: { min: 0, max: 1e9 },
   stuckAfterMs: { min: 1, max: 1e9 },
   connectTimeoutMs: { min: 1, max: 1e9 },
   refusedTimeoutMs: { min: 1, max: 1e9 },

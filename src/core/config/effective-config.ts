@@ -57,7 +57,16 @@ export interface ConfigViewer {
 }
 
 /** Where a value in force comes from. */
-type ConfigSource = 'client' | 'user' | 'ip' | 'topic' | 'broker' | 'cluster' | 'static' | 'default'
+type ConfigSource =
+  | 'client'
+  | 'user'
+  | 'ip'
+  | 'group'
+  | 'topic'
+  | 'broker'
+  | 'cluster'
+  | 'static'
+  | 'default'
 
 /** A value that is given for a setting, and where. */
 export interface GivenValue {

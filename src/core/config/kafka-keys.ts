@@ -76,7 +76,7 @@ const idle = `
   group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable group.coordinator.rebalance.protocols
   group.coordinator.threads group.initial.rebalance.delay.ms group.max.session.timeout.ms group.max.size
   group.min.session.timeout.ms group.share.assignment.interval.ms group.share.assignors
-  group.share.delivery.count.limit group.share.enable group.share.heartbeat.interval.ms
+  group.share.enable
   group.share.initialize.retry.interval.ms group.share.max.assignment.interval.ms
   group.share.max.delivery.count.limit group.share.max.groups group.share.max.heartbeat.interval.ms
   group.share.max.partition.max.record.locks group.share.max.record.lock.duration.ms
@@ -84,8 +84,8 @@ const idle = `
   group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
   group.share.min.heartbeat.interval.ms group.share.min.partition.max.record.locks
   group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms
-  group.share.partition.max.record.locks group.share.persister.class.name group.share.record.lock.duration.ms
-  group.share.session.timeout.ms group.streams.assignment.interval.ms group.streams.heartbeat.interval.ms
+  group.share.persister.class.name
+  group.streams.assignment.interval.ms group.streams.heartbeat.interval.ms
   group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
   group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
   group.streams.max.standby.replicas group.streams.min.assignment.interval.ms
@@ -117,8 +117,8 @@ const idle = `
   share.coordinator.append.linger.ms share.coordinator.cached.buffer.max.bytes
   share.coordinator.cold.partition.snapshot.interval.ms share.coordinator.load.buffer.size
   share.coordinator.snapshot.update.records.per.snapshot share.coordinator.state.topic.compression.codec
-  share.coordinator.state.topic.min.isr share.coordinator.state.topic.num.partitions
-  share.coordinator.state.topic.prune.interval.ms share.coordinator.state.topic.replication.factor
+  share.coordinator.state.topic.min.isr
+  share.coordinator.state.topic.prune.interval.ms
   share.coordinator.state.topic.segment.bytes share.coordinator.threads share.coordinator.write.timeout.ms
   share.fetch.purgatory.purge.interval.requests socket.connection.setup.timeout.max.ms
   socket.connection.setup.timeout.ms socket.listen.backlog.size socket.receive.buffer.bytes

@@ -9,6 +9,7 @@ import { machineSettings } from './machine-settings.ts'
 import { remoteSettings } from './remote-settings.ts'
 import { securitySettings } from './security-settings.ts'
 import { scheduleSettings } from './schedule-settings.ts'
+import { shareSettings } from './share-settings.ts'
 import { throttleSettings } from './throttle-settings.ts'
 import { type SettingValue } from './value.ts'
 
@@ -389,6 +390,7 @@ export const settings = {
     'Memory for the newest batches, kept for followers and consumers at the tail; each of log.dirs has its share.',
     { min: 0 },
   ),
+  ...shareSettings,
   'group.consumer.session.timeout.ms': int(
     'static',
     45_000,

@@ -160,7 +160,7 @@ export class ServerStream<A extends ApiName> {
       return
     }
     const { listener } = service.listen.endpoint
-    const facts = { listener, peer, principal: identity.principal, hello }
+    const facts = { listener, peer, principal: identity.principal, hello, share: this.#share }
     const life = new RequestLife(facts, deadlineAtMs)
     const answerBytes = answerBytesOf(request)
     this.#running.add(correlationId, { life, deadlineAtMs, frameBytes, answerBytes })

@@ -11,6 +11,7 @@ import type { ApiName, Apis } from '../../core/api/apis.ts'
 import type { Outcome } from '../../core/api/error-code.ts'
 import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
+import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
 import type { Asks, Step } from '../../core/wire/apis/step.ts'
 import {
   type RequestHeader,
@@ -65,6 +66,7 @@ export class KafkaConnection {
   readonly #frames: Frames
   readonly #answers: Answers
   readonly #sessions = new FetchSessions()
+  readonly #shareSessions = new ShareSessions()
   readonly #lives = new Set<RequestLife>()
   /** Absent where clients do not log in. */
   readonly #login: KafkaLogin | undefined
@@ -207,6 +209,7 @@ export class KafkaConnection {
       peer: this.peer,
       principal: this.#principal(),
       hello,
+      share,
       pause: this.#askForPause,
     }
     const life = new RequestLife(facts, service.clock.nowMs() + defaultTimeoutMs)
@@ -244,6 +247,7 @@ export class KafkaConnection {
         topics,
         served: served.versions,
         sessions: this.#sessions,
+        shareSessions: this.#shareSessions,
         answerBytesMax: this.#answerBytesMax(),
         wallMs: service.clock.wallMs,
         digests: systemPasswords,

@@ -30,6 +30,10 @@ import { findCoordinator } from './handlers/find-coordinator.ts'
 import { knowsPresent } from './handlers/not-hosted.ts'
 import { tierChores } from './make-tiers.ts'
 import { type BrokerState } from './standing.ts'
+import { ShareKeeper, shareStatePlan } from './share/share-keeper.ts'
+import { ShareLeader } from './share/share-leader.ts'
+import { shareStorage } from './share/share-storage.ts'
+import { groupConfig } from '../../core/config/group-settings.ts'
 
 /** Numbers of a broker, for operators. */
 export interface BrokerStatus {
@@ -67,6 +71,8 @@ export class Broker {
         const [refused] = await createTopics(parts, topics, { deadlineAtMs })
         return refused?.[1]
       },
+      configOf: (groupId) => groupConfig(metadata.current(), parts.viewer, groupId),
+      shareStorage: shareStorage(parts),
     })
     const transactions = new TransactionCoordinator({
       ports,
@@ -90,7 +96,11 @@ export class Broker {
         },
       }),
     })
-    this.#parts = { ...parts, groups, transactions }
+    const shares = {
+      keeper: new ShareKeeper(parts, coordinate(parts, shareStatePlan)),
+      leader: new ShareLeader(parts),
+    }
+    this.#parts = { ...parts, shares, groups, transactions }
     parts.peerLinks.answerHere(async (...call) => this.handle(...call))
     const { replicas, standing, lifeLink, controllerMoved } = this.#parts
     this.#life = new BrokerLifecycle({
@@ -121,6 +131,7 @@ export class Broker {
     background.spawn('directory-states', async (signal) => this.#followDirectories(signal))
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
+    background.spawn('share-states', async (signal) => this.#parts.shares.keeper.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
     this.#parts.tiers?.start(tierChores(groups, this.#parts.adminLink))
     if (!this.#options.settings['controller.crash.evidence.enable']) return

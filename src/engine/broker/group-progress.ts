@@ -2,7 +2,8 @@
  * Finds the positions of the groups that this broker coordinates, for a scrape of its metrics. The coordinator knows the
  * committed offsets, the leaders of the partitions know their ends. Nothing is counted between scrapes.
  */
-import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
+import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { type BrokerParts } from './broker-parts.ts'
 
@@ -26,16 +27,27 @@ export async function groupProgress(
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
   const positions = await groups.positions(partitionCountMax, timeoutMs)
+  const ends = await endsOf(parts, positions)
+  return positions.map(({ topicId, ...position }) => {
+    const end = ends.get(partitionKey({ topicId, partition: position.partition }))
+    return { ...position, ...(end !== undefined && { end }) }
+  })
+}
+
+/** The ends of partitions by `partitionKey`, without those whose leaders do not say. */
+export async function endsOf(
+  parts: Pick<BrokerParts, 'metadata' | 'peerLinks'>,
+  positions: readonly PartitionId[],
+): Promise<ReadonlyMap<string, Offset>> {
   const image = parts.metadata.current()
-  const asked = new Map<NodeId, Map<string, { topicId: TopicId; partition: PartitionIndex }>>()
+  const asked = new Map<NodeId, Map<string, PartitionId>>()
   for (const { topicId, partition } of positions) {
     const leader = image.topics.get(topicId)?.partitions.at(partition)?.leader
     if (leader === undefined) continue
-    const ofLeader =
-      asked.get(leader) ?? new Map<string, { topicId: TopicId; partition: PartitionIndex }>()
-    asked.set(leader, ofLeader.set(keyOf({ topicId, partition }), { topicId, partition }))
+    const ofLeader = asked.get(leader) ?? new Map<string, PartitionId>()
+    asked.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
   }
-  const ends = new Map<string, number>()
+  const ends = new Map<string, Offset>()
   const asking = Array.from(asked, async ([leader, places]) => {
     const partitions = Array.from(places.values(), (place) => ({
       ...place,
@@ -44,15 +56,8 @@ export async function groupProgress(
     const call = { api: 'list-offsets', request: { partitions } } as const
     const outcome = await parts.peerLinks.request(leader, call, { timeoutMs })
     for (const each of outcome?.ok === true ? outcome.value.partitions : [])
-      if (each.offset !== undefined) ends.set(keyOf(each), each.offset)
+      if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
   })
   await Promise.all(asking)
-  return positions.map(({ topicId, ...position }) => {
-    const end = ends.get(keyOf({ topicId, partition: position.partition }))
-    return { ...position, ...(end !== undefined && { end }) }
-  })
-}
-
-function keyOf(of: { readonly topicId: TopicId; readonly partition: PartitionIndex }): string {
-  return `${of.topicId}/${of.partition}`
+  return ends
 }

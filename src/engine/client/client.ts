@@ -10,6 +10,7 @@ import {
   consumerDefaults,
   groupConsumerDefaults,
   producerDefaults,
+  queueDefaults,
 } from '../../core/config/client-defaults.ts'
 import { Admin } from './admin.ts'
 import { ClusterView, type ClientPorts } from './cluster-view.ts'
@@ -19,8 +20,10 @@ import { GroupConsumer } from './group/group-consumer.ts'
 import { type GroupConsumerOptions } from './group/group-options.ts'
 import { checkIsObject, hintFor } from './option-names.ts'
 import { Producer } from './producer.ts'
+import { checkQueue, type QueueOptions } from './queue/queue-options.ts'
+import { Queue } from './queue/queue.ts'
 import { type CallOptions, type ProducerOptions } from './records.ts'
-import { topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
+import { handleOf, topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
 
 /** Which cluster, and how the client introduces itself. */
 export interface ClientOptions {
@@ -36,11 +39,18 @@ export interface ClientOptions {
   readonly requestTimeoutMs?: number
 }
 
+/** Something that a client has made, and closes with itself. */
+interface Part {
+  readonly isClosed: boolean
+  readonly close: (options: CallOptions) => Promise<void>
+  readonly isCalledByHandler?: () => boolean
+}
+
 /** The SDK over ports; the package's `Client` gives it the real ones. */
 export class ClusterClient {
   readonly admin: Admin
   readonly #cluster: ClusterView
-  readonly #open = new Set<Producer | Consumer | GroupConsumer>()
+  readonly #open = new Set<Part>()
   #isClosing = false
 
   /** Throws `INVALID_ARGUMENT` when the bootstrap list makes no sense. Connects with the first call. */
@@ -103,6 +113,19 @@ export class ClusterClient {
     return this.#keep(new Consumer(this.#cluster, full))
   }
 
+  /** A topic as a queue: any number of workers of a share group take its records one by one. */
+  queue<K = Uint8Array, V = Uint8Array | undefined>(
+    jobs: TopicHandle<K, V> | string,
+    options: QueueOptions,
+  ): Queue<K, V> {
+    this.#checkOpen()
+    checkQueue(options)
+    const full = { ...withDefaults<QueueOptions>(queueDefaults, options), topic: handleOf(jobs) }
+    // The queue closes this producer itself: handlers that end while the client closes may still need it.
+    const newProducer = (): Producer => new Producer(this.#cluster, producerDefaults)
+    return this.#keep(new Queue(this.#cluster, full, newProducer))
+  }
+
   /** The cluster as all parts of this client see it: what stream processing runs on. */
   connection(): ClusterView {
     this.#checkOpen()
@@ -118,9 +141,7 @@ export class ClusterClient {
   async close(options: CallOptions = {}): Promise<void> {
     this.#isClosing = true
     const { origins, telemetry } = this.#cluster.ports
-    const isHandlers = [...this.#open].some(
-      (part) => part instanceof GroupConsumer && part.isCalledByHandler(),
-    )
+    const isHandlers = [...this.#open].some((part) => part.isCalledByHandler?.() === true)
     if (!isHandlers || origins === undefined) {
       await this.#closeAll(options)
       return
@@ -146,7 +167,7 @@ export class ClusterClient {
     await this.close()
   }
 
-  #keep<T extends Producer | Consumer | GroupConsumer>(part: T): T {
+  #keep<T extends Part>(part: T): T {
     for (const old of this.#open) if (old.isClosed) this.#open.delete(old)
     this.#open.add(part)
     return part

@@ -10,7 +10,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { keepAlive } from '../runtime/background.ts'
 import { Bell } from '../runtime/bell.ts'
 import { Turns } from '../runtime/turns.ts'
-import { type ClusterView } from './cluster-view.ts'
+import { type ClientPorts, type ClusterView } from './cluster-view.ts'
 import {
   BatchIterator,
   type OpenedBatch,
@@ -195,20 +195,7 @@ export class Reading {
 
   /** A stored batch whose records can be read. */
   async open(stored: StoredBatch): Promise<OpenedBatch> {
-    const { bytes, at, length, compression } = stored
-    if (compression === 'none') return { stored, plain: undefined }
-    const packed = bytes.subarray(at + batchHeaderBytes, at + length)
-    try {
-      const { compressor } = this.#cluster.ports
-      return { stored, plain: await compressor.decompress(compression, packed, inflatedBytesMax) }
-    } catch (cause) {
-      if (!(cause instanceof StorageFault)) throw cause
-      if (cause.code === 'no-codec')
-        throw new SluiceError('UNSUPPORTED_COMPRESSION_TYPE', cause.message, { cause })
-      const { baseOffset: first, nextOffset: next } = stored
-      const message = `the batch at offset ${first} cannot be inflated: ${cause.message}; what follows it begins at offset ${next}`
-      throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
-    }
+    return openBatch(this.#cluster.ports, stored)
   }
 
   /** Waits a while for as many records as the caller would like at once. */
@@ -230,6 +217,26 @@ export class Reading {
     const parts: OpenedBatch[] = []
     for (const batch of batches) parts.push(await this.open(batch))
     return parts
+  }
+}
+
+/** A stored batch whose records can be read. */
+export async function openBatch(
+  { compressor }: ClientPorts,
+  stored: StoredBatch,
+): Promise<OpenedBatch> {
+  const { bytes, at, length, compression } = stored
+  if (compression === 'none') return { stored, plain: undefined }
+  const packed = bytes.subarray(at + batchHeaderBytes, at + length)
+  try {
+    return { stored, plain: await compressor.decompress(compression, packed, inflatedBytesMax) }
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    if (cause.code === 'no-codec')
+      throw new SluiceError('UNSUPPORTED_COMPRESSION_TYPE', cause.message, { cause })
+    const { baseOffset: first, nextOffset: next } = stored
+    const message = `the batch at offset ${first} cannot be inflated: ${cause.message}; what follows it begins at offset ${next}`
+    throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
   }
 }
 

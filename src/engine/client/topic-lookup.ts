@@ -1,4 +1,4 @@
-/** Waiting until a topic is known to the client. */
+/** Waiting until a topic, or the cluster, is known to the client. */
 import { isRetriable } from '../../core/api/error-code.ts'
 import { type TopicDescription } from '../../core/api/metadata.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -32,5 +32,24 @@ export async function awaitTopic(
       }
     }
     await sleep(clock, unknownTopicPauseMs, deadline.signal)
+  }
+}
+
+/** Codes of calls that reached no broker. */
+const awayCodes: readonly string[] = ['BROKER_UNREACHABLE', 'TIMED_OUT']
+
+/** Waits for a cluster that nobody has reached yet, as for one that is away for a while; the client says so. */
+export async function meetCluster(
+  cluster: ClusterView,
+  signal: AbortSignal | undefined,
+  isOver: () => boolean = () => false,
+): Promise<void> {
+  while (cluster.cache.clusterId === undefined && !isOver()) {
+    try {
+      await cluster.refreshUntilReached({ atMs: Infinity, ...(signal && { signal }) })
+    } catch (cause) {
+      const isAway = cause instanceof SluiceError && awayCodes.includes(cause.code)
+      if (!isAway || cluster.isClosed) throw cause
+    }
   }
 }

@@ -1,5 +1,6 @@
 /** The parts of the node that the desks of all partitions share. */
 import { type ItemError } from '../../core/api/error-code.ts'
+import { type GroupConfig } from '../../core/config/group-settings.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
 import { type MemberRights, type Topics } from '../../core/coordinator/group/topics.ts'
 import { type MissingTopic } from '../../core/coordinator/streams/plan-topology.ts'
@@ -16,6 +17,8 @@ export interface DeskParts {
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: GroupSettings
+  /** The settings in force for a share group. */
+  readonly configOf: (groupId: string) => GroupConfig
   /** The topics of the newest image. */
   readonly topics: () => Topics
   /** Absent: everybody may read everything. */

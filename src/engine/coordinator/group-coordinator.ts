@@ -47,6 +47,7 @@ import { type MachinePlan, type Seat } from '../term/seat.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { GroupDesk } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
+import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 
 /** The machine that runs on each partition of that topic. */
 export const groupPlan: MachinePlan<Groups, GroupRecord> = {
@@ -79,6 +80,8 @@ export interface GroupCoordinatorOptions {
   readonly enlist: Enlist
   /** Makes topics for a streams group. */
   readonly makeTopics: DeskParts['makeTopics']
+  readonly configOf: DeskParts['configOf']
+  readonly shareStorage: ShareStorage
 }
 
 interface WithGroups<G> {
@@ -90,6 +93,7 @@ export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #desks = new Map<Seat<Groups, GroupRecord>, Promise<Outcome<GroupDesk>>>()
   readonly #history: GroupHistory
+  readonly #shares: ShareOffsets
   #topics: { readonly image: MetadataImage; readonly topics: Topics } | undefined
 
   readonly #handlers: { readonly [A in GroupApi]: Handler<A> } = {
@@ -97,6 +101,16 @@ export class GroupCoordinator {
       this.#at(request, async (desk) => desk.consumerGroupHeartbeat(request, context)),
     'streams-group-heartbeat': async (request, context) =>
       this.#at(request, async (desk) => desk.streamsGroupHeartbeat(request, context)),
+    'share-group-heartbeat': async (request, context) =>
+      (await this.#shares.refuseJoin(request, context)) ??
+      this.#at(
+        request,
+        async (desk) =>
+          this.#shares.refuseBusy(request.groupId) ?? desk.shareGroupHeartbeat(request, context),
+      ),
+    'describe-share-offsets': async ({ groupId }, context) =>
+      this.#shares.describe(groupId, context),
+    'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
     'join-group': async (request, context) =>
       this.#at(request, async (desk) => desk.join(request, context)),
     'sync-group': async (request, context) =>
@@ -122,7 +136,9 @@ export class GroupCoordinator {
     'describe-groups': async ({ groupIds }, context) =>
       this.#decideEach(groupIds, context, decideDescribeGroups, unknownGroup),
     'delete-groups': async ({ groupIds }, context) =>
-      this.#decideEach(groupIds, context, decideDeleteGroups, (groupId) => ({ groupId })),
+      this.#shares.delete(groupIds, context, async (ids) =>
+        this.#decideEach(ids, context, decideDeleteGroups, (groupId) => ({ groupId })),
+      ),
     'list-groups': async (request, context) => this.#list(request, context),
   }
 
@@ -134,6 +150,12 @@ export class GroupCoordinator {
     this.#settings = groupSettingsOf(options.settings)
     const topics = (): Topics => this.#currentTopics()
     this.#history = new GroupHistory({ clock: options.ports.clock, topics })
+    this.#shares = new ShareOffsets({
+      topics,
+      history: this.#history,
+      storage: options.shareStorage,
+      decide: async (groupId, context, decide) => this.#decide({ groupId }, context, decide),
+    })
   }
 
   /** Answers a request, if this broker is the group's coordinator. */

@@ -61,6 +61,12 @@ import { EndedTransactions } from './ended-transactions.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { type SessionEnd, Sessions } from './sessions.ts'
+import { refuseSharedName } from '../../core/coordinator/share/share-decisions.ts'
+import { type ShareGroup } from '../../core/coordinator/share/share-group.ts'
+import {
+  type ShareGroupHeartbeatRequest,
+  type ShareGroupHeartbeatResponse,
+} from '../../core/api/share-groups.ts'
 
 /**
  * How long the coordinator waits for the commit of a record that no request asked for; Kafka's
@@ -184,11 +190,21 @@ export class GroupDesk {
     return this.#heartbeats.ofStreams(request, this.#callerOf(context), context)
   }
 
+  /** Answers a heartbeat of a share group. */
+  async shareGroupHeartbeat(
+    request: ShareGroupHeartbeatRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
+    return this.#heartbeats.ofShare(request, this.#callerOf(context), context)
+  }
+
   async join(
     request: JoinGroupRequest,
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
     const { groupId } = request
+    const taken = refuseSharedName({ groups: this.#groups }, groupId)
+    if (taken !== undefined) return taken
     const consumers = this.#consumers(groupId)
     if (consumers === undefined) {
       const group = this.#groups.group(groupId)
@@ -345,7 +361,7 @@ export class GroupDesk {
       const before = groups.group(groupId)
       const isOther = before !== undefined && before.type !== 'classic'
       // The group was a classic one when this was asked for, and its members are in another group now.
-      if (isOther && before.members.size > 0) {
+      if (isOther && (before.members.size > 0 || before.type === 'share')) {
         return refuse('REBALANCE_IN_PROGRESS', `Group ${groupId} is a ${before.type} group now.`)
       }
       const ended = isOther ? groupTombstones(before) : []
@@ -381,7 +397,18 @@ export class GroupDesk {
     if (group !== undefined) for (const id of group.members.keys()) this.#see(group, id)
   }
 
-  #see(group: ConsumerGroup | StreamsGroup, memberId: string): void {
+  #seeSharing({ id: groupId, members }: ShareGroup, memberId: string): void {
+    const sessionTimeoutMs = this.#parts.configOf(groupId)['share.session.timeout.ms']
+    const session = { sessionTimeoutMs, owedSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
+    if (members.has(memberId)) this.#sessions.seen({ groupId, memberId, ...session })
+    else this.#sessions.forget(groupId, memberId)
+  }
+
+  #see(group: ConsumerGroup | StreamsGroup | ShareGroup, memberId: string): void {
+    if (group.type === 'share') {
+      this.#seeSharing(group, memberId)
+      return
+    }
     const member = group.members.get(memberId)
     if (member === undefined) {
       this.#sessions.forget(group.id, memberId)

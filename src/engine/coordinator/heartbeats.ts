@@ -1,5 +1,5 @@
 /**
- * The heartbeats of consumer groups and of streams groups, for the groups of one partition of
+ * The heartbeats of consumer groups, streams groups and share groups, for the groups of one partition of
  * `__consumer_offsets`. A member may wait for news: then its connection is its sign of life.
  */
 import {
@@ -27,6 +27,11 @@ import { streamsGoal } from '../../core/coordinator/streams/streams-group.ts'
 import { Bell } from '../runtime/bell.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { type Sessions } from './sessions.ts'
+import { decideShareGroupHeartbeat } from '../../core/coordinator/share/share-decisions.ts'
+import {
+  type ShareGroupHeartbeatRequest,
+  type ShareGroupHeartbeatResponse,
+} from '../../core/api/share-groups.ts'
 
 /** A request that waited for news keeps so much of its time for the answer. */
 const answerMs = 500
@@ -121,6 +126,21 @@ export class Heartbeats {
     return outcome
   }
 
+  /** Answers a heartbeat of a share group. */
+  async ofShare(
+    request: ShareGroupHeartbeatRequest,
+    caller: Caller,
+    context: RequestContext,
+  ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
+    const config = this.#parts.configOf(request.groupId)
+    const silentMsMax = Math.floor(config['share.session.timeout.ms'] / 3)
+    const heartbeatIntervalMs = Math.min(config['share.heartbeat.interval.ms'], silentMsMax)
+    const report = { ...request, waitMsMax: Math.min(request.waitMsMax ?? 0, silentMsMax) }
+    return this.#hear(report, context, (view, again) =>
+      decideShareGroupHeartbeat(view, again ?? request, { ...caller, heartbeatIntervalMs }),
+    )
+  }
+
   /** Makes a decision about a heartbeat. If the member may wait, and there is no news, it waits for that. */
   async #hear<A extends GroupHeartbeatAnswer>(
     report: Report,
@@ -200,6 +220,7 @@ export class Heartbeats {
 
 function hasNewsFor(group: Group, memberId: string): boolean {
   if (group.type === 'classic') return true
+  if (group.type === 'share') return !group.members.has(memberId)
   if (group.type === 'streams') {
     const member = group.members.get(memberId)
     return member === undefined || hasNews(streamsGoal(group, member), member)

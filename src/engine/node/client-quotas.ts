@@ -224,7 +224,7 @@ function waitMs(budgets: readonly (Budget | undefined)[], nowMs: number): number
 
 function bytesBudget(api: ApiName, budgets: Budgets): Budget | undefined {
   if (api === 'produce') return budgets.producer_byte_rate
-  return api === 'fetch' ? budgets.consumer_byte_rate : undefined
+  return api === 'fetch' || api === 'share-fetch' ? budgets.consumer_byte_rate : undefined
 }
 
 function bytesOf<A extends ApiName>(

@@ -27,11 +27,15 @@ export class Backoff {
 
   /** The pause after one more failure: between half and all of the doubled step. */
   nextMs(): number {
+    return this.afterMs(this.#failureCount++)
+  }
+
+  /** The pause after a failure that so many came before, for callers who count elsewhere. */
+  afterMs(earlierCount: number): number {
     const stepMs = Math.min(
       this.#shape.maxMs,
-      this.#shape.initialMs * 2 ** Math.min(this.#failureCount, 20),
+      this.#shape.initialMs * 2 ** Math.min(earlierCount, 20),
     )
-    this.#failureCount += 1
     return stepMs / 2 + (this.#entropy.random() * stepMs) / 2
   }
 

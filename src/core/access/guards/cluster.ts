@@ -104,7 +104,7 @@ function configsNeed(
   operation: AskedOperation,
 ): (resource: ConfigResource) => Refusal | undefined {
   return ({ type, name }) =>
-    type === 'topic'
+    type === 'topic' || type === 'group'
       ? access.refusal(operation, { type, name })
       : access.refusal(operation, { type: 'cluster', name: clusterName })
 }

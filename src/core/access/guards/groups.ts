@@ -48,8 +48,13 @@ export const findCoordinator: Guard<'find-coordinator'> = (access, request) => {
   }
 }
 
-export const consumerGroupHeartbeat: Guard<'consumer-group-heartbeat'> = (access, request) =>
-  readGroup(access, request) ?? firstRefusal(access, request.topicNames ?? [])
+/** A member of a consumer group or a share group is told the partitions of the topics that it names. */
+export function subscribes(
+  access: Access,
+  request: { readonly groupId: string; readonly topicNames?: readonly string[] },
+): Refusal | undefined {
+  return readGroup(access, request) ?? firstRefusal(access, request.topicNames ?? [])
+}
 
 /** The coordinator makes the application's own topics: the caller must be allowed to do that itself. */
 export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, request) => {

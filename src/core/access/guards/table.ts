@@ -8,6 +8,7 @@ import * as groups from './groups.ts'
 import { type Guard, needsCluster, needsTransaction, open } from './guard.ts'
 import * as log from './log.ts'
 import * as scheduled from './scheduled.ts'
+import * as shareGroups from './share-groups.ts'
 import * as transactions from './transactions.ts'
 
 const describesCluster = needsCluster('describe')
@@ -25,7 +26,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'init-producer-id': log.initProducerId,
 
   'find-coordinator': groups.findCoordinator,
-  'consumer-group-heartbeat': groups.consumerGroupHeartbeat,
+  'consumer-group-heartbeat': groups.subscribes,
   'streams-group-heartbeat': groups.streamsGroupHeartbeat,
   'join-group': groups.takesPart,
   'sync-group': groups.takesPart,
@@ -37,6 +38,14 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-groups': groups.describeGroups,
   'list-groups': groups.listGroups,
   'delete-groups': groups.deleteGroups,
+
+  'share-group-heartbeat': groups.subscribes,
+  'share-fetch': shareGroups.shareFetch,
+  'describe-share-offsets': shareGroups.describeShareOffsets,
+  'alter-share-offsets': shareGroups.alterShareOffsets,
+  'claim-share-state': isNode,
+  'save-share-state': isNode,
+  'reset-share-state': isNode,
 
   'add-partitions-to-transaction': transactions.addPartitions,
   'add-offsets-to-transaction': transactions.addOffsets,

@@ -18,6 +18,7 @@ import {
 } from '../../config/client-quotas.ts'
 import { brokerResource, clusterResource, topicResource } from '../../config/effective-config.ts'
 import { refuseExtension } from '../../metadata/features.ts'
+import { groupResource } from '../../config/group-settings.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { plainAddress } from '../../security/address.ts'
@@ -26,6 +27,7 @@ import { replan } from '../cluster/departure.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
+import { refuseGroup, refuseGroupChanges } from './group.ts'
 import { refuseRemote } from './remote.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
@@ -85,6 +87,8 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
         refuseRemote(draft.view(), { before: present, after }))
       : undefined
   if (refusal !== undefined) return refusal
+  const ofGroup = resource.type === 'group' ? refuseGroupChanges(image, records) : undefined
+  if (ofGroup !== undefined) return ofGroup
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined
@@ -99,6 +103,7 @@ function refuseResource(image: MetadataImage, resource: ConfigResource): Refusal
     if (image.topicIds.has(name)) return undefined
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
   }
+  if (type === 'group') return refuseGroup(image, name)
   if (type === 'cluster') {
     return name === ''
       ? undefined
@@ -128,6 +133,7 @@ function resourceKey(resource: ConfigResource): string {
   if (isQuotaEntity(resource)) return quotaResource(resource)
   const { type, name } = resource
   if (type === 'topic') return topicResource(name)
+  if (type === 'group') return groupResource(name)
   return type === 'cluster' ? clusterResource : brokerResource(Number(name))
 }
 

@@ -4,6 +4,7 @@ import { refuse, type Refusal } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
+import { groupSettings } from '../../config/group-settings.ts'
 import { idleKafkaKey, isIdleAtRunTime } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
 import { settings } from '../../config/settings.ts'
@@ -46,13 +47,8 @@ export function settingOf(
       ? refuseUnknown(`topic ${resource.name}`, key, topicSettingKeys)
       : { ok: true, setting }
   }
-  if (isQuotaEntity(resource)) {
-    const quotas = quotasOf(resource)
-    const setting = Object.hasOwn(quotas, key) ? quotas[key] : undefined
-    return setting === undefined
-      ? refuseUnknown(owners[resource.type], key, Object.keys(quotas))
-      : { ok: true, setting }
-  }
+  if (resource.type === 'group') return settingIn(groupSettings, key, `group ${resource.name}`)
+  if (isQuotaEntity(resource)) return settingIn(quotasOf(resource), key, owners[resource.type])
   if (isIdleAtRunTime(key)) return { ok: true, setting: idleNodeSetting }
   if (idleKafkaKey(key) !== undefined)
     return refuse(
@@ -70,6 +66,15 @@ export function settingOf(
     return refuse('INVALID_CONFIG', `${key} is one for all brokers: set it for the cluster.`)
   }
   return { ok: true, setting: settings[key] }
+}
+
+function settingIn(
+  table: Readonly<Record<string, Setting>>,
+  key: string,
+  of: string,
+): ReturnType<typeof settingOf> {
+  const setting = Object.hasOwn(table, key) ? table[key] : undefined
+  return setting === undefined ? refuseUnknown(of, key, Object.keys(table)) : { ok: true, setting }
 }
 
 /** Checks a value of a resource's key. */

@@ -1,6 +1,7 @@
 /** What a cluster has that nodes of a lower `metadata.version` do not know. While it has any of it, the level is not lowered. */
-import { scheduledTopic } from '../../api/internal-topics.ts'
+import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { isLaterQuota } from '../../config/client-quotas.ts'
+import { groupResourcePrefix } from '../../config/group-settings.ts'
 import { extensionsLevel, movesLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isMoving } from '../../metadata/image/move.ts'
@@ -52,6 +53,13 @@ const uses: readonly Use[] = [
     isIn: usesObjectStore,
     message:
       'Topics have records in an object store, which older nodes would take for deleted: turn remote.storage.enable off first.',
+  },
+  {
+    level: extensionsLevel,
+    isIn: ({ topicIds, configs }) =>
+      topicIds.has(shareStateTopic) ||
+      [...configs.keys()].some((resource) => resource.startsWith(groupResourcePrefix)),
+    message: 'Share groups have been used or have settings, which older nodes do not know.',
   },
 ]
 

@@ -8,7 +8,7 @@
  * default of `min.insync.replicas` is 1 for two replicas, and 2 for three, of which two are in sync then.
  */
 import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
-import { offsetsTopic, transactionsTopic } from '../../api/internal-topics.ts'
+import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../api/internal-topics.ts'
 import { type Settings } from '../../config/settings.ts'
 import { knowsMoves } from '../../metadata/features.ts'
 import {
@@ -28,6 +28,7 @@ import { brokersToPlaceOn } from './assignment.ts'
 
 const factorKeys = {
   [offsetsTopic]: 'offsets.topic.replication.factor',
+  [shareStateTopic]: 'share.coordinator.state.topic.replication.factor',
   [transactionsTopic]: 'transaction.state.log.replication.factor',
 } as const satisfies Readonly<Record<string, keyof Settings>>
 

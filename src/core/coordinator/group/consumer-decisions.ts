@@ -14,6 +14,7 @@ import { newConsumerGroup } from './consumer-group.ts'
 import { type Caller, heartbeat, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
+import { recordsOfShareRemoval, refuseSharedName } from '../share/share-decisions.ts'
 
 /** Takes a heartbeat. The first one makes the group, or makes a consumer group of a classic one. */
 export function decideConsumerGroupHeartbeat(
@@ -22,6 +23,8 @@ export function decideConsumerGroupHeartbeat(
   caller: Caller,
 ): GroupDecision<ConsumerGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
+  const taken = refuseSharedName(view, groupId)
+  if (taken !== undefined) return taken
   const group = view.groups.group(groupId)
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
     return unknownMember(groupId, memberId)
@@ -46,7 +49,7 @@ function draftOf(view: GroupsView, groupId: string): ConsumerDraft | undefined {
   if (classic === undefined || !hasMembers(view, groupId)) {
     return new ConsumerDraft(newConsumerGroup(groupId), view)
   }
-  return 'topology' in classic ? undefined : upgraded(view, groupId, classic)
+  return 'epoch' in classic ? undefined : upgraded(view, groupId, classic)
 }
 
 /** Removes a member that fell silent or did not let go of partitions in time. */
@@ -61,6 +64,9 @@ export function decideRemoveMember(
   }
   if (group.type === 'streams') {
     return decided(recordsOfRemoval(view, group, memberId), { isRemoved: true })
+  }
+  if (group.type === 'share') {
+    return decided(recordsOfShareRemoval(view, group, memberId), { isRemoved: true })
   }
   const draft = new ConsumerDraft(group, view)
   draft.removeMember(memberId)

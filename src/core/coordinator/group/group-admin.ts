@@ -21,11 +21,12 @@ import { type ClassicRest, type Group } from './groups.ts'
 import { type GroupRecord, type StoredClassicGroup } from './records.ts'
 import { noPartitions, toList } from './topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
+import { describeShareGroup, listedShareGroup } from '../share/share-decisions.ts'
 
 /** Lists the groups that pass the filters, ordered by id. */
 export function decideListGroups(
   view: GroupsView,
-  { states, types }: ListGroupsRequest,
+  { states, types, knowsShareGroups }: ListGroupsRequest,
 ): GroupDecision<ListGroupsResponse> {
   const ids = new Set([...view.groups.ids(), ...view.classic.keys()])
   const groups = [...ids]
@@ -33,6 +34,7 @@ export function decideListGroups(
     .sort()
     .map((groupId) => listedGroup(view, groupId))
     .filter(({ state, type }) => {
+      if (type === 'share' && knowsShareGroups !== true) return false
       return (states?.includes(state) ?? true) && (types?.includes(type) ?? true)
     })
   return decided([], { groups })
@@ -46,6 +48,7 @@ function listedGroup({ groups, classic }: GroupsView, groupId: string): ListedGr
   if (group?.type === 'streams') {
     return { groupId, type: 'streams', state: streamsGroupState(group), protocolType: 'streams' }
   }
+  if (group?.type === 'share') return listedShareGroup(group)
   const served = classic.get(groupId)
   const protocolType = served?.snapshot().protocolType ?? group?.protocolType ?? ''
   return { groupId, type: 'classic', state: served?.state() ?? restingState(group), protocolType }
@@ -69,6 +72,7 @@ function describe(view: GroupsView, groupId: string): DescribedGroup {
   const group = view.groups.group(groupId)
   if (group?.type === 'consumer') return { ...listed, ...describeConsumer(group) }
   if (group?.type === 'streams') return { ...listed, ...describeStreams(view, group) }
+  if (group?.type === 'share') return describeShareGroup(view.topics, group)
   const nothing = { epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
   if (!hasGroup(view, groupId)) {
     return { ...listed, state: 'Dead', ...nothing, error: notFound(groupId) }
@@ -150,6 +154,8 @@ function notFound(groupId: string): ItemError {
 export function groupTombstones(group: Group): readonly GroupRecord[] {
   const groupId = group.id
   if (group.type === 'classic') return [{ type: 'classic-group', groupId }]
+  // A share group is only ever deleted, and then it has no members.
+  if (group.type === 'share') return [{ type: 'share-group', groupId }]
   const memberIds = [...group.members.keys()]
   if (group.type === 'streams') {
     const members = memberIds.flatMap((memberId): readonly GroupRecord[] => [

@@ -14,6 +14,7 @@ import {
   type StoredClassicGroup,
   type StoredOffset,
 } from './records.ts'
+import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
 
 /** A classic group as its newest record says. */
 export interface ClassicRest extends StoredClassicGroup {
@@ -22,7 +23,7 @@ export interface ClassicRest extends StoredClassicGroup {
 }
 
 /** A group, by the protocol that it follows now. */
-export type Group = ConsumerGroup | StreamsGroup | ClassicRest
+export type Group = ConsumerGroup | StreamsGroup | ShareGroup | ClassicRest
 
 /** An offset and the partition that it is for. */
 export interface PlacedOffset extends StoredOffset {
@@ -135,6 +136,10 @@ function groupAfter(before: Group | undefined, record: GroupsOwnRecord): Group |
   if (isStreamsRecord(record)) {
     if (before?.type === 'streams') return replayStreams(before, record)
     return value === undefined ? before : replayStreams(newStreamsGroup(groupId), record)
+  }
+  if (isShareRecord(record)) {
+    if (before?.type === 'share') return replayShare(before, record)
+    return value === undefined ? before : replayShare(newShareGroup(groupId), record)
   }
   if (before?.type === 'consumer') return replayConsumer(before, record)
   return value === undefined ? before : replayConsumer(newConsumerGroup(groupId), record)

@@ -31,7 +31,7 @@ const lateOrSilent = 'nothing was heard of it any more, or it did not join the o
 interface SeenMember {
   readonly name: string
   readonly host: string
-  /** The partitions that the member reads, each as `orders-0`, or its tasks, each as `0_3` or `a copy of 0_3`. */
+  /** The partitions that the member reads, each as `orders-0`; its tasks, as `0_3` or `a copy of 0_3`; in a share group its topics. */
   readonly partitions: ReadonlySet<string>
 }
 
@@ -101,6 +101,12 @@ function membersOf(group: Group | undefined, topics: Topics): SeenMembers {
   if (group === undefined) return new Map()
   if (group.type === 'classic')
     return new Map(group.members.map((member) => [member.memberId, seenClassic(member)]))
+  if (group.type === 'share') {
+    const seen = Array.from(group.members.values(), ({ id, clientId, host, topicNames }) => {
+      return [id, { name: nameOf(id, clientId), host, partitions: new Set(topicNames) }] as const
+    })
+    return new Map(seen)
+  }
   if (group.type === 'streams')
     return new Map(Array.from(group.members.values(), (member) => [member.id, seenStreams(member)]))
   return new Map(

@@ -24,6 +24,7 @@ import { refuseStranger, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { type GroupRecord, type StoredOffset } from './records.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
+import { refuseSharedName } from '../share/share-decisions.ts'
 
 /** Offsets of a topic that this broker does not know are kept so long: it may be behind. */
 const unknownTopicGraceMs = 600_000
@@ -35,6 +36,8 @@ export function decideCommitOffsets(
 ): GroupDecision<CommitOffsetsResponse> {
   const { groupId, transaction, retentionMs } = request
   if (groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
+  const taken = refuseSharedName(view, groupId)
+  if (taken !== undefined) return taken
   const refusal = refuseMember(view, request)
   if (refusal !== undefined) return refusal
   const records: GroupRecord[] = []
@@ -164,7 +167,7 @@ function refuseMember(
   const served = classic.get(groupId)
   if (served !== undefined) return served.refuseCommit(claim, isTransactional, nowMs)
   const group = groups.group(groupId)
-  if (group !== undefined && group.type !== 'classic') return refuseCaller(group, claim)
+  if (group?.type === 'consumer' || group?.type === 'streams') return refuseCaller(group, claim)
   if (claim === undefined) return undefined
   return refuse('UNKNOWN_MEMBER_ID', `Group ${groupId} has no member ${claim.memberId}.`)
 }
@@ -211,7 +214,7 @@ export function decideFetchOffsets(
   const { groupId, member } = request
   const group = view.groups.group(groupId)
   const refusal =
-    member !== undefined && group !== undefined && group.type !== 'classic'
+    member !== undefined && (group?.type === 'consumer' || group?.type === 'streams')
       ? refuseCaller(group, member)
       : undefined
   if (refusal !== undefined) return refusal
@@ -362,6 +365,8 @@ export function decideExpireOffsets(
   if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
   const { groups, settings, topics } = view
   const group = groups.group(groupId)
+  // Jobs wait for their workers however long those stay away, so a share group stays until it is deleted.
+  if (group?.type === 'share') return decided([], { expiredCount: 0 })
   const emptySinceMs = (group?.type === 'classic' ? group.changedAtMs : group?.assignedAtMs) ?? 0
   const emptyMs = ageOf(JSON.stringify([groupId]), emptySinceMs)
   const records: GroupRecord[] = []

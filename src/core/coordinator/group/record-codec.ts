@@ -14,6 +14,7 @@ import { isStreamsRecord, type StreamsRecord } from '../streams/records.ts'
 import { streamsRecordCodec } from '../streams/record-codec.ts'
 import { type MemberProgress, memberStateNumbers, memberStates } from './member-progress.ts'
 import { type GroupRecord, type StoredClassicGroup, type StoredOffset } from './records.ts'
+import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/share-group.ts'
 
 /**
  * Kafka's records, and one of Sluice's own: Kafka keeps offsets of open transactions in transactional batches; here
@@ -64,19 +65,21 @@ function expires(record: GroupRecord): boolean {
 }
 
 export const groupRecordCodec: RecordCodec<GroupRecord> = {
-  encode: (record) =>
-    isStreamsRecord(record)
-      ? streamsRecordCodec.encode(record)
-      : encodeRecord(schemas, toKafka(record), expires(record) ? expiringVersion : undefined),
+  encode: (record) => {
+    if (isStreamsRecord(record)) return streamsRecordCodec.encode(record)
+    if (isShareRecord(record)) return shareRecordCodec.encode(record)
+    return encodeRecord(schemas, toKafka(record), expires(record) ? expiringVersion : undefined)
+  },
   decode: ({ key, value }: KeyedRecord) => {
     if (key === undefined) return undefined
-    const record = decodeRecord(schemas, { key, ...(value !== undefined && { value }) })
+    const bytes = { key, ...(value !== undefined && { value }) }
+    const record = decodeRecord(schemas, bytes)
     if (record !== undefined) return fromKafka(record)
-    return streamsRecordCodec.decode({ key, ...(value !== undefined && { value }) })
+    return streamsRecordCodec.decode(bytes) ?? shareRecordCodec.decode(bytes)
   },
 }
 
-function toKafka(record: Exclude<GroupRecord, StreamsRecord>): NewKafkaRecord {
+function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): NewKafkaRecord {
   const { groupId } = record
   switch (record.type) {
     case 'offset': {

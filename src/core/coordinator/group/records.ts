@@ -7,6 +7,7 @@ import { type ClassicProtocol } from '../../api/classic-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from './member-progress.ts'
 import { type StreamsRecord } from '../streams/records.ts'
+import { type ShareRecord } from '../share/share-group.ts'
 
 /** A committed offset. */
 export interface StoredOffset {
@@ -103,6 +104,7 @@ export type ConsumerRecord =
 export type GroupRecord =
   | ConsumerRecord
   | StreamsRecord
+  | ShareRecord
   | {
       readonly type: 'classic-group'
       readonly groupId: string

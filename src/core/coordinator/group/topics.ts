@@ -6,7 +6,6 @@ import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { topicId, type TopicId } from '../../../base/id.ts'
 import { type MetadataImage, type TopicImage } from '../../metadata/image/image.ts'
-import { type ConsumerGroup } from './consumer-group.ts'
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from './topic-pattern.ts'
 
@@ -25,6 +24,10 @@ export interface MemberRights {
 
 const none: readonly TopicId[] = []
 
+interface Subscribers {
+  readonly members: { readonly values: () => Iterable<Subscription> }
+}
+
 /** Looks names up, and remembers what patterns match. Made anew for each image. */
 export class Topics {
   readonly #image: Pick<MetadataImage, 'topics' | 'topicIds'>
@@ -32,7 +35,7 @@ export class Topics {
   readonly #rights: MemberRights | undefined
   /** By pattern, the matches that a reader may read. */
   readonly #readable = new WeakMap<Reader, Map<string, readonly TopicId[]>>()
-  readonly #hashes = new WeakMap<ConsumerGroup['members'], number>()
+  readonly #hashes = new WeakMap<Subscribers['members'], number>()
 
   constructor(image: Pick<MetadataImage, 'topics' | 'topicIds'>, rights?: MemberRights) {
     this.#image = image
@@ -62,7 +65,7 @@ export class Topics {
   }
 
   /** Partition counts, by id, of all that a group's members subscribe to. */
-  partitionCounts({ members }: Pick<ConsumerGroup, 'members'>): ReadonlyMap<string, number> {
+  partitionCounts({ members }: Subscribers): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
     const seen = new Set<string | readonly TopicId[]>()
     for (const member of members.values()) {
@@ -77,7 +80,7 @@ export class Topics {
   }
 
   /** A hash that changes when a topic of the group is made, is deleted or gets more partitions, and when a member may read other topics. */
-  hashOf(group: Pick<ConsumerGroup, 'members'>): number {
+  hashOf(group: Subscribers): number {
     const known = this.#hashes.get(group.members)
     if (known !== undefined) return known
     const lines = [...this.partitionCounts(group)].map(([id, count]) => `${id} ${count}`)

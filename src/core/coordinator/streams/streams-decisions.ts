@@ -21,6 +21,7 @@ import { type StreamsMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
 import { newStreamsGroup, type StreamsGroup, type StreamsMember } from './streams-group.ts'
 import { fromTaskSets, toTaskSets } from './tasks.ts'
+import { refuseSharedName } from '../share/share-decisions.ts'
 
 /** Takes a heartbeat. The first one makes the group. A group of another type has to be empty for that. */
 export function decideStreamsGroupHeartbeat(
@@ -29,7 +30,7 @@ export function decideStreamsGroupHeartbeat(
   caller: Pick<Caller, 'clientId' | 'host'>,
 ): GroupDecision<StreamsGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
-  const refusal = refuseRequest(request)
+  const refusal = refuseRequest(request) ?? refuseSharedName(view, groupId)
   if (refusal !== undefined) return refusal
   const group = view.groups.group(groupId)
   const before = group?.type === 'streams' ? group.members.get(memberId) : undefined

@@ -5,6 +5,7 @@
  */
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type Setting } from '../../config/define.ts'
+import { groupSettings } from '../../config/group-settings.ts'
 import { settings } from '../../config/settings.ts'
 import {
   idleTopicSettings,
@@ -83,6 +84,7 @@ export function isList(type: ResourceType, key: string): boolean {
 }
 
 function settingOf(type: ResourceType, key: string): Setting | undefined {
+  if (type === 'group') return groupSettings[key]
   if (type !== 'topic') return isSettingKey(key) ? settings[key] : undefined
   return isTopicSettingKey(key) ? settings[topicSettings[key]] : idleTopicSettings[key]
 }

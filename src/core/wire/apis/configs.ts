@@ -27,12 +27,12 @@ type AskedConfigChange = AlterConfigsRequest['resources'][number]['changes'][num
 
 const topicType = 2
 const brokerType = 4
+const groupType = 32
 
 /** Resources that have settings in Kafka, and none here: there is nothing to show, and nothing can be set. */
 const withoutSettings = new Map([
   [8, 'loggers of a broker'],
   [16, 'metrics of clients'],
-  [32, 'groups'],
 ])
 
 /** Kafka's number for each source of a value. */
@@ -46,16 +46,18 @@ const sources: Readonly<Record<ConfigEntry['source'], number>> = {
   cluster: 3,
   static: 4,
   default: 5,
+  group: 8,
 }
 
 /** In Kafka, the configs that hold for all brokers are those of a broker without a name. */
 function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResource | ItemError {
   if (resourceType === topicType) return { type: 'topic', name: resourceName }
+  if (resourceType === groupType) return { type: 'group', name: resourceName }
   if (resourceType === brokerType) {
     return { type: resourceName === '' ? 'cluster' : 'broker', name: resourceName }
   }
   const what = withoutSettings.get(resourceType) ?? `resources of type ${resourceType}`
-  const message = `${what} have no settings of their own: topics (2) and brokers (4) have`
+  const message = `${what} have no settings of their own: topics (2), brokers (4) and groups (32) have`
   return { code: 'INVALID_REQUEST', message }
 }
 

@@ -6,18 +6,21 @@
 /** The newest `metadata.version` is told as that of Kafka 4.3, whose protocol Sluice speaks, and each one below it as the one before. */
 const metadataVersion = { name: 'metadata.version', ahead: 26 } // level 4 here is 30 there, 4.3-IV0
 
-/** Features of Kafka 4.3 that are always at one level here. At 0 a feature is missing. */
+/** Features of Kafka 4.3 that are always at one level here. */
 const fixedLevels: Readonly<Record<string, number>> = {
   'kraft.version': 1,
   'group.version': 1,
   'eligible.leader.replicas.version': 1,
   'streams.version': 1,
-  'share.version': 0,
+  'share.version': 1,
 }
 
-export const fixedFeatures = Object.entries(fixedLevels)
-  .filter(([, level]) => level > 0)
-  .map(([name, level]) => ({ name, level, min: level, max: level }))
+export const fixedFeatures = Object.entries(fixedLevels).map(([name, level]) => ({
+  name,
+  level,
+  min: level,
+  max: level,
+}))
 
 /** The level of a feature that has this level here. */
 export function toKafkaLevel(name: string, level: number): number {

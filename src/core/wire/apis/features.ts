@@ -51,10 +51,6 @@ function refusalOfFixed(updates: readonly FeatureUpdate[]): Refusal | undefined 
   })
   if (wrong === undefined) return undefined
   const { feature, maxVersionLevel } = wrong
-  const is =
-    fixedLevelOf(feature) === 0
-      ? 'Sluice does not have it'
-      : `it is always at ${fixedLevelOf(feature) ?? 0}`
-  const sentence = `${feature} cannot be set to ${maxVersionLevel}: ${is}. Nothing was changed; name the others with --feature.`
+  const sentence = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed; name the others with --feature.`
   return refuse('INVALID_UPDATE_VERSION', sentence)
 }

@@ -22,13 +22,14 @@ import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.
 import { clientHostOf, described } from './described-groups.ts'
 import { kafkaApi, refusalOf } from './step.ts'
 
-const groupTypes: readonly GroupType[] = ['consumer', 'classic', 'streams']
+const groupTypes: readonly GroupType[] = ['consumer', 'classic', 'streams', 'share']
 
 export const listGroups = kafkaApi(listGroupsApi, {
   needs: ['list-groups'],
   plan: ({ statesFilter, typesFilter }) => ({
     operation: 'list-groups',
     request: {
+      knowsShareGroups: true,
       ...(statesFilter.length > 0 && { states: namedIn<GroupState>(groupStates, statesFilter) }),
       ...(typesFilter.length > 0 && { types: namedIn(groupTypes, typesFilter) }),
     },
@@ -112,7 +113,11 @@ export const consumerGroupDescribe = kafkaApi(consumerGroupDescribeApi, {
   }),
 })
 
-function operationsOn(names: TopicNames, name: string): { readonly authorizedOperations: number } {
+/** The operations on a group that the caller may do, as a response tells them. */
+export function operationsOn(
+  names: TopicNames,
+  name: string,
+): { readonly authorizedOperations: number } {
   return { authorizedOperations: authorizedOperations(names, { type: 'group', name }) }
 }
 
@@ -120,7 +125,8 @@ type MemberFields = Written<
   typeof consumerGroupDescribeApi.response
 >['groups'][number]['members'][number]
 
-function memberFields(topics: TopicNames, member: DescribedMember): MemberFields {
+/** A member of a consumer group as a response describes it. That of a share group has some of these fields. */
+export function memberFields(topics: TopicNames, member: DescribedMember): MemberFields {
   const assignmentOf = (list: readonly TopicPartitionList[]): MemberFields['assignment'] => ({
     topicPartitions: list.map(({ topicId, partitions }) => ({
       topicId,

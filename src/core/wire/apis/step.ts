@@ -17,6 +17,7 @@ import { type Digests } from '../../security/scram.ts'
 import { errorNumbers } from '../error-numbers.ts'
 import { type Api, type Read, type Written } from '../schema.ts'
 import { type FetchSessions } from './fetch-sessions.ts'
+import { type ShareSessions } from './share-sessions.ts'
 
 /** The facts that a plan may use besides its request. */
 export interface Surroundings {
@@ -26,6 +27,8 @@ export interface Surroundings {
   readonly topics: TopicNames
   /** The fetch session of this connection. */
   readonly sessions: FetchSessions
+  /** The share sessions of this connection. */
+  readonly shareSessions: ShareSessions
   /** The most bytes of records that this connection may be sent at once. */
   readonly answerBytesMax: number
   /** Time of day, in ms since the Unix epoch. */

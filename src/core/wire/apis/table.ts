@@ -29,6 +29,14 @@ import {
   unregisterBroker,
 } from './reassignments.ts'
 import { saslAuthenticate, saslHandshake } from './sasl.ts'
+import { shareAcknowledge, shareFetch } from './share-fetch.ts'
+import {
+  alterShareGroupOffsets,
+  deleteShareGroupOffsets,
+  describeShareGroupOffsets,
+  shareGroupDescribe,
+  shareGroupHeartbeat,
+} from './share-groups.ts'
 import { type KafkaApi } from './step.ts'
 import { streamsGroupDescribe, streamsGroupHeartbeat } from './streams-groups.ts'
 import {
@@ -64,6 +72,13 @@ export const kafkaApis: readonly KafkaApi[] = [
   consumerGroupDescribe,
   streamsGroupHeartbeat,
   streamsGroupDescribe,
+  shareGroupHeartbeat,
+  shareGroupDescribe,
+  shareFetch,
+  shareAcknowledge,
+  describeShareGroupOffsets,
+  alterShareGroupOffsets,
+  deleteShareGroupOffsets,
   describeGroups,
   listGroups,
   deleteGroups,

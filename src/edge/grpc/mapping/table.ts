@@ -46,6 +46,8 @@ const own: Partial<Mappings> = {
     responseMessage: replicaFetchResponseMessage,
     readResponse: readReplicaFetchResponse,
   },
+  'share-fetch': mapShapes('share-fetch', { kind: 'stream' }),
+  'save-share-state': mapShapes('save-share-state', { kind: 'stream' }),
   'quorum-fetch': mapShapes('quorum-fetch', { method: 'Fetch', kind: 'stream' }),
   'broker-heartbeat': mapShapes('broker-heartbeat', { method: 'Heartbeat', kind: 'stream' }),
   metadata: mapShapes('metadata', { method: 'DescribeMetadata' }),

@@ -68,6 +68,16 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-groups': ofGroups('describe-groups'),
   'list-groups': ofGroups('list-groups'),
   'delete-groups': ofGroups('delete-groups'),
+  'share-group-heartbeat': ofGroups('share-group-heartbeat'),
+  'describe-share-offsets': ofGroups('describe-share-offsets'),
+  'alter-share-offsets': ofGroups('alter-share-offsets'),
+  'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
+  'claim-share-state': async ({ shares }, request, context) =>
+    shares.keeper.ask(request, context, (states) => states.decideClaim(request)),
+  'save-share-state': async ({ shares }, request, context) =>
+    shares.keeper.ask(request, context, (states) => states.decideSave(request)),
+  'reset-share-state': async ({ shares }, request, context) =>
+    shares.keeper.ask(request, context, (states) => states.decideReset(request)),
   'add-partitions-to-transaction': ofTransactions('add-partitions-to-transaction'),
   'add-offsets-to-transaction': ofTransactions('add-offsets-to-transaction'),
   'end-transaction': ofTransactions('end-transaction'),

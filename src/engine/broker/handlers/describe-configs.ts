@@ -12,6 +12,7 @@ import {
 import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { describeQuotas, quotaEntityOf } from '../../../core/config/client-quotas.ts'
 import { describeNodeConfig, describeTopicConfig } from '../../../core/config/effective-config.ts'
+import { describeGroupConfig } from '../../../core/config/group-settings.ts'
 import { settledReplicas } from '../../../core/metadata/image/move.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { knowsPresent } from './not-hosted.ts'
@@ -74,6 +75,8 @@ function describe(
       return describeNodeConfig(image, { ...parts.viewer, nodeId: nobody }).filter(
         ({ isReadOnly }) => !isReadOnly,
       )
+    case 'group':
+      return describeGroupConfig(image, parts.viewer, resource.name)
     case 'client':
     case 'user':
     case 'ip':

@@ -8,8 +8,12 @@ import {
   type FindCoordinatorRequest,
   type FindCoordinatorResponse,
 } from '../../../core/api/consumer-groups.ts'
-import { refuse, type Outcome } from '../../../core/api/error-code.ts'
-import { offsetsTopic, transactionsTopic } from '../../../core/api/internal-topics.ts'
+import { refuse, type Outcome, type Refusal } from '../../../core/api/error-code.ts'
+import {
+  offsetsTopic,
+  shareStateTopic,
+  transactionsTopic,
+} from '../../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../../core/metadata/image/image.ts'
@@ -17,9 +21,14 @@ import { countMachines } from '../../../core/metadata/machines.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
-type CoordinatorType = FindCoordinatorRequest['type']
+/** Each topic, and how the keys of the settings for its partitions and replicas begin. */
+const topics = {
+  group: { name: offsetsTopic, keys: 'offsets.topic' },
+  transaction: { name: transactionsTopic, keys: 'transaction.state.log' },
+  'share group': { name: shareStateTopic, keys: 'share.coordinator.state.topic' },
+} as const
 
-const topicNames = { group: offsetsTopic, transaction: transactionsTopic } as const
+type CoordinatorType = keyof typeof topics
 
 type Found = FindCoordinatorResponse['coordinators'][number]
 
@@ -29,7 +38,8 @@ export async function findCoordinator(
   { type, keys }: FindCoordinatorRequest,
   context: RequestContext,
 ): Promise<Outcome<FindCoordinatorResponse>> {
-  const topic = topicOf(parts, type) ?? (await createTopic(parts, type, context))
+  const topic =
+    coordinatorTopic(parts, type) ?? (await createCoordinatorTopic(parts, type, context))
   if (!('id' in topic)) return topic
   const coordinators = keys.map((key): Found => {
     const nodeId = topic.partitions[coordinatorPartition(key, topic.partitions.length)]?.leader
@@ -40,9 +50,13 @@ export async function findCoordinator(
   return { ok: true, value: { coordinators } }
 }
 
-function topicOf({ metadata }: BrokerParts, type: CoordinatorType): TopicImage | undefined {
+/** The topic that keeps the things of a type, once it is made. */
+export function coordinatorTopic(
+  { metadata }: BrokerParts,
+  type: CoordinatorType,
+): TopicImage | undefined {
   const image = metadata.current()
-  const id = image.topicIds.get(topicNames[type])
+  const id = image.topicIds.get(topics[type].name)
   return id === undefined ? undefined : image.topics.get(id)
 }
 
@@ -50,21 +64,16 @@ function topicOf({ metadata }: BrokerParts, type: CoordinatorType): TopicImage |
  * Has the topic made and waits until this broker's image has it. Another broker may have it made at the same
  * time.
  */
-async function createTopic(
+export async function createCoordinatorTopic(
   parts: BrokerParts,
   type: CoordinatorType,
   context: RequestContext,
-): Promise<TopicImage | Outcome<never>> {
+): Promise<TopicImage | Refusal> {
   const { metadata, ports, viewer } = parts
   const { settings } = viewer
-  const name = topicNames[type]
-  const [partitionCount, replicationFactor] =
-    type === 'group'
-      ? [settings['offsets.topic.num.partitions'], settings['offsets.topic.replication.factor']]
-      : [
-          settings['transaction.state.log.num.partitions'],
-          settings['transaction.state.log.replication.factor'],
-        ]
+  const { name, keys } = topics[type]
+  const partitionCount = settings[`${keys}.num.partitions`]
+  const replicationFactor = settings[`${keys}.replication.factor`]
   const request: CreateTopicsRequest = {
     topics: [
       {
@@ -86,8 +95,10 @@ async function createTopic(
     return refuse('COORDINATOR_NOT_AVAILABLE', message)
   }
   const ms = context.deadlineAtMs - ports.clock.nowMs()
-  await metadata.published.until(() => topicOf(parts, type) !== undefined, {
+  await metadata.published.until(() => coordinatorTopic(parts, type) !== undefined, {
     timeout: { clock: ports.clock, ms },
   })
-  return topicOf(parts, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being made.`)
+  return (
+    coordinatorTopic(parts, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being made.`)
+  )
 }

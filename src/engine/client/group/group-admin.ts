@@ -10,6 +10,7 @@ import {
 } from '../../../core/api/consumer-groups.ts'
 import { type AnsweredBy } from '../../../core/api/operations.ts'
 import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type ShareProgress } from '../../../core/api/share-groups.ts'
 import { type TaskSets } from '../../../core/api/streams-groups.ts'
 import { askAnyBroker } from '../ask-any-broker.ts'
 import { askEveryBroker, type ListOptions } from '../ask-every-broker.ts'
@@ -32,6 +33,18 @@ export interface GroupProgress extends TopicPartition {
   readonly lag: number
   /** Id of the member that reads it now. */
   readonly memberId?: string
+  /** Set in share groups, where `committed` is the first record that is not done, and `lag` counts all such records. */
+  readonly shared?: SharedProgress
+}
+
+/** The records of a partition that a share group has handed out. */
+export interface SharedProgress {
+  /** Records that workers hold. */
+  readonly inFlight: number
+  /** Records that failed and wait for their next try. They count in `lag`, as those in flight do. */
+  readonly retrying: number
+  /** Records that were given up since the group began or was reset, with a dead letter or without. */
+  readonly dead: number
 }
 
 /** A member and what it reads. */
@@ -87,6 +100,15 @@ export interface ResetOffset extends TopicPartition {
   readonly to: Offset
 }
 
+type Committed = TopicPartition & {
+  readonly committed: Offset
+} & Partial<Pick<GroupProgress, 'lag' | 'shared'>>
+
+interface TypedGroup {
+  readonly group: string
+  readonly isShare: boolean
+}
+
 interface Topic {
   readonly id: TopicId
   readonly name: string
@@ -115,7 +137,8 @@ export class GroupAdmin {
   /** All groups of the cluster, by name; with `onSilentBroker` also while a broker gives no answer. */
   async list(options: ListOptions = {}): Promise<readonly ListedGroup[]> {
     const asking = { deadline: this.#deadline(options), options }
-    const lists = await askEveryBroker(this.#parts.cluster, 'list-groups', {}, asking)
+    const request = { knowsShareGroups: true } as const
+    const lists = await askEveryBroker(this.#parts.cluster, 'list-groups', request, asking)
     const groups = new Map(
       lists.flatMap((one) => one.groups.map((group) => [group.groupId, group])),
     )
@@ -143,15 +166,12 @@ export class GroupAdmin {
         assignment.map((place) => [keyOf(place), { ...place, memberId }] as const),
       ),
     )
-    const committed = await this.#committed(group, topics, deadline)
+    const isShare = described.type === 'share'
+    const committed = await this.#committed({ group, isShare }, topics, deadline)
     const places = new Map<string, TopicPartition>([...owners, ...committed])
     const partitions = await this.#progress([...places.values()], options, (place) => {
-      const own = committed.get(keyOf(place))?.committed
-      const memberId = owners.get(keyOf(place))?.memberId
-      return {
-        ...(own !== undefined && { committed: own }),
-        ...(memberId !== undefined && { memberId }),
-      }
+      const memberId = isShare ? undefined : owners.get(keyOf(place))?.memberId
+      return { ...committed.get(keyOf(place)), ...(memberId !== undefined && { memberId }) }
     })
     const { type, state, assignor: protocol } = described
     return { group, type, state, protocol, members, partitions }
@@ -165,7 +185,8 @@ export class GroupAdmin {
   ): Promise<readonly ResetOffset[]> {
     const deadline = this.#deadline(options)
     const topics = await this.#topics(deadline)
-    const committed = await this.#committed(group, topics, deadline)
+    const isShare = await this.#isShare(group, deadline)
+    const committed = await this.#committed({ group, isShare }, topics, deadline)
     const places = this.#placesOf([...topics.values()], [...committed.values()], options)
     const resets: ResetOffset[] = []
     for (const [topic, partitions] of byTopic(places)) {
@@ -183,7 +204,7 @@ export class GroupAdmin {
       }
     }
     if (options.dryRun !== true && resets.length > 0)
-      await this.#commit(group, topics, resets, deadline)
+      await this.#commit({ group, isShare }, topics, resets, deadline)
     return resets
   }
 
@@ -206,12 +227,8 @@ export class GroupAdmin {
       topicId: found.id,
       partition: partitionIndex(index),
     }))
-    const answer = await this.#ask(
-      group,
-      'delete-offsets',
-      { groupId: group, partitions },
-      deadline,
-    )
+    const api = (await this.#isShare(group, deadline)) ? 'alter-share-offsets' : 'delete-offsets'
+    const answer = await this.#ask(group, api, { groupId: group, partitions }, deadline)
     for (const { error } of answer.partitions) throwItem(error)
   }
 
@@ -241,6 +258,11 @@ export class GroupAdmin {
     throw new SluiceError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
   }
 
+  async #isShare(group: string, deadline: Deadline): Promise<boolean> {
+    const answer = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
+    return answer.groups[0]?.type === 'share'
+  }
+
   async #topics(deadline: Deadline): Promise<ReadonlyMap<TopicId, Topic>> {
     const request = { topics: 'all' } as const
     const { topics } = await askAnyBroker(this.#parts.cluster, 'metadata', request, { deadline })
@@ -253,10 +275,15 @@ export class GroupAdmin {
 
   /** The committed offsets of the group, by `keyOf`. */
   async #committed(
-    group: string,
+    { group, isShare }: TypedGroup,
     topics: ReadonlyMap<TopicId, Topic>,
     deadline: Deadline,
-  ): Promise<ReadonlyMap<string, TopicPartition & { readonly committed: Offset }>> {
+  ): Promise<ReadonlyMap<string, Committed>> {
+    if (isShare) {
+      const answer = await this.#ask(group, 'describe-share-offsets', { groupId: group }, deadline)
+      const places = answer.partitions.flatMap((one) => sharedPlace(one, topics))
+      return new Map(places.map((place) => [keyOf(place), place]))
+    }
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
     const { partitions } = await this.#ask(group, 'fetch-offsets', request, deadline)
     return new Map(
@@ -272,7 +299,7 @@ export class GroupAdmin {
   async #progress(
     places: readonly TopicPartition[],
     options: CallOptions,
-    factsOf: (place: TopicPartition) => Pick<GroupProgress, 'committed' | 'memberId'>,
+    factsOf: (place: TopicPartition) => Partial<GroupProgress>,
   ): Promise<readonly GroupProgress[]> {
     const rows: GroupProgress[] = []
     for (const [topic, partitions] of byTopic(places)) {
@@ -282,7 +309,7 @@ export class GroupAdmin {
         const facts = factsOf({ topic, partition })
         const end = ends.get(partition) ?? offset(0)
         const from = Math.max(facts.committed ?? 0, starts.get(partition) ?? 0)
-        rows.push({ topic, partition, ...facts, end, lag: Math.max(0, end - from) })
+        rows.push({ topic, partition, ...facts, end, lag: facts.lag ?? Math.max(0, end - from) })
       }
     }
     return rows
@@ -341,7 +368,7 @@ export class GroupAdmin {
   }
 
   async #commit(
-    group: string,
+    { group, isShare }: TypedGroup,
     topics: ReadonlyMap<TopicId, Topic>,
     resets: readonly ResetOffset[],
     deadline: Deadline,
@@ -353,8 +380,13 @@ export class GroupAdmin {
       return topicId === undefined ? [] : [{ topicId, ...place }]
     })
     const request = { groupId: group, partitions }
+    const starts = partitions.map(({ topicId, partition, offset: startOffset }) => {
+      return { topicId, partition, startOffset }
+    })
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
-    const outcome = await calls.ask('commit-offsets', request, deadline)
+    const outcome = isShare
+      ? await calls.ask('alter-share-offsets', { groupId: group, partitions: starts }, deadline)
+      : await calls.ask('commit-offsets', request, deadline)
     if (outcome.ok) {
       for (const { error } of outcome.value.partitions) throwItem(error)
       return
@@ -363,6 +395,17 @@ export class GroupAdmin {
     const code = outcome.code === 'UNKNOWN_MEMBER_ID' ? 'NON_EMPTY_GROUP' : outcome.code
     throw new SluiceError(code, outcome.message)
   }
+}
+
+function sharedPlace(
+  { topicId, partition, startOffset: committed, lag, ...counts }: ShareProgress,
+  topics: ReadonlyMap<TopicId, Topic>,
+): readonly Committed[] {
+  const topic = topics.get(topicId)?.name
+  if (topic === undefined) return []
+  const { inFlightCount: inFlight, retryCount: retrying, deadCount: dead } = counts
+  const shared = { inFlight, retrying, dead }
+  return [{ topic, partition, committed, ...(lag !== undefined && { lag }), shared }]
 }
 
 function targetOf(

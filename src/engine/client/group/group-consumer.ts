@@ -4,6 +4,7 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
 import { type BatchOptions, questionOf, type StartFrom, type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
+import { markedHandler } from '../marked-handler.ts'
 import { refuseForeign } from '../option-names.ts'
 import { type Producer } from '../producer.ts'
 import { RecordIteration } from '../record-iteration.ts'
@@ -15,7 +16,7 @@ import {
   type NamedPlace,
   placeOf,
 } from '../topic-handle.ts'
-import { awaitTopic } from '../topic-lookup.ts'
+import { awaitTopic, meetCluster } from '../topic-lookup.ts'
 import { eitherOf, type EitherSignal } from '../waiting.ts'
 import { type GroupConsumerOptions } from './group-options.ts'
 import { type GroupPartition } from './group-partition.ts'
@@ -32,9 +33,6 @@ import { requireRights } from './rights-of-run.ts'
 import { HandlerRun } from './run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
-
-/** Codes of calls that reached no broker. */
-const awayCodes: readonly string[] = ['BROKER_UNREACHABLE', 'TIMED_OUT']
 
 type Topics<K, V> = TopicHandle<K, V> | string | readonly (TopicHandle<K, V> | string)[]
 
@@ -174,7 +172,7 @@ export class GroupConsumer {
       transactionalId: 'transaction' in options ? options.transaction.transactionalId : undefined,
     }
     try {
-      await this.#meetCluster(signal)
+      await meetCluster(this.#cluster, signal, () => this.isClosed)
       await requireRights(this.#cluster, used, signal)
       if (deadLetter !== undefined) await this.#requireTopic(deadLetter, signal)
       if ('transaction' in options) await this.#runInTransactions(topics, handler, options)
@@ -188,16 +186,9 @@ export class GroupConsumer {
     }
   }
 
-  /** The handler, so that tools hear of its work, and its calls are known to come from it. */
   #marked<R extends object, C>(handler: (record: R, context: C) => unknown): typeof handler {
-    const { diagnostics, origins } = this.#cluster.ports
-    const told: typeof handler =
-      diagnostics === undefined
-        ? handler
-        : (record, context) => diagnostics.handling(this.#options.group, handler, record, context)
-    if (origins === undefined) return told
-    const origin = new Set([...origins.current(), this.#session])
-    return (record, context) => origins.within(origin, told, record, context)
+    const by = { group: this.#options.group, owner: this.#session }
+    return markedHandler(this.#cluster.ports, by, handler)
   }
 
   async #runInTransactions<K, V>(
@@ -359,18 +350,6 @@ export class GroupConsumer {
     } catch (cause) {
       this.#isIterating = false
       throw cause
-    }
-  }
-
-  /** Waits for a cluster that nobody has reached yet, as for one that is away for a while; the client says so. */
-  async #meetCluster(signal: AbortSignal | undefined): Promise<void> {
-    while (this.#cluster.cache.clusterId === undefined && !this.isClosed) {
-      try {
-        await this.#cluster.refreshUntilReached({ atMs: Infinity, ...(signal && { signal }) })
-      } catch (cause) {
-        const isAway = cause instanceof SluiceError && awayCodes.includes(cause.code)
-        if (!isAway || this.#cluster.isClosed) throw cause
-      }
     }
   }
 

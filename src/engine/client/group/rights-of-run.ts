@@ -17,6 +17,8 @@ export interface UsedByRun {
   readonly group: string
   readonly transactionalId: string | undefined
   readonly deadLetter: string | undefined
+  /** A queue writes it and reads it. */
+  readonly retryTopic?: string
 }
 
 /** Rejects with the code of the first missing right; the message has a line for each of them. */
@@ -46,9 +48,15 @@ function rightsFor({
   group,
   transactionalId,
   deadLetter,
+  retryTopic,
 }: UsedByRun): CheckRightsRequest['rights'] {
   return [
     ...topics.map((name) => ({ operation: 'read', resourceType: 'topic', name }) as const),
+    ...(retryTopic === undefined
+      ? []
+      : (['read', 'write'] as const).map(
+          (operation) => ({ operation, resourceType: 'topic', name: retryTopic }) as const,
+        )),
     { operation: 'read', resourceType: 'group', name: group },
     ...(transactionalId === undefined
       ? []

@@ -9,6 +9,8 @@ import { arbitraries } from '../../edge/grpc/arbitraries.ts'
 const everyday: readonly ApiName[] = [
   ...(['produce', 'init-producer-id', 'commit-offsets', 'replica-fetch'] as const),
   ...(['consumer-group-heartbeat', 'streams-group-heartbeat', 'heartbeat'] as const),
+  ...(['share-group-heartbeat', 'share-fetch'] as const),
+  ...(['claim-share-state', 'save-share-state', 'reset-share-state'] as const),
   ...(['join-group', 'sync-group', 'leave-group'] as const),
   ...(['add-partitions-to-transaction', 'add-offsets-to-transaction'] as const),
   ...(['end-transaction', 'write-transaction-markers'] as const),

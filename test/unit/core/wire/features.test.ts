@@ -17,7 +17,7 @@ function updatesOf(levels: Readonly<Record<string, number>>): object {
 
 test('an upgrade to a release raises what can be raised, and takes as done what is always on', () => {
   const levels = { 'metadata.version': 30, 'transaction.version': 2 }
-  const fixed = { 'kraft.version': 1, 'group.version': 1, 'streams.version': 1 }
+  const fixed = { 'kraft.version': 1, 'group.version': 1, 'streams.version': 1, 'share.version': 1 }
   const updates = [
     { name: 'metadata.version', level: 4, mayLower: false },
     { name: 'transaction.version', level: 2, mayLower: false },
@@ -29,7 +29,7 @@ test('an upgrade to a release raises what can be raised, and takes as done what 
 })
 
 test.each([
-  [{ 'metadata.version': 30, 'share.version': 1 }, /^share.version cannot .* does not have it/],
+  [{ 'metadata.version': 30, 'share.version': 2 }, /^share.version cannot .* always at 1/],
   [{ 'group.version': 0 }, /^group.version cannot .* always at 1/],
 ])('nothing is changed when a feature cannot have its level: %j', (levels, errorMessage) => {
   expect(planned(updateFeatures, updatesOf(levels), done)).toMatchObject([

@@ -2,6 +2,7 @@
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { FetchSessions } from '../../../../src/core/wire/apis/fetch-sessions.ts'
+import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
 import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
 import { type KafkaApi, type Surroundings } from '../../../../src/core/wire/apis/step.ts'
 
@@ -16,6 +17,7 @@ export function planned(
     version: 1,
     nodeId: nodeId(1),
     sessions: new FetchSessions(),
+    shareSessions: new ShareSessions(),
     wallMs: () => 0,
     answerBytesMax: 0,
     served: [],

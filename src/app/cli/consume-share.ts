@@ -1,0 +1,33 @@
+/** `sluice consume --share --group`: records of a topic on stdout, as one worker of a share group. */
+import { withClient } from './connect.ts'
+import { type MemberOptions, printingOf } from './consume-group.ts'
+import { CommandError } from './failure.ts'
+import { positionOf } from './positions.ts'
+import { type Shell } from './shell.ts'
+import { requireTopic } from './topic-rules.ts'
+
+/** Prints records until Ctrl-C, `--max` or `--timeout`. A record is done once it is printed; the others go back. */
+export async function consumeAsWorker(
+  topic: string,
+  options: MemberOptions,
+  shell: Shell,
+): Promise<void> {
+  const from = positionOf(options.from ?? 'earliest', '--from')
+  if (from !== 'earliest' && from !== 'latest') {
+    const message = `--from takes earliest or latest with --share. For another place: sluice group reset-offsets ${options.group} --topic ${topic} --to 0`
+    throw new CommandError('USAGE', message)
+  }
+  const { isolation, countMax, write, signal } = printingOf(options, shell)
+  await withClient(shell, async (client) => {
+    await requireTopic(client, topic)
+    if (countMax === 0) return
+    const queue = client.queue(topic, { group: options.group, from, isolation })
+    let count = 0
+    const print: Parameters<typeof queue.run>[0] = async (record) => {
+      await write(record)
+      if (++count >= countMax) await queue.close()
+    }
+    await queue.run(print, { signal, retry: { attempts: 1 }, onFailure: () => 'stop' })
+    if (shell.signal.aborted) process.exitCode = shell.endedStatus
+  })
+}

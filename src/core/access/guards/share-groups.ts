@@ -1,0 +1,52 @@
+/** Guards of the operations on share groups. A member needs what a consumer needs: to read the group and the topics. */
+import { type ItemError } from '../../api/error-code.ts'
+import { type PartitionShared } from '../../api/share-groups.ts'
+import { type Guard, needsGroup, sortPartitions, type TopicIdPartition } from './guard.ts'
+import { needsTopics } from './log.ts'
+
+const readGroup = needsGroup('read')
+const readTopics = needsTopics<TopicIdPartition & { readonly error?: ItemError }>(
+  'read',
+  (place, error) => ({ ...place, error }),
+)
+
+export const shareFetch: Guard<'share-fetch'> = (access, request) => {
+  const refusal = readGroup(access, request)
+  if (refusal !== undefined) return refusal
+  const sorted = sortPartitions(
+    access,
+    'read',
+    request.partitions,
+    (place, error): PartitionShared => {
+      return { ...place, error, acknowledgeError: error, lost: [], acquired: [], records: [] }
+    },
+  )
+  if (sorted === undefined) return undefined
+  return {
+    request: { ...request, waitMsMax: 0, partitions: sorted.allowed },
+    complete: (response) => ({
+      lockMs: response?.lockMs ?? 0,
+      partitions: sorted.weave(response?.partitions ?? []),
+    }),
+  }
+}
+
+export const describeShareOffsets: Guard<'describe-share-offsets'> = (access, request) =>
+  needsGroup('describe')(access, request) ?? {
+    request,
+    complete: (response) => ({
+      partitions: (response?.partitions ?? []).filter(
+        ({ topicId }) => access.refusalAt('describe', topicId) === undefined,
+      ),
+    }),
+  }
+
+/** To set offsets is to read the group, to forget them is to delete: as with those of a consumer group. */
+export const alterShareOffsets: Guard<'alter-share-offsets'> = (access, request) => {
+  const operations = new Set(
+    request.partitions.map(({ startOffset }) => (startOffset === undefined ? 'delete' : 'read')),
+  )
+  if (operations.size === 0) operations.add('read')
+  const refusals = Array.from(operations, (operation) => needsGroup(operation)(access, request))
+  return refusals.find((refusal) => refusal !== undefined) ?? readTopics(access, request)
+}

@@ -1,0 +1,164 @@
+/**
+ * The settings that a share group may have of its own, under Kafka's names. They are config records of the resource
+ * `group/NAME`, and may be set before the group exists. Some take their default from a setting of the node.
+ */
+import { boolean, choice, int, type Setting, text, type ValuesOf } from './define.ts'
+import {
+  type ConfigLayers,
+  type ConfigViewer,
+  dynamicSetting,
+  type EffectiveConfig,
+  topicResource,
+} from './effective-config.ts'
+import { shareSettings } from './share-settings.ts'
+import { parseSettingValue, printSettingValue, type SettingValue } from './value.ts'
+
+/** The settings of Kafka 4.3. */
+const ofKafka = {
+  'share.assignment.interval.ms': int(
+    'dynamic',
+    1000,
+    'Kafka’s setting. It changes nothing here: each member reads all partitions of its topics.',
+  ),
+  'share.auto.offset.reset': text(
+    'dynamic',
+    'latest',
+    'Where Kafka’s share consumers begin in a partition that the group never read: earliest, latest, or by_duration:PT1H.',
+  ),
+  'share.delivery.count.limit': shareSettings['group.share.delivery.count.limit'],
+  'share.heartbeat.interval.ms': shareSettings['group.share.heartbeat.interval.ms'],
+  'share.isolation.level': choice(
+    'dynamic',
+    'read_uncommitted',
+    ['read_uncommitted', 'read_committed'],
+    'Whether Kafka’s share consumers get records of open and aborted transactions.',
+  ),
+  'share.partition.max.record.locks': shareSettings['group.share.partition.max.record.locks'],
+  'share.record.lock.duration.ms': shareSettings['group.share.record.lock.duration.ms'],
+  'share.renew.acknowledge.enable': boolean(
+    'dynamic',
+    true,
+    'Whether Kafka’s share consumers may renew their locks.',
+  ),
+  'share.session.timeout.ms': shareSettings['group.share.session.timeout.ms'],
+} as const
+
+const waitBounds = { max: 60_000 }
+
+/** The settings of later releases of Kafka. They are described only for a group that has them. */
+const ofLaterKafka = {
+  'share.release.backoff.mode': choice(
+    'dynamic',
+    'none',
+    ['none', 'fixed', 'exponential'],
+    'Whether a record that a share consumer of Kafka released waits, and whether the wait doubles.',
+  ),
+  'share.release.backoff.ms': int('dynamic', 1000, 'The first such wait, in ms.', waitBounds),
+  'share.release.backoff.max.ms': int('dynamic', 60_000, 'The longest one, in ms.', waitBounds),
+  'errors.deadletterqueue.topic.name': text(
+    'dynamic',
+    '',
+    'Topic for records that Kafka’s share consumers rejected or failed at; it needs errors.deadletterqueue.group.enable=true.',
+  ),
+  'errors.deadletterqueue.copy.record.enable': boolean(
+    'dynamic',
+    false,
+    'Whether such a dead letter has the key, value and headers of its record, or only says where it is.',
+  ),
+} as const
+
+const declared = { ...ofKafka, ...ofLaterKafka }
+
+export const groupSettings: Readonly<Record<string, Setting>> = declared
+
+/** The settings in force for a group, typed. */
+export type GroupConfig = ValuesOf<typeof declared>
+
+/** Begins the key of each group's configs. */
+export const groupResourcePrefix = 'group/'
+
+/** Key of a group's configs. */
+export function groupResource(groupId: string): string {
+  return `${groupResourcePrefix}${groupId}`
+}
+
+/** The settings in force for a group on this node. */
+export function groupConfig(
+  layers: ConfigLayers,
+  viewer: ConfigViewer,
+  groupId: string,
+): GroupConfig {
+  const own = layers.configs.get(groupResource(groupId))
+  const values = Object.entries(groupSettings).map(([key, setting]) => {
+    const parsed = own?.[key] === undefined ? undefined : parseSettingValue(setting, own[key])
+    return [key, parsed?.ok === true ? parsed.value : defaultOf(layers, viewer, [key, setting])]
+  })
+  // The table gives each key its type, which Object.fromEntries cannot carry.
+  return Object.fromEntries(values) as GroupConfig
+}
+
+/** The settings of a group with their sources, for people and tools. */
+export function describeGroupConfig(
+  layers: ConfigLayers,
+  viewer: ConfigViewer,
+  groupId: string,
+): readonly EffectiveConfig[] {
+  const own = layers.configs.get(groupResource(groupId)) ?? {}
+  return Object.entries(groupSettings).flatMap(([key, setting]) => {
+    const given = own[key]
+    if (given === undefined && key in ofLaterKafka) return []
+    const value = printSettingValue(defaultOf(layers, viewer, [key, setting]))
+    const unset = { key, value, source: 'default' } as const
+    const inForce = given === undefined ? unset : ({ key, value: given, source: 'group' } as const)
+    const synonyms = given === undefined ? [unset] : [inForce, unset]
+    return { ...inForce, isReadOnly: false, doc: setting.doc, synonyms }
+  })
+}
+
+function defaultOf(
+  layers: ConfigLayers,
+  viewer: ConfigViewer,
+  [key, setting]: readonly [string, Setting],
+): SettingValue {
+  const ofNode = `group.${key}`
+  return isShareSetting(ofNode) ? dynamicSetting(layers, viewer, ofNode) : setting.default
+}
+
+function isShareSetting(key: string): key is keyof typeof shareSettings {
+  return Object.hasOwn(shareSettings, key)
+}
+
+/** Where a group begins: at one end of the log, or so many ms ago. */
+export type ShareStartRule = 'earliest' | 'latest' | { readonly agoMs: number }
+
+const duration =
+  /^by_duration:P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
+
+/** Reads `share.auto.offset.reset`; undefined for a text that is none of its values. */
+export function startRuleOf(value: string): ShareStartRule | undefined {
+  if (value === 'earliest' || value === 'latest') return value
+  const match = duration.exec(value)
+  if (match === null) return undefined
+  const [, days = '0', hours = '0', minutes = '0', seconds = '0'] = match
+  const allMinutes = (Number(days) * 24 + Number(hours)) * 60 + Number(minutes)
+  return { agoMs: Math.round((allMinutes * 60 + Number(seconds)) * 1000) }
+}
+
+/** How long a record waits that a share consumer of Kafka released at this delivery. */
+export function releaseWaitMs(config: GroupConfig, deliveryCount: number): number {
+  const mode = config['share.release.backoff.mode']
+  if (mode === 'none') return 0
+  const factor = mode === 'fixed' ? 1 : 2 ** Math.min(deliveryCount - 1, 20)
+  return Math.min(
+    config['share.release.backoff.ms'] * factor,
+    config['share.release.backoff.max.ms'],
+  )
+}
+
+/** Why a topic cannot take the dead letters that brokers write for a group; undefined when it can. */
+export function whyNoDeadLetters(layers: ConfigLayers, topic: string): string | undefined {
+  const key = 'errors.deadletterqueue.group.enable'
+  // The brokers write there, whatever the rights of the group's members: so the topic's owner has to agree.
+  if (layers.configs.get(topicResource(topic))?.[key] === 'true') return undefined
+  return `There is no topic ${topic} that has ${key}=true.`
+}

@@ -1,0 +1,34 @@
+/** Checks the configs of a share group beyond the type of each value. */
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import { startRuleOf, whyNoDeadLetters } from '../../config/group-settings.ts'
+import { refuseExtension } from '../../metadata/features.ts'
+import { type MetadataImage } from '../../metadata/image/image.ts'
+import { type ConfigRecord } from '../../metadata/records/config.ts'
+
+const nameLengthMax = 32_767
+
+/** Refuses a name that no group can have, and any group while older nodes may run. */
+export function refuseGroup(image: MetadataImage, name: string): Refusal | undefined {
+  if (name === '' || name.length > nameLengthMax)
+    return refuse('INVALID_REQUEST', `The name of a group has 1 to ${nameLengthMax} letters.`)
+  return refuseExtension(image, 'A setting of a group')
+}
+
+/** Refuses the first of these changes that the group could not follow. */
+export function refuseGroupChanges(
+  image: MetadataImage,
+  changes: readonly ConfigRecord[],
+): Refusal | undefined {
+  for (const { key, value } of changes) {
+    if (value === undefined) continue
+    if (key === 'share.auto.offset.reset' && startRuleOf(value) === undefined) {
+      const given = JSON.stringify(value.slice(0, 100))
+      const message = `${key} takes earliest, latest or a duration such as by_duration:PT1H, not ${given}.`
+      return refuse('INVALID_CONFIG', message)
+    }
+    if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
+    const why = whyNoDeadLetters(image, value)
+    if (why !== undefined) return refuse('INVALID_CONFIG', `${why} Make it first.`)
+  }
+  return undefined
+}

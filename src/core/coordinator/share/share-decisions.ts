@@ -1,0 +1,154 @@
+/**
+ * Decides who is in a share group. A name belongs to a share group or to another kind of group until that is deleted:
+ * the two keep their progress in different places, so a change of kind would begin anew without a word.
+ */
+import { partitionIndex } from '../../../base/id.ts'
+import {
+  type DescribedGroup,
+  joiningEpoch,
+  leavingEpoch,
+  type ListedGroup,
+  type TopicPartitionList,
+} from '../../api/consumer-groups.ts'
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import {
+  type ShareGroupHeartbeatRequest,
+  type ShareGroupHeartbeatResponse,
+} from '../../api/share-groups.ts'
+import { decided } from '../../term/machine.ts'
+import { type Caller, unknownMember } from '../group/consumer-heartbeat.ts'
+import { type Topics } from '../group/topics.ts'
+import { type GroupDecision, type GroupsView, hasGroup } from '../group/view.ts'
+import {
+  newShareGroup,
+  replayShare,
+  type ShareGroup,
+  type ShareMember,
+  type ShareRecord,
+} from './share-group.ts'
+
+/** Takes a heartbeat. The first one makes the group. */
+export function decideShareGroupHeartbeat(
+  view: GroupsView,
+  request: ShareGroupHeartbeatRequest,
+  caller: Caller & { readonly heartbeatIntervalMs: number },
+): GroupDecision<ShareGroupHeartbeatResponse> {
+  const { groupId, memberEpoch } = request
+  const { clientId, host, heartbeatIntervalMs } = caller
+  const group = shareGroupOf(view, groupId)
+  if ('code' in group) return group
+  const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
+  const before = group.members.get(memberId)
+  const refusal = refuseHeartbeat(view, request, { group, before })
+  if (refusal !== undefined) return refusal
+  if (memberEpoch === leavingEpoch) {
+    const records = recordsOfShareRemoval(view, group, memberId)
+    return decided(records, { memberId, memberEpoch, heartbeatIntervalMs })
+  }
+  const { topicNames = before?.topicNames ?? [], rackId = before?.rackId } = request
+  const isSame = before?.topicNames.join('\n') === topicNames.join('\n') && before.rackId === rackId
+  const value = { rackId, clientId, host, topicNames }
+  const change = isSame ? undefined : ({ type: 'share-member', groupId, memberId, value } as const)
+  const records = withEpoch(view, group, change)
+  const epoch = group.epoch + (records.length > 0 ? 1 : 0)
+  // A member that names its topics again has missed an answer.
+  const isTold = memberEpoch !== epoch || request.topicNames !== undefined
+  const assignment = isTold && { assignment: assignmentOf(view.topics, topicNames) }
+  return decided(records, { memberId, memberEpoch: epoch, heartbeatIntervalMs, ...assignment })
+}
+
+function refuseHeartbeat(
+  { settings }: GroupsView,
+  { groupId, memberId, memberEpoch, topicNames }: ShareGroupHeartbeatRequest,
+  { group, before }: { readonly group: ShareGroup; readonly before: ShareMember | undefined },
+): Refusal | undefined {
+  if (memberEpoch < leavingEpoch)
+    return refuse('INVALID_REQUEST', `There is no member epoch ${memberEpoch}.`)
+  if (memberEpoch !== joiningEpoch) {
+    if (before === undefined) return unknownMember(groupId, memberId)
+    if (memberEpoch <= group.epoch) return undefined
+    return refuse('FENCED_MEMBER_EPOCH', `Group ${groupId} never had epoch ${memberEpoch}.`)
+  }
+  if (topicNames === undefined || topicNames.length === 0)
+    return refuse('INVALID_REQUEST', 'A member that joins must subscribe to topics.')
+  if (before !== undefined || group.members.size < settings.memberCountMax) return undefined
+  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has all members that it may have.`)
+}
+
+/** The records that remove a member. */
+export function recordsOfShareRemoval(
+  view: GroupsView,
+  group: ShareGroup,
+  memberId: string,
+): readonly ShareRecord[] {
+  return withEpoch(view, group, { type: 'share-member', groupId: group.id, memberId })
+}
+
+/** A change of a member with the group's next epoch; that alone when only the topics have changed; else nothing. */
+function withEpoch(
+  { topics }: GroupsView,
+  group: ShareGroup,
+  change: ShareRecord | undefined,
+): readonly ShareRecord[] {
+  const topicsHash = topics.hashOf((change && replayShare(group, change)) ?? group)
+  if (change === undefined && topicsHash === group.topicsHash) return []
+  const value = { epoch: group.epoch + 1, topicsHash }
+  return [...(change ? [change] : []), { type: 'share-group', groupId: group.id, value }]
+}
+
+/** Checks that the offsets of a group may be changed. With `makesIt`, a group that does not exist is made. */
+export function decideShareGroupIsEmpty(
+  view: GroupsView,
+  groupId: string,
+  { makesIt }: { readonly makesIt: boolean },
+): GroupDecision<undefined> {
+  const group = shareGroupOf(view, groupId)
+  if ('code' in group) return group
+  if (group.members.size > 0)
+    return refuse('NON_EMPTY_GROUP', `Group ${groupId} has members: stop them first.`)
+  if (hasGroup(view, groupId)) return decided([], undefined)
+  if (!makesIt) return refuse('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
+  return decided([{ type: 'share-group', groupId, value: { epoch: 1, topicsHash: 0 } }], undefined)
+}
+
+/** The share group of this name, a new one if the name is free, or the refusal if another kind of group has it. */
+function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Refusal {
+  const group = view.groups.group(groupId)
+  if (group?.type === 'share') return group
+  if (!hasGroup(view, groupId)) return newShareGroup(groupId)
+  const message = `Group ${groupId} is not a share group: its members read in order. Take another name, or run: sluice group delete ${groupId}`
+  return refuse('GROUP_ID_NOT_FOUND', message)
+}
+
+/** Refuses a consumer, a streams application or a commit under the name of a share group. */
+export function refuseSharedName(
+  { groups }: Pick<GroupsView, 'groups'>,
+  groupId: string,
+): Refusal | undefined {
+  if (groups.group(groupId)?.type !== 'share') return undefined
+  const message = `Group ${groupId} is a share group, which only workers of a queue can use. Take another name, or run: sluice group delete ${groupId}`
+  return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
+}
+
+function assignmentOf(topics: Topics, names: readonly string[]): readonly TopicPartitionList[] {
+  return [...new Set(names)].flatMap((name) => {
+    const topic = topics.byName(name)
+    if (topic === undefined) return []
+    return { topicId: topic.id, partitions: topic.partitions.map((_, at) => partitionIndex(at)) }
+  })
+}
+
+export function listedShareGroup({ id, members }: ShareGroup): ListedGroup {
+  const state = members.size === 0 ? 'Empty' : 'Stable'
+  return { groupId: id, type: 'share', state, protocolType: 'share' }
+}
+
+export function describeShareGroup(topics: Topics, group: ShareGroup): DescribedGroup {
+  const { epoch } = group
+  const members = Array.from(group.members.values(), ({ id, rackId, ...member }) => {
+    const assignment = assignmentOf(topics, member.topicNames)
+    const place = { memberId: id, memberEpoch: epoch, ...(rackId !== undefined && { rackId }) }
+    return { ...member, ...place, isClassic: false, assignment, target: assignment }
+  })
+  return { ...listedShareGroup(group), epoch, assignmentEpoch: epoch, assignor: 'simple', members }
+}

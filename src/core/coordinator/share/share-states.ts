@@ -1,0 +1,190 @@
+/**
+ * The machine of one partition of `__share_group_state`: for each of its groups, the state in each partition that the
+ * group reads. Leaders of those partitions claim a state and then save it; the group's coordinator resets it.
+ *
+ * Invariants:
+ * - A state is saved only under its newest claim, and a claim is never taken from a later leader by an earlier one.
+ * - Under one claim, a save never replaces a later one.
+ */
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
+import {
+  epoch,
+  type Epoch,
+  partitionIndex,
+  type PartitionIndex,
+  topicId,
+  type TopicId,
+} from '../../../base/id.ts'
+import { type ItemError, refuse } from '../../api/error-code.ts'
+import {
+  type ClaimShareStateRequest,
+  type ClaimShareStateResponse,
+  type ResetShareStateRequest,
+  type ResetShareStateResponse,
+  type SaveShareStateRequest,
+  type SaveShareStateResponse,
+} from '../../api/share-groups.ts'
+import { partitionKey } from '../../replica/fetch-plan.ts'
+import { decodeShare, encodeShare, shareFrom } from '../../replica/share/saved-share.ts'
+import { decided, type Decision, type Machine, type RecordCodec } from '../../term/machine.ts'
+
+interface StoredState {
+  readonly leaderEpoch: Epoch
+  /** '' after a reset. */
+  readonly claimId: string
+  readonly sequence: number
+  /** How many partitions the topic had when the group began here; 0 when an operator said where it begins. */
+  readonly partitionCount: number
+  readonly state: Uint8Array
+}
+
+/** The whole state of a group in a partition. Without a value it is forgotten. */
+export interface ShareStateRecord {
+  readonly groupId: string
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly value?: StoredState
+}
+
+type Stored = Required<ShareStateRecord>
+type StateDecision<T> = Decision<ShareStateRecord, T>
+
+const fenced: ItemError = {
+  code: 'FENCED_LEADER_EPOCH',
+  message: 'The partition has another leader by now, or the offsets of the group were set.',
+}
+
+export class ShareStates implements Machine<ShareStateRecord> {
+  readonly #groups = new Map<string, Map<string, Stored>>()
+
+  replay({ value, ...key }: ShareStateRecord): void {
+    const states = this.#groups.get(key.groupId) ?? new Map<string, Stored>()
+    if (value === undefined) states.delete(partitionKey(key))
+    else states.set(partitionKey(key), { ...key, value })
+    if (states.size === 0) this.#groups.delete(key.groupId)
+    else this.#groups.set(key.groupId, states)
+  }
+
+  decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {
+    const { groupId, claimId } = request
+    if (claimId === '') return refuse('INVALID_REQUEST', 'A claim needs an id.')
+    const records: ShareStateRecord[] = []
+    const partitions = request.partitions.map((asked) => {
+      const { leaderEpoch } = asked
+      const place = { topicId: asked.topicId, partition: asked.partition }
+      const stored = this.#find(groupId, place)
+      if (stored !== undefined && stored.leaderEpoch > leaderEpoch)
+        return { ...place, error: fenced, state: new Uint8Array(0) }
+      const { partitionCount, state } = stored ?? this.#beginning(groupId, asked)
+      const value = { leaderEpoch, claimId, sequence: 0, partitionCount, state }
+      records.push({ groupId, ...place, value })
+      return { ...place, state }
+    })
+    return decided(records, { partitions })
+  }
+
+  decideSave(request: SaveShareStateRequest): StateDecision<SaveShareStateResponse> {
+    const { groupId } = request
+    if (!request.partitions.every(({ state }) => isState(state)))
+      return refuse('INVALID_REQUEST', 'These bytes are no state of a share group.')
+    const records: ShareStateRecord[] = []
+    const partitions = request.partitions.map(({ claimId, sequence, state, ...place }) => {
+      const stored = this.#find(groupId, place)
+      if (stored?.claimId !== claimId) return { ...place, error: fenced }
+      if (sequence > stored.sequence)
+        records.push({ groupId, ...place, value: { ...stored, sequence, state } })
+      return place
+    })
+    return decided(records, { partitions })
+  }
+
+  decideReset(request: ResetShareStateRequest): StateDecision<ResetShareStateResponse> {
+    const { groupId, forgetsAll } = request
+    const before = [...(this.#groups.get(groupId)?.values() ?? [])]
+    const records = request.partitions.map(({ startOffset, ...place }): ShareStateRecord => {
+      if (startOffset === undefined) return { groupId, ...place }
+      const { leaderEpoch = epoch(0), partitionCount = 0 } = this.#find(groupId, place) ?? {}
+      const state = encodeShare(shareFrom(startOffset))
+      const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
+      return { groupId, ...place, value }
+    })
+    const partitions = before.map(({ topicId: id, partition, value: { leaderEpoch, state } }) => {
+      return { topicId: id, partition, leaderEpoch, state }
+    })
+    return decided(forgetsAll === true ? before.map(tombstoneOf) : records, { partitions })
+  }
+
+  /** Forgets the states in topics that are gone. */
+  decideSweep(isGone: (id: TopicId) => boolean): StateDecision<undefined> {
+    const all = [...this.#groups.values()].flatMap((states) => [...states.values()])
+    return decided(all.filter((stored) => isGone(stored.topicId)).map(tombstoneOf), undefined)
+  }
+
+  #find(groupId: string, place: Parameters<typeof partitionKey>[0]): StoredState | undefined {
+    return this.#groups.get(groupId)?.get(partitionKey(place))?.value
+  }
+
+  /**
+   * A partition that was added while the group read the topic is read from its start: beginning at its end would pass
+   * over what was written before the first member heard of it.
+   */
+  #beginning(
+    groupId: string,
+    asked: ClaimShareStateRequest['partitions'][number],
+  ): Pick<StoredState, 'partitionCount' | 'state'> {
+    const { partitionCount, startOffset, logStartOffset } = asked
+    let isAdded = false
+    for (const { topicId: id, value } of this.#groups.get(groupId)?.values() ?? [])
+      if (id === asked.topicId && value.partitionCount > 0)
+        isAdded ||= value.partitionCount <= asked.partition
+    return { partitionCount, state: encodeShare(shareFrom(isAdded ? logStartOffset : startOffset)) }
+  }
+}
+
+function tombstoneOf({ groupId, topicId: id, partition }: Stored): ShareStateRecord {
+  return { groupId, topicId: id, partition }
+}
+
+function isState(bytes: Uint8Array): boolean {
+  try {
+    decodeShare(bytes)
+    return true
+  } catch (cause) {
+    if (cause instanceof MalformedBytesError) return false
+    throw cause
+  }
+}
+
+/** Begins each key. Kafka's own records in this topic have the types 0 and 1, so its tools pass over these. */
+const recordType = 1100
+
+export const shareStateCodec: RecordCodec<ShareStateRecord> = {
+  encode: ({ groupId, topicId: id, partition, value }) => {
+    const key = new ByteWriter().int16(recordType).text(groupId).text(id).varint(partition).finish()
+    if (value === undefined) return { key }
+    const to = new ByteWriter(64 + value.state.length).varint(value.leaderEpoch).text(value.claimId)
+    to.varint(value.sequence).varint(value.partitionCount).bytes(value.state)
+    return { key, value: to.finish() }
+  },
+  decode: ({ key, value }) => {
+    if (key === undefined) return undefined
+    const ofKey = new ByteReader(key)
+    if (ofKey.int16() !== recordType) return undefined
+    const place = {
+      groupId: ofKey.text(),
+      topicId: topicId(ofKey.text()),
+      partition: partitionIndex(ofKey.varint()),
+    }
+    if (value === undefined) return place
+    const from = new ByteReader(value)
+    const stored = {
+      leaderEpoch: epoch(from.varint()),
+      claimId: from.text(),
+      sequence: from.varint(),
+      partitionCount: from.varint(),
+      // A copy: a view would keep all that was read with it.
+      state: Uint8Array.from(from.bytes(from.remaining)),
+    }
+    return { ...place, value: stored }
+  },
+}

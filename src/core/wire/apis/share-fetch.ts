@@ -1,0 +1,241 @@
+/** ShareFetch and ShareAcknowledge: both are the operation `share-fetch`, the second without a wish for records. */
+import { offset, topicId as topicIdOf } from '../../../base/id.ts'
+import { type ErrorCode, isRetriable, type ItemError } from '../../api/error-code.ts'
+import {
+  type Acknowledgement,
+  type PartitionShare,
+  type PartitionShared,
+  type ShareFetchRequest,
+} from '../../api/share-groups.ts'
+import { type Read } from '../schema.ts'
+import { shareAcknowledgeApi, shareFetchApi } from '../schemas/share-groups.ts'
+import { groupByTopic } from './group-by-topic.ts'
+import {
+  closingEpoch,
+  openingEpoch,
+  placeKey,
+  type SessionError,
+  type SharedPlace,
+} from './share-sessions.ts'
+import { errorFields, kafkaApi, possiblePartition, type Step, type Surroundings } from './step.ts'
+
+type AcknowledgeMessage = Read<typeof shareAcknowledgeApi.request>
+type Batch =
+  AcknowledgeMessage['topics'][number]['partitions'][number]['acknowledgementBatches'][number]
+type ErrorFields = ReturnType<typeof errorFields>
+
+/** A partition of a request. */
+interface NamedPlace extends SharedPlace {
+  readonly batches: readonly Batch[]
+  readonly isWanted: boolean
+}
+
+/** The answer for a partition, before it is put into the form of one of the two responses. */
+interface PlaceAnswer extends Pick<PartitionShared, 'acquired' | 'records'> {
+  readonly topic: string
+  readonly partitionIndex: number
+  readonly fetched: ErrorFields
+  readonly acknowledged: ErrorFields
+}
+
+type Wish = Pick<
+  ShareFetchRequest,
+  'waitMsMax' | 'bytesMax' | 'recordCountMax' | 'takesWholeBatches'
+>
+
+const noWish: Wish = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
+const recordLimitMode = 1
+/** Clients look for the leader themselves. */
+const currentLeader = { leaderId: -1, leaderEpoch: -1 }
+
+export const shareFetch = kafkaApi(shareFetchApi, {
+  needs: ['share-fetch'],
+  plan: (request, surroundings) => {
+    const wish = {
+      waitMsMax: Math.max(0, request.maxWaitMs),
+      bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.answerBytesMax),
+      recordCountMax: request.isRenewAck ? 0 : Math.max(0, request.maxRecords),
+      ...(request.shareAcquireMode !== recordLimitMode && { takesWholeBatches: true as const }),
+    }
+    const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>
+      partitions.map((partitionIndex) => ({ topicId, partitionIndex })),
+    )
+    return exchange(request, { surroundings, wish, forgotten }, (answer) => ({
+      partitionIndex: answer.partitionIndex,
+      ...answer.fetched,
+      acknowledgeErrorCode: answer.acknowledged.errorCode,
+      acknowledgeErrorMessage: answer.acknowledged.errorMessage,
+      currentLeader,
+      records: answer.records,
+      acquiredRecords: answer.acquired.map(({ first, last, deliveryCount }) => {
+        return {
+          firstOffset: first,
+          lastOffset: last,
+          deliveryCount: Math.min(deliveryCount, 0x7fff),
+        }
+      }),
+    }))
+  },
+})
+
+export const shareAcknowledge = kafkaApi(shareAcknowledgeApi, {
+  needs: ['share-fetch'],
+  plan: (request, surroundings) =>
+    exchange(request, { surroundings }, ({ partitionIndex, acknowledged }) => {
+      return { partitionIndex, ...acknowledged, currentLeader }
+    }),
+})
+
+interface ShareAnswer<P> extends ErrorFields {
+  readonly acquisitionLockTimeoutMs: number
+  readonly responses: readonly { readonly topicId: string; readonly partitions: readonly P[] }[]
+  readonly nodeEndpoints: readonly never[]
+}
+
+/** Asks for one request of either kind. Without a wish it is a ShareAcknowledge, which leaves its session as it is. */
+function exchange<P>(
+  request: AcknowledgeMessage,
+  how: {
+    readonly surroundings: Surroundings
+    readonly wish?: Wish
+    readonly forgotten?: readonly SharedPlace[]
+  },
+  fieldsOf: (answer: PlaceAnswer) => P,
+): Step<ShareAnswer<P>> {
+  const respond = (error: ErrorFields, lockMs = 0, answers: readonly PlaceAnswer[] = []) => {
+    const responses = groupByTopic(answers, fieldsOf).map(({ topic, partitions }) => {
+      return { topicId: topic, partitions }
+    })
+    return {
+      response: { ...error, acquisitionLockTimeoutMs: lockMs, responses, nodeEndpoints: [] },
+    }
+  }
+  const places = placesOf(request, how)
+  if ('errorCode' in places) return respond(places)
+  const asked = places.map((place) => ({ place, entry: entryOf(place, how.surroundings) }))
+  const partitions = asked.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
+  const wish = how.wish ?? noWish
+  return {
+    operation: 'share-fetch',
+    request: {
+      groupId: request.groupId ?? '',
+      memberId: request.memberId ?? '',
+      ...wish,
+      ...(partitions.length < asked.length && { waitMsMax: 0 }),
+      ...(request.shareSessionEpoch === closingEpoch && { isLeaving: true }),
+      partitions,
+    },
+    timeoutMs: wish.waitMsMax + 30_000,
+    next: (outcome) => {
+      if (!outcome.ok && !isRetriable(outcome.code)) return respond(errorFields(outcome))
+      const { lockMs = 0, partitions: news = [] } = outcome.ok ? outcome.value : {}
+      const byKey = new Map(
+        news.map((one) => [placeKey({ ...one, partitionIndex: one.partition }), one]),
+      )
+      const answers = asked.flatMap(({ place, entry }) => {
+        const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
+        return answerOf(place, error ?? byKey.get(placeKey(place)))
+      })
+      return respond(errorFields(undefined), lockMs, answers)
+    },
+  }
+}
+
+/** The partitions that a request acknowledges in, and those that its session reads. */
+function placesOf(
+  { groupId, memberId, shareSessionEpoch, topics }: AcknowledgeMessage,
+  { surroundings, wish, forgotten = [] }: Parameters<typeof exchange>[1],
+): readonly NamedPlace[] | SessionError {
+  const named = topics.flatMap(({ topicId, partitions }) =>
+    partitions.map(({ partitionIndex, acknowledgementBatches: batches }) => {
+      return { topicId, partitionIndex, batches }
+    }),
+  )
+  if (shareSessionEpoch === openingEpoch) {
+    if (wish === undefined) return { errorCode: 123, errorMessage: 'A ShareFetch opens a session.' }
+    if (named.some(({ batches }) => batches.length > 0))
+      return { errorCode: 42, errorMessage: 'The first request of a session acknowledges nothing.' }
+  }
+  const claim = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
+  const read = surroundings.shareSessions.step(claim, { added: wish ? named : [], forgotten })
+  if ('errorCode' in read) return read
+  const places = new Map<string, NamedPlace>()
+  for (const place of wish === undefined || wish.recordCountMax === 0 ? [] : read)
+    places.set(placeKey(place), { ...place, batches: [], isWanted: true })
+  for (const place of named) {
+    const { batches = [], isWanted = false } = places.get(placeKey(place)) ?? {}
+    if (place.batches.length > 0 || wish === undefined)
+      places.set(placeKey(place), { ...place, batches: [...batches, ...place.batches], isWanted })
+  }
+  return [...places.values()]
+}
+
+function entryOf(place: NamedPlace, { topics }: Surroundings): PartitionShare | ItemError {
+  const partition = possiblePartition(place.partitionIndex)
+  if (partition === undefined || topics.nameOf(place.topicId) === undefined)
+    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the id ${place.topicId}` }
+  const acknowledgements: Acknowledgement[] = []
+  if (!place.batches.every((batch) => addWords(acknowledgements, batch))) {
+    const message = 'An acknowledgement has one type from 0 to 4, or one for each of its offsets.'
+    return { code: 'INVALID_REQUEST', message }
+  }
+  const topicId = topicIdOf(place.topicId)
+  return { topicId, partition, acknowledgements, ...(!place.isWanted && { wantsNothing: true }) }
+}
+
+/** By Kafka's numbers. 0 is for an offset without a record, which is as done as an accepted one. */
+const types = ['accept', 'accept', 'release', 'reject', 'renew'] as const
+
+/** Adds the runs of equal types in a batch; false when it makes no sense. */
+function addWords(words: Acknowledgement[], batch: Batch): boolean {
+  const { firstOffset, lastOffset, acknowledgeTypes: numbers } = batch
+  const isOne = numbers.length === 1
+  if (firstOffset < 0 || lastOffset < firstOffset) return false
+  if (!isOne && numbers.length !== lastOffset - firstOffset + 1) return false
+  let first = firstOffset
+  for (const [index, number] of numbers.entries()) {
+    const type = types[number]
+    if (type === undefined) return false
+    if (numbers[index + 1] === number) continue
+    const last = isOne ? lastOffset : firstOffset + index
+    words.push({ first: offset(first), last: offset(last), type })
+    first = last + 1
+  }
+  return true
+}
+
+const tooLate = {
+  errorCode: 121,
+  errorMessage: 'The member does not hold these records: their locks have ended.',
+}
+
+function answerOf(
+  { topicId: topic, partitionIndex, batches, isWanted }: NamedPlace,
+  news: PartitionShared | ItemError | undefined,
+): readonly PlaceAnswer[] {
+  if (news === undefined && isWanted) return []
+  const isError = news !== undefined && 'code' in news
+  const {
+    error,
+    acknowledgeError,
+    lost = [],
+    acquired = [],
+    records = [],
+  }: Partial<PartitionShared> = isError ? { error: news, acknowledgeError: news } : (news ?? {})
+  const isOfWords = error?.code === 'INVALID_REQUEST'
+  const fetched = leaderErrorFields(isWanted && !isOfWords ? error : undefined)
+  const said = leaderErrorFields(batches.length > 0 ? acknowledgeError : undefined)
+  const acknowledged = said.errorCode === 0 && lost.length > 0 ? tooLate : said
+  return [{ topic, partitionIndex, fetched, acknowledged, acquired, records }]
+}
+
+/** The passing errors that Kafka's share consumer knows of a partition. Any other one makes its `poll` throw. */
+const known: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  ...(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'] as const),
+  ...(['KAFKA_STORAGE_ERROR', 'CORRUPT_MESSAGE'] as const),
+])
+
+function leaderErrorFields(error: ItemError | undefined): ErrorFields {
+  const isForeign = error !== undefined && isRetriable(error.code) && !known.has(error.code)
+  return errorFields(isForeign ? { ...error, code: 'NOT_LEADER_OR_FOLLOWER' } : error)
+}

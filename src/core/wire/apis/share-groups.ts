@@ -1,0 +1,193 @@
+/** ShareGroupHeartbeat, ShareGroupDescribe, and the three APIs for the offsets of share groups (KIP-932, KIP-1226). */
+import { offset, partitionIndex as partitionOf } from '../../../base/id.ts'
+import { type ItemError, type Outcome } from '../../api/error-code.ts'
+import { type DescribeShareOffsetsResponse, type ShareProgress } from '../../api/share-groups.ts'
+import { type TopicNames } from '../../api/topic-names.ts'
+import { type Read, type Written } from '../schema.ts'
+import {
+  alterShareGroupOffsetsApi,
+  deleteShareGroupOffsetsApi,
+  describeShareGroupOffsetsApi,
+  shareGroupDescribeApi,
+  shareGroupHeartbeatApi,
+} from '../schemas/share-groups.ts'
+import { byPartition, unknownTopic } from './by-partition.ts'
+import { coordinatorErrorNumber } from './coordinator-error.ts'
+import { described } from './described-groups.ts'
+import { memberFields, operationsOn } from './group-admin.ts'
+import { groupByTopic } from './group-by-topic.ts'
+import { errorFields, kafkaApi, noTopicId, refusalOf, type Step } from './step.ts'
+
+function groupErrorFields(error: ItemError | undefined): ReturnType<typeof errorFields> {
+  return { ...errorFields(error), errorCode: coordinatorErrorNumber(error?.code) }
+}
+
+export const shareGroupHeartbeat = kafkaApi(shareGroupHeartbeatApi, {
+  needs: ['share-group-heartbeat'],
+  plan: ({ rackId, subscribedTopicNames: topicNames, ...member }) => ({
+    operation: 'share-group-heartbeat',
+    request: {
+      ...member,
+      ...(rackId !== null && { rackId }),
+      ...(topicNames !== null && { topicNames }),
+    },
+    next: (outcome) => {
+      if (!outcome.ok)
+        return {
+          response: { ...groupErrorFields(outcome), memberEpoch: 0, heartbeatIntervalMs: 0 },
+        }
+      const { assignment: topicPartitions, ...told } = outcome.value
+      const assignment = topicPartitions === undefined ? null : { topicPartitions }
+      return { response: { errorCode: 0, ...told, assignment } }
+    },
+  }),
+})
+
+export const shareGroupDescribe = kafkaApi(shareGroupDescribeApi, {
+  needs: ['describe-groups'],
+  plan: ({ groupIds, includeAuthorizedOperations }, { topics }) => ({
+    operation: 'describe-groups',
+    request: { groupIds },
+    next: (outcome) => {
+      const groups = described(groupIds, outcome, 'share').map(({ groupId, group, error }) => {
+        const { state = '', epoch = 0, assignor = '', members = [] } = group ?? {}
+        return {
+          ...groupErrorFields(error),
+          ...(includeAuthorizedOperations && operationsOn(topics, groupId)),
+          groupId,
+          groupState: state,
+          groupEpoch: epoch,
+          assignmentEpoch: epoch,
+          assignorName: assignor,
+          members: members.map((member) => memberFields(topics, member)),
+        }
+      })
+      return { response: { groups } }
+    },
+  }),
+})
+
+type AskedGroup = Read<typeof describeShareGroupOffsetsApi.request>['groups'][number]
+type OffsetsAnswer = Written<typeof describeShareGroupOffsetsApi.response>
+type GroupAnswer = OffsetsAnswer['groups'][number]
+
+export const describeShareGroupOffsets = kafkaApi(describeShareGroupOffsetsApi, {
+  needs: ['describe-share-offsets'],
+  plan: ({ groups: asked }, { topics }) => {
+    const groups: GroupAnswer[] = []
+    const askNext = (): Step<OffsetsAnswer> => {
+      const group = asked[groups.length]
+      if (group === undefined) return { response: { groups } }
+      return {
+        operation: 'describe-share-offsets',
+        request: { groupId: group.groupId },
+        next: (outcome) => {
+          groups.push(offsetsOf(group, outcome, topics))
+          return askNext()
+        },
+      }
+    }
+    return askNext()
+  },
+})
+
+function offsetsOf(
+  { groupId, topics: asked }: AskedGroup,
+  outcome: Outcome<DescribeShareOffsetsResponse>,
+  names: TopicNames,
+): GroupAnswer {
+  if (!outcome.ok) return { groupId, topics: [], ...groupErrorFields(outcome) }
+  const all = outcome.value.partitions.map((one) => ({
+    ...one,
+    topic: names.nameOf(one.topicId) ?? '',
+  }))
+  const byPlace = new Map(all.map((one) => [`${one.partition}/${one.topic}`, one]))
+  const wanted =
+    asked?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
+    groupByTopic(all, ({ partition }) => partition)
+  const topics = wanted.map(({ topic, partitions }) => {
+    const error = names.refusalTo?.('describe', { type: 'topic', name: topic })
+    return {
+      topicName: topic,
+      topicId: (error ? undefined : names.idOf(topic)) ?? noTopicId,
+      partitions: partitions.map((partitionIndex) => {
+        const found: Partial<ShareProgress> = byPlace.get(`${partitionIndex}/${topic}`) ?? {}
+        const { startOffset = -1, leaderEpoch = -1, lag = -1 } = found
+        return { partitionIndex, startOffset, leaderEpoch, lag, ...errorFields(error) }
+      }),
+    }
+  })
+  return { groupId, topics, ...errorFields(undefined) }
+}
+
+export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
+  needs: ['alter-share-offsets'],
+  plan: ({ groupId, topics }, { topics: names }) => {
+    const asked = byPartition(
+      names,
+      topics.map(({ topicName: name, partitions }) => ({ name, topicId: noTopicId, partitions })),
+      (topicId, partition, { startOffset }) =>
+        startOffset < 0
+          ? ({ code: 'INVALID_REQUEST', message: `there is no offset ${startOffset}` } as const)
+          : { topicId, partition, startOffset: offset(startOffset) },
+      ({ partitionIndex }) => partitionIndex,
+    )
+    return {
+      operation: 'alter-share-offsets',
+      request: { groupId, partitions: asked.entries },
+      next: (outcome) => {
+        const responses = asked
+          .spread(outcome, ({ partitionIndex }, error) => ({
+            partitionIndex,
+            ...errorFields(error),
+          }))
+          .map(({ topic: { name }, answers: partitions }) => {
+            return { topicName: name, topicId: names.idOf(name) ?? noTopicId, partitions }
+          })
+        const error = groupErrorFields(refusalOf(outcome))
+        return { response: { ...error, responses: outcome.ok ? responses : [] } }
+      },
+    }
+  },
+})
+
+type DeleteAnswer = Written<typeof deleteShareGroupOffsetsApi.response>
+
+/** The request names whole topics, so their partitions are looked up first. */
+export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
+  needs: ['alter-share-offsets', 'metadata'],
+  plan: ({ groupId, topics }, { topics: names }) => {
+    const refused = (error: ItemError): Step<DeleteAnswer> => ({
+      response: { ...groupErrorFields(error), responses: [] },
+    })
+    return {
+      operation: 'metadata',
+      request: { topics: topics.map(({ topicName }) => topicName), createsNothing: true },
+      next: (known) => {
+        if (!known.ok) return refused(known)
+        const partitions = known.value.topics.flatMap(({ id: topicId, partitions: all }) =>
+          topicId === undefined
+            ? []
+            : all.map((_, at) => ({ topicId, partition: partitionOf(at) })),
+        )
+        return {
+          operation: 'alter-share-offsets',
+          request: { groupId, partitions },
+          next: (outcome) => {
+            if (!outcome.ok) return refused(outcome)
+            const responses = known.value.topics.map(({ name, id }) => {
+              const error =
+                id === undefined
+                  ? unknownTopic(names, { name, topicId: noTopicId })
+                  : outcome.value.partitions.find(
+                      (one) => one.topicId === id && one.error !== undefined,
+                    )?.error
+              return { topicName: name, topicId: id ?? noTopicId, ...errorFields(error) }
+            })
+            return { response: { ...errorFields(undefined), responses } }
+          },
+        }
+      },
+    }
+  },
+})

@@ -1,0 +1,76 @@
+/**
+ * Share sessions (KIP-932): a member names its partitions once and then only changes, and numbers its requests. A session
+ * belongs to its connection and ends with it, as in Kafka.
+ */
+
+/** A partition as Kafka's requests name it. */
+export interface SharedPlace {
+  readonly topicId: string
+  readonly partitionIndex: number
+}
+
+/** The fields of ShareFetch and ShareAcknowledge that say which session is meant. */
+export interface SessionClaim {
+  readonly groupId: string
+  readonly memberId: string
+  readonly shareSessionEpoch: number
+}
+
+/** Kafka's number of an error after which the client begins a new session, with a sentence. */
+export interface SessionError {
+  readonly errorCode: number
+  readonly errorMessage: string
+}
+
+interface ShareSession {
+  epoch: number
+  readonly partitions: Map<string, SharedPlace>
+}
+
+export const openingEpoch = 0
+export const closingEpoch = -1
+const epochMax = 2_147_483_647
+const sessionCountMax = 1000
+const partitionCountMax = 10_000
+
+const notFound = { errorCode: 122, errorMessage: 'This connection has no such share session.' }
+const wrongEpoch = { errorCode: 123, errorMessage: 'The share session is at another epoch.' }
+const tooMany = {
+  errorCode: 133,
+  errorMessage: `A connection has at most ${sessionCountMax} share sessions with ${partitionCountMax} partitions in all.`,
+}
+
+export class ShareSessions {
+  readonly #sessions = new Map<string, ShareSession>()
+
+  /** Counts a request, and returns the partitions of its session after the changes. A session that is closed has none. */
+  step(
+    { groupId, memberId, shareSessionEpoch: epoch }: SessionClaim,
+    changes: { readonly added: readonly SharedPlace[]; readonly forgotten: readonly SharedPlace[] },
+  ): readonly SharedPlace[] | SessionError {
+    const key = `${groupId.length}:${groupId}${memberId}`
+    if (epoch === openingEpoch) this.#sessions.set(key, { epoch, partitions: new Map() })
+    const session = this.#sessions.get(key)
+    if (session === undefined) return notFound
+    if (epoch === closingEpoch) {
+      this.#sessions.delete(key)
+      return []
+    }
+    if (epoch !== session.epoch) return wrongEpoch
+    session.epoch = epoch === epochMax ? 1 : epoch + 1
+    for (const { topicId, partitionIndex } of changes.added)
+      session.partitions.set(placeKey({ topicId, partitionIndex }), { topicId, partitionIndex })
+    for (const place of changes.forgotten) session.partitions.delete(placeKey(place))
+    let partitionCount = 0
+    for (const { partitions } of this.#sessions.values()) partitionCount += partitions.size
+    if (this.#sessions.size <= sessionCountMax && partitionCount <= partitionCountMax)
+      return [...session.partitions.values()]
+    this.#sessions.delete(key)
+    return tooMany
+  }
+}
+
+/** A partition as a key of maps. */
+export function placeKey({ topicId, partitionIndex }: SharedPlace): string {
+  return `${topicId}/${partitionIndex}`
+}

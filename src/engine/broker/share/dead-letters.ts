@@ -1,0 +1,171 @@
+/**
+ * Writes the dead letters of Kafka's share consumers (KIP-1191), into the topic that the group's settings name. A record
+ * stays open until its letter is safe, so after a crash a letter may be written twice, but never not at all. Workers of
+ * the SDK write their own.
+ */
+import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
+import { epoch, offset, partitionIndex } from '../../../base/id.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { ownNode } from '../../../core/api/request-context.ts'
+import { type GroupConfig, whyNoDeadLetters } from '../../../core/config/group-settings.ts'
+import {
+  baseOffset,
+  batchBytes,
+  batchHeaderBytes,
+  compression,
+  lastOffset,
+} from '../../../core/record/batch-header.ts'
+import { RecordCursor } from '../../../core/record/batch-reader.ts'
+import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
+import { inflatedBytesMax } from '../../../core/record/compression.ts'
+import { type SetAside } from '../../../core/replica/share/share-partition.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+import { type LedShare } from './led-share.ts'
+
+const timeoutMs = 10_000
+const pauseMs = 1000
+/** A failure that lasts is told again after so many tries. */
+const silentCountMax = 60
+
+const reasons = {
+  rejected: 'Offset rejected by client.',
+  exhausted: 'Offset delivery count exceeded the threshold.',
+}
+
+interface Writing {
+  readonly share: LedShare
+  readonly config: () => GroupConfig
+  readonly signal: AbortSignal
+}
+
+type Content = Omit<RecordToEncode, 'timestampMs'>
+
+/** Writes letters, one batch of the log at a time, until none is due or the claim is over. */
+export async function writeDeadLetters(parts: BrokerParts, writing: Writing): Promise<void> {
+  const { share, signal } = writing
+  const { clock, telemetry } = parts.ports
+  let failureCount = 0
+  while (!signal.aborted && share.isLed()) {
+    const due = share.state.nextSetAside()
+    if (due === undefined) return
+    const error = await writeSome(parts, writing, due)
+    share.touched()
+    failureCount = error === undefined ? 0 : failureCount + 1
+    if (error === undefined) continue
+    const { groupId, hosted } = share
+    const reason = `The dead letter of ${hosted.topicName}-${hosted.partition} at offset ${due.first} is not written yet: ${error.message}`
+    if (failureCount % silentCountMax === 2)
+      telemetry.log('warn', 'share-dead-letter-waits', { groupId, reason })
+    await sleep(clock, pauseMs, signal)
+  }
+}
+
+async function writeSome(
+  parts: BrokerParts,
+  { share, config, signal }: Writing,
+  due: SetAside,
+): Promise<ItemError | undefined> {
+  const { clock } = parts.ports
+  const caller = { principal: ownNode, listener: '', clientId: '', peer: '' }
+  const context = { ...caller, deadlineAtMs: clock.nowMs() + timeoutMs, signal }
+  const read = await share.read({ from: due.first, bytesMax: 1, isolation: 'uncommitted' }, context)
+  if (read === undefined) return { code: 'NOT_READY', message: 'its record cannot be read now' }
+  const [batch] = read.records
+  if (batch === undefined) return read.error
+  const range = { first: due.first, last: offset(Math.min(due.last, lastOffset(batch, 0))) }
+  const topic = config()['errors.deadletterqueue.topic.name']
+  const contents = topic === '' ? [] : await contentsOf(parts, batch, range)
+  for (const [at, content] of contents) {
+    const headers = headersOf(share, due, at)
+    const whole = { ...content, headers: [...(content.headers ?? []), ...headers] }
+    const isCopied = config()['errors.deadletterqueue.copy.record.enable']
+    let error = await send(parts, { share, topic, signal }, isCopied ? whole : { headers })
+    // Too large, or without the key that the topic needs: the letter still says where its record is.
+    if (isCopied && (error?.code === 'MESSAGE_TOO_LARGE' || error?.code === 'INVALID_RECORD'))
+      error = await send(parts, { share, topic, signal }, { headers })
+    if (error !== undefined) return error
+    share.state.pass({ first: due.first, last: offset(at) })
+  }
+  share.state.pass(range)
+  return undefined
+}
+
+/** The records of a batch within a range, by offset. Those of a batch that cannot be opened have no content. */
+async function contentsOf(
+  { ports }: BrokerParts,
+  batch: Uint8Array,
+  { first, last }: { readonly first: number; readonly last: number },
+): Promise<ReadonlyMap<number, Content>> {
+  const contents = new Map<number, Content>()
+  try {
+    const codec = compression(batch, 0)
+    const cursor = new RecordCursor()
+    const packed = batch.subarray(batchHeaderBytes, batchBytes(batch, 0))
+    if (codec === 'none') cursor.open(batch, 0)
+    else
+      cursor.openInflated(
+        batch,
+        0,
+        await ports.compressor.decompress(codec, packed, inflatedBytesMax),
+      )
+    while (cursor.next() && cursor.offset <= last) {
+      if (cursor.offset < first) continue
+      const view = cursor.view()
+      const [key, value] = [view.key(), view.value()]
+      const content = { ...(key && { key }), ...(value && { value }), headers: view.headers() }
+      contents.set(cursor.offset, content)
+    }
+  } catch (cause) {
+    if (!(cause instanceof MalformedBytesError || cause instanceof StorageFault)) throw cause
+    for (let at = Math.max(first, baseOffset(batch, 0)); at <= last; at++) contents.set(at, {})
+  }
+  return contents
+}
+
+function headersOf(
+  { hosted, groupId }: LedShare,
+  { deliveryCount, phase }: SetAside,
+  at: number,
+): NonNullable<Content['headers']> {
+  const facts = {
+    topic: hosted.topicName,
+    partition: hosted.partition,
+    offset: at,
+    group: groupId,
+    'delivery.count': deliveryCount,
+    message: reasons[phase],
+  }
+  return Object.entries(facts).map(([name, fact]) => {
+    return { name: `__dlq.errors.${name}`, value: utf8(String(fact)) }
+  })
+}
+
+async function send(
+  { metadata, peerLinks, ports }: BrokerParts,
+  to: { readonly share: LedShare; readonly topic: string; readonly signal: AbortSignal },
+  letter: Content,
+): Promise<ItemError | undefined> {
+  const image = metadata.current()
+  const topicId = image.topicIds.get(to.topic)
+  const why = whyNoDeadLetters(image, to.topic)
+  if (topicId === undefined || why !== undefined)
+    return { code: 'INVALID_CONFIG', message: why ?? '' }
+  const all = image.topics.get(topicId)?.partitions ?? []
+  const partition = partitionIndex(to.share.hosted.partition % all.length)
+  const leader = all[partition]?.leader
+  const records = encodeBatch({
+    records: [{ ...letter, timestampMs: Math.floor(ports.clock.wallMs()) }],
+    baseOffset: offset(0),
+    leaderEpoch: epoch(0),
+  })
+  const request = { acks: 'all', partitions: [{ topicId, partition, records }] } as const
+  const options = { timeoutMs, signal: to.signal }
+  const outcome =
+    leader === undefined
+      ? undefined
+      : await peerLinks.request(leader, { api: 'produce', request }, options)
+  if (outcome !== undefined) return outcome.ok ? outcome.value.partitions[0]?.error : outcome
+  return { code: 'LEADER_NOT_AVAILABLE', message: `${to.topic}-${partition} does not answer` }
+}

@@ -1,0 +1,211 @@
+/**
+ * One share group on this broker: its states in the partitions that are led here. They are claimed together and saved
+ * together, one request to the keeper at a time, so a busy group costs one replicated write for all that happened while
+ * the last one was on its way.
+ */
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type ClaimShareStateRequest, type PartitionShare } from '../../../core/api/share-groups.ts'
+import { groupConfig, type GroupConfig, startRuleOf } from '../../../core/config/group-settings.ts'
+import { type MetadataImage } from '../../../core/metadata/image/image.ts'
+import { partitionKey } from '../../../core/replica/fetch-plan.ts'
+import { type Leader } from '../../../core/replica/leader.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { Coalescer } from '../../runtime/coalescer.ts'
+import { Gate } from '../../runtime/gate.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+import { leaderRefusal } from '../handlers/leader-refusal.ts'
+import { listOffsets } from '../handlers/list-offsets.ts'
+import { notHosted } from '../handlers/not-hosted.ts'
+import { writeDeadLetters } from './dead-letters.ts'
+import { LedShare } from './led-share.ts'
+import { askKeeper } from './share-storage.ts'
+
+/** A partition whose state is to be claimed. */
+interface Unclaimed {
+  readonly hosted: HostedPartition
+  readonly leader: Leader
+  readonly claim: ClaimShareStateRequest['partitions'][number]
+}
+
+export class LedGroup {
+  /** Requests that are under way. The group is forgotten without any, and without states. */
+  userCount = 0
+  readonly #parts: BrokerParts
+  readonly #groupId: string
+  readonly #left: () => void
+  readonly #shares = new Map<string, LedShare>()
+  readonly #claims = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #saves = new Coalescer(async () => this.#saveAll())
+  readonly #writingLetters = new Set<LedShare>()
+  #isSaveSpawned = false
+  #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
+
+  /** `left` is called whenever a state has ended. */
+  constructor(parts: BrokerParts, groupId: string, left: () => void) {
+    this.#parts = parts
+    this.#groupId = groupId
+    this.#left = left
+  }
+
+  get isUnused(): boolean {
+    return this.userCount === 0 && this.#shares.size === 0
+  }
+
+  shares(): readonly LedShare[] {
+    return [...this.#shares.values()]
+  }
+
+  config(): GroupConfig {
+    const image = this.#parts.metadata.current()
+    if (this.#config?.of !== image.configs) {
+      const value = groupConfig(image, this.#parts.viewer, this.#groupId)
+      this.#config = { of: image.configs, value }
+    }
+    return this.#config.value
+  }
+
+  /** The group's state in each partition, or why it cannot be had here now. Those that are not in memory are claimed. */
+  async open(
+    asked: readonly PartitionShare[],
+    isolation: Isolation,
+    context: RequestContext,
+  ): Promise<readonly (LedShare | ItemError)[]> {
+    const known = asked.map((entry) => this.#find(entry))
+    if (known.every((one) => one !== undefined)) return known
+    return this.#claims.run(async () => {
+      const missing = new Map(asked.map((entry) => [partitionKey(entry), entry]))
+      const errors = new Map<string, ItemError>()
+      const unclaimed: Unclaimed[] = []
+      for (const [key, entry] of missing) {
+        if (this.#find(entry) !== undefined || context.signal?.aborted === true) continue
+        const prepared = await this.#prepare(entry, isolation, context)
+        if ('code' in prepared) errors.set(key, prepared)
+        else unclaimed.push(prepared)
+      }
+      if (unclaimed.length > 0) await this.#claim(unclaimed, errors)
+      return asked.map((entry) => this.#find(entry) ?? errors.get(partitionKey(entry)) ?? notLed)
+    })
+  }
+
+  /** Resolves when all changes so far are saved, or that has failed: `LedShare.whyUnsaved` tells. */
+  async save(): Promise<void> {
+    await this.#saves.run()
+  }
+
+  /** Undefined for a partition that is led here and not claimed yet. */
+  #find(entry: PartitionShare): LedShare | ItemError | undefined {
+    const hosted = this.#parts.partitions.find(entry)
+    if (hosted === undefined) return notHosted(this.#parts, entry)
+    const code = leaderRefusal(this.#parts, hosted)
+    if (code !== undefined)
+      return { code, message: `${hosted.topicName}-${hosted.partition} is not led here` }
+    const share = this.#shares.get(hosted.key)
+    return share?.isLed() === true ? share : undefined
+  }
+
+  /** Finds where the group would begin, should it have no state in the partition. */
+  async #prepare(
+    { topicId, partition, from }: PartitionShare,
+    isolation: Isolation,
+    context: RequestContext,
+  ): Promise<Unclaimed | ItemError> {
+    const parts = this.#parts
+    const hosted = parts.partitions.find({ topicId, partition })
+    const leader = hosted?.state.leader()
+    if (hosted === undefined || leader === undefined) return notLed
+    const rule = from ?? startRuleOf(this.config()['share.auto.offset.reset']) ?? 'latest'
+    const start: OffsetQuestion =
+      typeof rule === 'string'
+        ? { type: rule }
+        : { type: 'at-time', timestampMs: Math.floor(parts.ports.clock.wallMs() - rule.agoMs) }
+    const questions: readonly OffsetQuestion[] = [{ type: 'earliest' }, { type: 'latest' }, start]
+    const partitions = questions.map((question) => ({ topicId, partition, question }))
+    const listed = await listOffsets(parts, { isolation, partitions }, context)
+    if (!listed.ok) return listed
+    const error = listed.value.partitions.find((one) => one.error !== undefined)?.error
+    const [logStartOffset, end, startOffset = end] = listed.value.partitions.map(
+      (one) => one.offset,
+    )
+    if (error !== undefined || logStartOffset === undefined || startOffset === undefined)
+      return error ?? notLed
+    const { leaderEpoch } = leader.registration()
+    const partitionCount = parts.metadata.current().topics.get(topicId)?.partitions.length ?? 0
+    const claim = { topicId, partition, leaderEpoch, startOffset, logStartOffset, partitionCount }
+    return { hosted, leader, claim }
+  }
+
+  async #claim(unclaimed: readonly Unclaimed[], errors: Map<string, ItemError>): Promise<void> {
+    const groupId = this.#groupId
+    const partitions = unclaimed.map(({ claim }) => claim)
+    let claimId = ''
+    // Each try has an id of its own: one that arrives late must not pass for the try that was answered.
+    const outcome = await askKeeper(this.#parts, 'claim-share-state', () => {
+      claimId = this.#parts.ports.entropy.uuid()
+      return { groupId, claimId, partitions }
+    })
+    for (const [index, { hosted, leader }] of unclaimed.entries()) {
+      const answer = outcome.ok ? outcome.value.partitions[index] : undefined
+      if (answer === undefined || answer.error !== undefined) {
+        const { code, message } = outcome.ok ? (answer?.error ?? notLed) : outcome
+        errors.set(hosted.key, { code, message })
+        continue
+      }
+      if (this.#parts.background.isClosing) return
+      const share = new LedShare(this.#parts, {
+        groupId,
+        hosted,
+        leader,
+        claimId,
+        state: answer.state,
+        config: () => this.config(),
+        tend: (one) => {
+          this.#tend(one)
+        },
+        ended: (one) => {
+          if (this.#shares.get(hosted.key) === one) this.#shares.delete(hosted.key)
+          this.#left()
+        },
+      })
+      this.#shares.set(hosted.key, share)
+    }
+  }
+
+  /** Saves and writes dead letters in the background. What fails is tried again at the state's next look. */
+  #tend(share: LedShare): void {
+    const { background } = this.#parts
+    if (share.isSaveDue() && !this.#isSaveSpawned) {
+      this.#isSaveSpawned = true
+      background.spawn('save-shares', async () => this.save())
+    }
+    if (this.#writingLetters.has(share) || share.state.nextSetAside() === undefined) return
+    this.#writingLetters.add(share)
+    background.spawn('dead-letters', async (signal) => {
+      await writeDeadLetters(this.#parts, { share, config: () => this.config(), signal })
+      this.#writingLetters.delete(share)
+    })
+  }
+
+  async #saveAll(): Promise<void> {
+    // A request that has just acknowledged goes on to take records: both go into one write.
+    await sleep(this.#parts.ports.clock, 0)
+    this.#isSaveSpawned = false
+    const due = this.shares().filter((share) => share.isSaveDue())
+    if (due.length === 0) return
+    const saves = due.map((share) => ({ share, save: share.toSave() }))
+    const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
+    const outcome = await askKeeper(this.#parts, 'save-share-state', () => request)
+    for (const [index, { share, save }] of saves.entries()) {
+      if (outcome.ok) share.noteSaved(save, outcome.value.partitions[index]?.error)
+      else share.noteSaved(save, { code: outcome.code, message: outcome.message })
+    }
+  }
+}
+
+const notLed: ItemError = {
+  code: 'NOT_LEADER_OR_FOLLOWER',
+  message: 'the partition got another leader meanwhile',
+}

@@ -1,0 +1,280 @@
+/**
+ * One share group in one partition that this broker leads, from the claim of its state until that ends. It reads the log
+ * for those who fetch, ends locks on time, and knows which changes are saved. `SharePartition` decides.
+ */
+import { type Offset, offset } from '../../../base/id.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { type Isolation, type PartitionFetched } from '../../../core/api/fetch.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
+import { type GroupConfig, releaseWaitMs } from '../../../core/config/group-settings.ts'
+import { type Leader } from '../../../core/replica/leader.ts'
+import { HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
+import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
+import { SharePartition, type ShareRules } from '../../../core/replica/share/share-partition.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { Bell } from '../../runtime/bell.ts'
+import { Gate } from '../../runtime/gate.ts'
+import { type WheelEntry } from '../../runtime/timer-wheel.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+import { fetch } from '../handlers/fetch.ts'
+
+/** A state that was claimed, and the group that it belongs to. */
+export interface Claimed {
+  readonly groupId: string
+  readonly hosted: HostedPartition
+  readonly leader: Leader
+  readonly claimId: string
+  readonly state: Uint8Array
+  readonly config: () => GroupConfig
+  /** Called when there may be something to save or to write that no request waits for. */
+  readonly tend: (share: LedShare) => void
+  readonly ended: (share: LedShare) => void
+}
+
+type Save = SaveShareStateRequest['partitions'][number]
+
+/** Reads of the log for one partition of one request: records that came back may lie far apart. */
+const readCountMax = 16
+/** How often the claim is confirmed while members fetch and nothing changes, and a failed save is tried again. */
+const confirmMs = 5000
+/** A state without locks and waits that nobody asked for so long is dropped from memory. */
+const idleMs = 300_000
+/** Members that are remembered. One that was forgotten only confirms the claim once more. */
+const memberCountMax = 10_000
+
+export class LedShare {
+  /** Rings when there may be more to hand out, and at the end. */
+  readonly changed = new Bell()
+  readonly state: SharePartition
+  readonly hosted: HostedPartition
+  readonly groupId: string
+  /** Grows with each ring, for those who were busy then. */
+  ringCount = 0
+  readonly #parts: BrokerParts
+  readonly #claimed: Omit<Claimed, 'state'>
+  /** Members take turns: two who read at once would both read the same records. */
+  readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #unwatch: () => void
+  /** Members that have fetched under this claim. */
+  readonly #members = new Set<string>()
+  #savedVersion = 0
+  #isConfirmDue = false
+  #confirmedAtMs: number
+  #usedAtMs: number
+  #failure: ItemError | undefined
+  #wake: { readonly atMs: number; readonly entry: WheelEntry } | undefined
+  #isOver = false
+  /** The size of a record lately, by which a read is no larger than it has to be. */
+  #recordBytes = 1024
+
+  constructor(parts: BrokerParts, { state, ...claimed }: Claimed) {
+    const { clock } = parts.ports
+    const { hosted } = claimed
+    this.#parts = parts
+    this.#claimed = claimed
+    this.hosted = hosted
+    this.groupId = claimed.groupId
+    this.#confirmedAtMs = this.#usedAtMs = clock.nowMs()
+    this.state = new SharePartition(decodeShare(state), {
+      nowMs: clock.nowMs(),
+      wallMs: clock.wallMs(),
+      logEndOffset: hosted.log.endOffset(),
+    })
+    let seenEnds = -1
+    this.#unwatch = parts.purgatory.watch(hosted, () => {
+      const ends = hosted.state.highWatermark() + hosted.lastStableOffset()
+      if (this.isLed() && ends !== seenEnds) this.#ring()
+      seenEnds = ends
+    })
+    this.#arm()
+  }
+
+  /** False once this broker knows that the claim is over. */
+  isLed(): boolean {
+    if (this.hosted.state.leader() !== this.#claimed.leader || this.hosted.isDropped()) this.end()
+    return !this.#isOver
+  }
+
+  end(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#unwatch()
+    this.#wake?.entry.cancel()
+    this.#claimed.ended(this)
+    this.#ring()
+  }
+
+  /** The group's settings, as of now. */
+  rules(): ShareRules {
+    const config = this.#claimed.config()
+    return {
+      nowMs: this.#parts.ports.clock.nowMs(),
+      openCountMax: config['share.partition.max.record.locks'],
+      deliveryCountMax: config['share.delivery.count.limit'],
+      releaseWaitMs: (deliveryCount) => releaseWaitMs(config, deliveryCount),
+      hasDeadLetters: config['errors.deadletterqueue.topic.name'] !== '',
+    }
+  }
+
+  /**
+   * Notes a request. Nobody tells a leader that the group's offsets were set: it finds out by a save. That happens only
+   * while the group is empty, so the next member is a new one, and its first request confirms the claim.
+   */
+  meet(memberId: string): void {
+    const nowMs = this.#parts.ports.clock.nowMs()
+    this.#usedAtMs = nowMs
+    if (nowMs - this.#confirmedAtMs >= confirmMs) this.#isConfirmDue = true
+    if (this.#members.has(memberId)) return
+    if (this.#members.size >= memberCountMax) this.#members.clear()
+    this.#members.add(memberId)
+    this.#isConfirmDue = true
+  }
+
+  /** To be called after each change of `state` from outside. */
+  touched(): void {
+    if (this.#isOver) return
+    this.#tellExhausted()
+    this.#ring()
+    this.#arm()
+    this.#claimed.tend(this)
+  }
+
+  /** Whether the log has something that could be handed out now. */
+  hasRecords(isolation: Isolation): boolean {
+    return this.#next(0, isolation) !== undefined
+  }
+
+  /** Hands out what there is. The caller waits until that is saved before it tells the member. */
+  async handOut(
+    room: HandOutRoom,
+    isolation: Isolation,
+    context: RequestContext,
+  ): Promise<{ readonly given: HandOut; readonly error?: ItemError }> {
+    return this.#turns.run(async () => {
+      const given = new HandOut(this.state, room)
+      const versionBefore = this.state.version
+      let error: ItemError | undefined
+      for (let count = 0; count < readCountMax && hasRoom(room) && error === undefined; count++) {
+        const from = this.#next(given.position, isolation)
+        if (from === undefined || context.signal?.aborted === true) break
+        const wantedBytes = Math.ceil(room.leftCount * this.#recordBytes * 1.25)
+        const bytesMax = Math.min(room.leftBytes, wantedBytes)
+        const read = await this.read({ from, bytesMax, isolation }, context)
+        if (read === undefined || !this.isLed()) break
+        error = read.error
+        given.add(read.records, from, this.rules())
+        this.#noteSize(read.records, given.position - from)
+      }
+      if (this.state.version !== versionBefore) this.touched()
+      return { given, ...(error && { error }) }
+    })
+  }
+
+  /** Batches from an offset on; undefined when there are none now. What retention has deleted is passed over. */
+  async read(
+    query: { readonly from: Offset; readonly bytesMax: number; readonly isolation: Isolation },
+    context: RequestContext,
+  ): Promise<Pick<PartitionFetched, 'records' | 'error'> | undefined> {
+    const { from, bytesMax, isolation } = query
+    const { topicId, partition, topicName: topic } = this.hosted
+    // A member cannot ask again for damaged records, as a consumer does: so the broker checks what its disk gives.
+    const partitions = [
+      { topicId, partition, fetchOffset: from, bytesMax, isSuspect: true as const },
+    ]
+    const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
+    const outcome = await fetch(this.#parts, request, context)
+    if (!outcome.ok) return { records: [], error: outcome }
+    const [read] = outcome.value.partitions
+    if (read?.error === undefined) return read?.records.length === 0 ? undefined : read
+    if (read.error.code !== 'OFFSET_OUT_OF_RANGE' || read.logStartOffset <= from) return read
+    const { groupId } = this
+    const reason = `Records of ${topic}-${partition} from offset ${from} to ${read.logStartOffset - 1} were deleted before share group ${groupId} was done with them.`
+    this.#parts.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })
+    this.state.pass({ first: from, last: offset(read.logStartOffset - 1) })
+    return { records: [] }
+  }
+
+  isSaveDue(): boolean {
+    return !this.#isOver && (this.#isConfirmDue || this.state.version > this.#savedVersion)
+  }
+
+  /** The state as it is now, for the keeper. `noteSaved` follows. */
+  toSave(): Save {
+    const { clock } = this.#parts.ports
+    const { topicId, partition } = this.hosted
+    this.#isConfirmDue = false
+    this.#confirmedAtMs = clock.nowMs()
+    const state = encodeShare(this.state.saved(clock.nowMs(), clock.wallMs()))
+    const { claimId } = this.#claimed
+    return { topicId, partition, claimId, sequence: this.state.version, state }
+  }
+
+  noteSaved({ sequence }: Save, error: ItemError | undefined): void {
+    this.#failure = error
+    if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
+    else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
+    else this.#isConfirmDue = true
+  }
+
+  /** Why the changes up to a version are not saved; undefined when they are. */
+  whyUnsaved(version: number): ItemError | undefined {
+    if (version <= this.#savedVersion) return undefined
+    const message = `${this.hosted.topicName}-${this.hosted.partition} is not led here any more`
+    return this.#failure ?? { code: 'NOT_LEADER_OR_FOLLOWER', message }
+  }
+
+  #next(from: number, isolation: Isolation): Offset | undefined {
+    if (!this.isLed()) return undefined
+    const { hosted } = this
+    const end = isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
+    const next = this.state.next(from, this.rules())
+    return next === undefined || next >= end ? undefined : offset(next)
+  }
+
+  #noteSize(slices: readonly Uint8Array[], offsetCount: number): void {
+    if (offsetCount <= 0) return
+    const bytes = slices.reduce((sum, slice) => sum + slice.length, 0)
+    this.#recordBytes = (this.#recordBytes + bytes / offsetCount) / 2
+  }
+
+  #ring(): void {
+    this.ringCount += 1
+    this.changed.ring()
+  }
+
+  /** Sets the one timer, unless it is set for an earlier time. */
+  #arm(): void {
+    const { ports, wheel } = this.#parts
+    const nowMs = ports.clock.nowMs()
+    const atMs = Math.min(this.state.nextDeadlineMs(nowMs), nowMs + confirmMs)
+    if (this.#wake !== undefined && this.#wake.atMs <= atMs) return
+    this.#wake?.entry.cancel()
+    const entry = wheel.at(atMs, () => {
+      this.#wake = undefined
+      this.#look()
+    })
+    this.#wake = { atMs, entry }
+  }
+
+  #look(): void {
+    if (!this.isLed()) return
+    const rules = this.rules()
+    this.state.expire(rules)
+    const isAtRest =
+      !this.isSaveDue() &&
+      this.state.nextDeadlineMs(rules.nowMs) === Infinity &&
+      this.state.nextSetAside() === undefined
+    if (isAtRest && rules.nowMs - this.#usedAtMs >= idleMs) this.end()
+    else this.touched()
+  }
+
+  #tellExhausted(): void {
+    const { groupId, hosted } = this
+    for (const { first, last, deliveryCount } of this.state.takeExhausted()) {
+      const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
+      const reason = `Share group ${groupId} gave up ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, give the group errors.deadletterqueue.topic.name.`
+      this.#parts.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
+    }
+  }
+}

@@ -1,0 +1,74 @@
+/** Answers for the partitions of `__share_group_state` that this broker leads: `ShareStates` decides. */
+import { type TopicId } from '../../../base/id.ts'
+import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { shareStateTopic } from '../../../core/api/internal-topics.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
+import {
+  shareStateCodec,
+  type ShareStateRecord,
+  ShareStates,
+} from '../../../core/coordinator/share/share-states.ts'
+import { type Decision } from '../../../core/term/machine.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type Coordinator } from '../../term/coordinator.ts'
+import { type MachinePlan } from '../../term/seat.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+import { coordinatorTopic } from '../handlers/find-coordinator.ts'
+
+/** The machine that runs on each partition of that topic. */
+export const shareStatePlan: MachinePlan<ShareStates, ShareStateRecord> = {
+  topic: shareStateTopic,
+  newMachine: () => new ShareStates(),
+  codec: shareStateCodec,
+}
+
+const sweepPauseMs = 600_000
+const sweepTimeoutMs = 5000
+
+export class ShareKeeper {
+  readonly #parts: BrokerParts
+  readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
+
+  constructor(parts: BrokerParts, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
+    this.#parts = parts
+    this.#coordinator = coordinator
+  }
+
+  /** Makes a decision about a group's states, and answers when it is committed. */
+  async ask<T>(
+    { groupId }: { readonly groupId: string },
+    context: RequestContext,
+    decide: (states: ShareStates) => Decision<ShareStateRecord, T>,
+  ): Promise<Outcome<T>> {
+    const topic = coordinatorTopic(this.#parts, 'share group')
+    if (topic === undefined)
+      return refuse('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
+    const seat = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
+    return seat.ok ? seat.value.ask(decide, context) : seat
+  }
+
+  /**
+   * Regularly forgets the states in deleted topics. A topic that this broker does not know may be new, so it counts as
+   * gone when it is missing twice, and the broker has heard from the controller meanwhile.
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    const { ports, metadata, standing } = this.#parts
+    let missedBefore = new Set<TopicId>()
+    for (;;) {
+      await sleep(ports.clock, sweepPauseMs, signal)
+      if (signal.aborted) return
+      const missed = new Set<TopicId>()
+      const isGone = (id: TopicId): boolean => {
+        if (metadata.current().topics.has(id)) return false
+        missed.add(id)
+        return missedBefore.has(id) && standing.isServing()
+      }
+      for (const seat of this.#coordinator.seats()) {
+        const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
+        await seat.ask((states) => states.decideSweep(isGone), { deadlineAtMs })
+      }
+      missedBefore = missed
+    }
+  }
+}

@@ -1,0 +1,258 @@
+/**
+ * Answers the fetches of share groups, for partitions led here: takes the acknowledgements, waits for records, hands
+ * them out, and answers when all of that is saved.
+ *
+ * Invariants:
+ * - A member hears of an acknowledgement or gets a record only after the keeper has stored the change under this
+ *   broker's claim. So a leader that was replaced and does not know it hands out nothing.
+ * - Records that cannot be sent are taken back, and that delivery does not count.
+ */
+import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import {
+  type OffsetRange,
+  type PartitionShare,
+  type PartitionShared,
+  type ShareFetchRequest,
+  type ShareFetchResponse,
+} from '../../../core/api/share-groups.ts'
+import { dynamicSetting } from '../../../core/config/effective-config.ts'
+import { type GroupConfig } from '../../../core/config/group-settings.ts'
+import { partitionKey } from '../../../core/replica/fetch-plan.ts'
+import { type HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
+import { type Holder } from '../../../core/replica/share/share-partition.ts'
+import { Bell } from '../../runtime/bell.ts'
+import { type BrokerParts } from '../broker-parts.ts'
+import { LedGroup } from './led-group.ts'
+import { LedShare } from './led-share.ts'
+
+/** The locks of a member whose connection broke end after so long, unless it renews them over another one. */
+const comeBackMs = 3000
+/** A worker's lock lasts so long at least and at most. */
+const lockBoundsMs = { min: 1000, max: 3_600_000 }
+/** Records that are there and cannot be read at once, as those of an object store, are looked for again after so long. */
+const readAgainMs = 50
+/** So much of a request's time is kept for the save. */
+const answerMs = 250
+
+/** One partition of a request, on its way to the answer. */
+interface Visit {
+  readonly asked: PartitionShare
+  readonly share: LedShare | undefined
+  error: ItemError | undefined
+  acknowledgeError: ItemError | undefined
+  lost: readonly OffsetRange[]
+  given: HandOut | undefined
+  /** The version of the state that has to be saved before the answer; 0 for none. */
+  version: number
+}
+
+/** A request, with what follows from it and the group's settings. */
+interface Call {
+  readonly request: ShareFetchRequest
+  readonly context: RequestContext
+  readonly holder: Holder
+  readonly isolation: Isolation
+}
+
+export class ShareLeader {
+  readonly #parts: BrokerParts
+  readonly #groups = new Map<string, LedGroup>()
+  readonly #lines = new WeakMap<AbortSignal, number>()
+  #lineCount = 0
+  /** Each request begins with another of its partitions, so that a full one keeps no other waiting. */
+  #turn = 0
+
+  constructor(parts: BrokerParts) {
+    this.#parts = parts
+  }
+
+  async fetch(
+    request: ShareFetchRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ShareFetchResponse>> {
+    const { groupId, memberId, partitions } = request
+    if (groupId === '' || memberId === '')
+      return refuse('INVALID_REQUEST', 'A share fetch names its group and its member.')
+    if (new Set(partitions.map(partitionKey)).size < partitions.length)
+      return refuse('INVALID_REQUEST', 'A share fetch names each partition once.')
+    const forgetIfUnused = (): void => {
+      if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
+    }
+    const group = this.#groups.get(groupId) ?? new LedGroup(this.#parts, groupId, forgetIfUnused)
+    this.#groups.set(groupId, group)
+    group.userCount += 1
+    try {
+      const call = this.#callOf(request, context, group.config())
+      const answers = await this.#serve(group, call)
+      return { ok: true, value: { lockMs: call.holder.lockMs, partitions: answers } }
+    } finally {
+      group.userCount -= 1
+      forgetIfUnused()
+    }
+  }
+
+  async #serve(group: LedGroup, call: Call): Promise<readonly PartitionShared[]> {
+    const { request, context, holder, isolation } = call
+    const opened = await group.open(request.partitions, isolation, context)
+    const visits = request.partitions.map((asked, at) => visitOf(asked, opened[at]))
+    for (const visit of visits) acknowledge(visit, holder, group.config())
+    const left = request.isLeaving === true ? group.shares() : []
+    for (const share of left) {
+      share.state.leave(holder.memberId, share.rules())
+      share.touched()
+    }
+    if (request.recordCountMax > 0 && request.isLeaving !== true) await this.#take(visits, call)
+    const isUnsaved = ({ share, version }: Visit): boolean =>
+      share?.whyUnsaved(version) !== undefined
+    if (left.length > 0 || visits.some(isUnsaved)) await group.save()
+    return visits.flatMap((visit) => answerOf(visit, call))
+  }
+
+  /** Hands out records, and waits for some while there are none. */
+  async #take(
+    visits: readonly Visit[],
+    { request, context, holder, isolation }: Call,
+  ): Promise<void> {
+    const { ports, metadata, viewer } = this.#parts
+    const { clock } = ports
+    const untilMs = Math.min(context.deadlineAtMs - answerMs, clock.nowMs() + request.waitMsMax)
+    const bytesMax = dynamicSetting(metadata.current(), viewer, 'fetch.max.bytes')
+    const room: HandOutRoom = {
+      holder,
+      takesWholeBatches: request.takesWholeBatches === true,
+      leftCount: request.recordCountMax,
+      leftBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
+    }
+    const first = this.#turn++ % Math.max(1, visits.length)
+    const wanted = [...visits.slice(first), ...visits.slice(0, first)].filter(
+      ({ asked }) => asked.wantsNothing !== true,
+    )
+    const shares = wanted.flatMap(({ share }) => share ?? [])
+    const ringCount = (): number => shares.reduce((sum, share) => sum + share.ringCount, 0)
+    for (;;) {
+      const seenCount = ringCount()
+      for (const visit of wanted)
+        if (hasRoom(room) && visit.share?.hasRecords(isolation) === true)
+          await takeFrom(visit, { room, isolation, context })
+      const hasNews =
+        room.leftCount < request.recordCountMax ||
+        wanted.some(({ error }) => error !== undefined) ||
+        shares.some((share) => !share.isLed())
+      const leftMs = untilMs - clock.nowMs()
+      if (hasNews || leftMs <= 0 || context.signal?.aborted === true) return
+      if (this.#parts.background.isClosing) return
+      const isStuck = shares.some((share) => share.hasRecords(isolation))
+      const ms = !isStuck ? leftMs : ringCount() === seenCount ? Math.min(leftMs, readAgainMs) : 0
+      const wait = { ...(context.signal && { signal: context.signal }), timeout: { clock, ms } }
+      await Bell.any(
+        shares.map(({ changed }) => changed),
+        wait,
+      )
+    }
+  }
+
+  #callOf(request: ShareFetchRequest, context: RequestContext, config: GroupConfig): Call {
+    const { memberId, worker } = request
+    const lockMs =
+      worker === undefined
+        ? config['share.record.lock.duration.ms']
+        : Math.min(lockBoundsMs.max, Math.max(lockBoundsMs.min, worker.lockMs))
+    const ofGroup =
+      config['share.isolation.level'] === 'read_committed' ? 'committed' : 'uncommitted'
+    const line = this.#lineOf(context.connection)
+    const holder = { memberId, isWorker: worker !== undefined, lockMs, line }
+    return { request, context, holder, isolation: worker?.isolation ?? ofGroup }
+  }
+
+  /** A number for a connection. When the connection is gone, the locks that carry it end soon. */
+  #lineOf(connection: AbortSignal | undefined): number {
+    if (connection === undefined) return 0
+    const known = this.#lines.get(connection)
+    if (known !== undefined) return known
+    const line = ++this.#lineCount
+    this.#lines.set(connection, line)
+    const hurry = (): void => {
+      if (this.#parts.background.isClosing) return
+      const atMs = this.#parts.ports.clock.nowMs() + comeBackMs
+      for (const share of [...this.#groups.values()].flatMap((group) => group.shares())) {
+        share.state.hurry(line, atMs)
+        share.touched()
+      }
+    }
+    connection.addEventListener('abort', hurry, { once: true })
+    return line
+  }
+}
+
+function visitOf(asked: PartitionShare, opened: LedShare | ItemError | undefined): Visit {
+  const [share, error] = opened instanceof LedShare ? [opened, undefined] : [undefined, opened]
+  return { asked, share, error, acknowledgeError: error, lost: [], given: undefined, version: 0 }
+}
+
+function acknowledge(visit: Visit, holder: Holder, config: GroupConfig): void {
+  const { share } = visit
+  const words = visit.asked.acknowledgements
+  if (share === undefined) return
+  share.meet(holder.memberId)
+  visit.acknowledgeError = refusalOf(
+    words,
+    holder.isWorker || config['share.renew.acknowledge.enable'],
+  )
+  const versionBefore = share.state.version
+  if (visit.acknowledgeError === undefined && words.length > 0) {
+    const rules = share.rules()
+    visit.lost = words.flatMap((word) => share.state.acknowledge(word, holder, rules))
+    // Also when nothing changed: an earlier try of the same request may have made the change, and failed to save it.
+    if (words.some(({ type }) => type !== 'renew')) visit.version = share.state.version
+  }
+  if (share.state.version !== versionBefore || share.isSaveDue()) share.touched()
+}
+
+function refusalOf(
+  words: PartitionShare['acknowledgements'],
+  mayRenew: boolean,
+): ItemError | undefined {
+  const code = 'INVALID_REQUEST'
+  if (words.some(({ first, last }) => first > last))
+    return { code, message: 'An acknowledgement ends before it begins.' }
+  if (mayRenew || words.every(({ type }) => type !== 'renew')) return undefined
+  return { code, message: 'The group has share.renew.acknowledge.enable=false.' }
+}
+
+async function takeFrom(
+  visit: Visit,
+  how: Pick<Call, 'isolation' | 'context'> & { readonly room: HandOutRoom },
+): Promise<void> {
+  const { share } = visit
+  if (share === undefined) return
+  const { given, error } = await share.handOut(how.room, how.isolation, how.context)
+  if (given.acquired.length === 0) {
+    visit.error = error
+    return
+  }
+  visit.given = given
+  visit.version = share.state.version
+}
+
+/** The answer for a partition, if it has news. Records that cannot be sent are taken back. */
+function answerOf(visit: Visit, { holder, context }: Call): readonly PartitionShared[] {
+  const { asked, share, lost } = visit
+  const unsaved = share?.whyUnsaved(visit.version)
+  let { given } = visit
+  if (share && given && (unsaved !== undefined || context.signal?.aborted === true)) {
+    for (const range of given.acquired)
+      share.state.acknowledge({ ...range, type: 'return' }, holder, share.rules())
+    share.touched()
+    given = undefined
+  }
+  const hasWords = asked.acknowledgements.length > 0
+  const error = asked.wantsNothing === true ? undefined : (visit.error ?? unsaved)
+  const acknowledgeError = hasWords ? (visit.acknowledgeError ?? unsaved) : undefined
+  if (!hasWords && error === undefined && given === undefined) return []
+  const { topicId, partition } = asked
+  const { acquired = [], records = [] } = given ?? {}
+  const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
+  return [{ topicId, partition, ...errors, lost, acquired, records }]
+}

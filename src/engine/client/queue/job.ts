@@ -1,0 +1,126 @@
+/** A record that a worker of a queue holds, from the answer that brought it until the worker has said what became of it. */
+import { offset, type Offset, type TopicId } from '../../../base/id.ts'
+import { type AcquiredRange } from '../../../core/api/share-groups.ts'
+import { PartitionReader } from '../../../core/client/partition-reader.ts'
+import { type ClientPorts } from '../cluster-view.ts'
+import {
+  BatchIterator,
+  type ConsumedRecord,
+  copyOfBatch,
+  type OpenedBatch,
+  type RecordSource,
+} from '../consumed-record.ts'
+import { SluiceError } from '../errors.ts'
+import { openBatch } from '../reading.ts'
+
+/** The partition that a record was read from. */
+export interface JobSource<K, V> extends RecordSource<K, V> {
+  /** Names it in maps. */
+  readonly key: string
+  readonly topicId: TopicId
+}
+
+export class Job<K, V> {
+  readonly source: JobSource<K, V>
+  readonly record: ConsumedRecord<K, V>
+  /** Grows when the record is handed to this worker again while it still has it. */
+  deliveryCount: number
+  takenAtMs = 0
+  /** Its lock has ended, and another worker may have it. */
+  isLost = false
+  /** The batch of the record, in memory that no handler sees. */
+  readonly #spare: OpenedBatch
+  /** Made when the handler looks at its signal: most never do. */
+  #abort: AbortController | undefined
+  #isAborted = false
+
+  constructor(
+    source: JobSource<K, V>,
+    record: ConsumedRecord<K, V>,
+    from: { readonly deliveryCount: number; readonly spare: OpenedBatch },
+  ) {
+    this.source = source
+    this.record = record
+    this.deliveryCount = from.deliveryCount
+    this.#spare = from.spare
+  }
+
+  get signal(): AbortSignal {
+    this.#abort ??= new AbortController()
+    if (this.#isAborted) this.#abort.abort()
+    return this.#abort.signal
+  }
+
+  isAborted(): boolean {
+    return this.#isAborted
+  }
+
+  /** Tells its handler to stop. */
+  abort(): void {
+    this.#isAborted = true
+    this.#abort?.abort()
+  }
+
+  /** The record as it was read, whatever a handler has done to the bytes that it got. */
+  again(): ConsumedRecord<K, V> {
+    const only = { from: this.record.offset, to: this.record.offset + 1 }
+    return (
+      new BatchIterator(this.source, [copyOfBatch(this.#spare)], only).nextRecord() ?? this.record
+    )
+  }
+}
+
+/** The records of an answer, and the offsets that came without one. */
+export interface Delivery<K, V> {
+  readonly jobs: readonly Job<K, V>[]
+  readonly gaps: readonly AcquiredRange[]
+}
+
+/** Finds the acquired records in their batches. Rejects when those cannot be read. */
+export async function openDelivery<K, V>(
+  ports: ClientPorts,
+  source: JobSource<K, V>,
+  answer: { readonly acquired: readonly AcquiredRange[]; readonly records: readonly Uint8Array[] },
+): Promise<Delivery<K, V>> {
+  const { acquired } = answer
+  const reader = new PartitionReader(source.topic.name, source.partition)
+  reader.seek(offset(0))
+  for (const run of answer.records) {
+    const wrong = reader.take(run)
+    if (wrong !== undefined)
+      throw new SluiceError('CORRUPT_MESSAGE', `${reader.topic}-${reader.partition}: ${wrong}`)
+  }
+  const jobs: Job<K, V>[] = []
+  let at = 0
+  for (const stored of reader.ahead(Infinity)) {
+    const opened =
+      stored.compression === 'none' ? { stored, plain: undefined } : await openBatch(ports, stored)
+    const spare = copyOfBatch(opened)
+    const records = new BatchIterator(source, [opened], { from: 0, to: Infinity })
+    for (let record = records.nextRecord(); record !== undefined; record = records.nextRecord()) {
+      while ((acquired[at]?.last ?? Infinity) < record.offset) at += 1
+      const range = acquired[at]
+      if (range !== undefined && range.first <= record.offset)
+        jobs.push(new Job(source, record, { deliveryCount: range.deliveryCount, spare }))
+    }
+  }
+  return { jobs, gaps: gapsOf(acquired, jobs) }
+}
+
+function gapsOf<K, V>(
+  acquired: readonly AcquiredRange[],
+  jobs: readonly Job<K, V>[],
+): readonly AcquiredRange[] {
+  const gaps: AcquiredRange[] = []
+  let at = 0
+  for (const { first, last, deliveryCount } of acquired) {
+    let next: Offset = first
+    while (next <= last) {
+      const found = Math.min(jobs[at]?.record.offset ?? Infinity, last + 1)
+      if (found > next) gaps.push({ first: next, last: offset(found - 1), deliveryCount })
+      if (found <= last) at += 1
+      next = offset(found + 1)
+    }
+  }
+  return gaps
+}

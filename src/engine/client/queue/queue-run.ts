@@ -1,0 +1,262 @@
+/**
+ * One worker of a queue: takes as many records as its handlers will soon get to, keeps their locks, and hands back what
+ * it does not begin.
+ *
+ * Invariants:
+ * - No handler begins after the end of the run, or for a record that the worker knows it has lost.
+ * - A record is accepted only after its handler has ended well or its retry is written, and rejected only after its dead
+ *   letter is written or the program has said to skip it.
+ */
+import { type Clock } from '../../ports/clock.ts'
+import { Bell } from '../../runtime/bell.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { Turns } from '../../runtime/turns.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { type SluiceError, sluiceErrorOf } from '../errors.ts'
+import { handlerSliceMs } from '../waiting.ts'
+import { type Job } from './job.ts'
+import { handBack, type JobWork } from './job-work.ts'
+import { type QueueOptions } from './queue-options.ts'
+import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
+import { type ShareMember } from './share-member.ts'
+
+export interface QueueRunParts<K, V> {
+  readonly cluster: ClusterView
+  readonly options: Required<QueueOptions>
+  readonly topics: readonly SharedTopic<K, V>[]
+  readonly member: ShareMember
+  readonly work: JobWork<K, V>
+  readonly concurrency: number
+  /** Aborted when no more handlers begin: by the caller, or here after a failure. */
+  readonly ending: AbortController
+}
+
+/** Locks are renewed so often: well within the time for which a leader waits after a connection has broken. */
+const tickMs = 500
+/** A record that no handler has begun for so long goes back: another worker may be idle. */
+const unbegunMsMax = 1000
+/** The worker takes ahead what it has lately done in about so long, so that handlers do not wait for the network. */
+const aheadMs = 200
+const aheadCountMax = 4096
+/** So long the last words may take at the end. */
+const flushMs = 10_000
+
+export class QueueRun<K, V> {
+  readonly #parts: QueueRunParts<K, V>
+  readonly #clock: Clock
+  readonly #fetcher: ShareFetcher<K, V>
+  readonly #turns: Turns
+  readonly #background: Lifecycle
+  readonly #running = new Set<Job<K, V>>()
+  /** Rings when a lane has run out of records. */
+  readonly #idle = new Bell()
+  /** Records that wait for a handler, from index `#head` on. */
+  #waiting: Job<K, V>[] = []
+  #head = 0
+  #laneCount = 0
+  /** The record that is to be tried by itself. Meanwhile all others are handed back. */
+  #alone: Job<K, V> | undefined
+  /** Records done lately: each counts less the longer ago that was. */
+  readonly #recent = { count: 0, atMs: 0 }
+  #resting: Promise<void> | undefined
+  #failure: SluiceError | undefined
+
+  constructor(parts: QueueRunParts<K, V>) {
+    const { cluster, options, topics, member } = parts
+    const { group: groupId, lockMs, isolation } = options
+    const fail = (cause: unknown): void => {
+      this.#fail(cause)
+    }
+    this.#parts = parts
+    this.#clock = cluster.ports.clock
+    this.#turns = new Turns(this.#clock, handlerSliceMs)
+    this.#background = lifecycleOf(fail)
+    this.#fetcher = new ShareFetcher({
+      cluster,
+      topics,
+      member: { groupId, memberId: member.memberId, worker: { lockMs, isolation } },
+      fail,
+      wantedCount: () => this.#wantedCount(),
+      arrived: (jobs) => {
+        this.#take(jobs)
+      },
+      lost: (jobs) => {
+        this.#lose(jobs)
+      },
+    })
+  }
+
+  /** Resolves after `ending`, when all handlers have ended and the leaders know what became of each record. */
+  async toEnd(): Promise<void> {
+    const { ending, member, options } = this.#parts
+    const clock = this.#clock
+    const fetcher = this.#fetcher
+    this.#background.spawn('heartbeats', async (signal) => member.stay(signal))
+    this.#background.spawn('ticks', async (signal) => this.#tick(signal))
+    fetcher.lookSoon()
+    await new Bell().wait({ signal: ending.signal })
+    await fetcher.stopFetching()
+    this.#handBackUntil(Infinity)
+    const isIdle = (): boolean => this.#laneCount === 0
+    await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
+    for (const job of this.#running) job.abort()
+    await this.#idle.until(isIdle)
+    const isTold = await fetcher.changed.until(() => fetcher.isQuiet(), {
+      timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
+    })
+    if (!isTold)
+      this.#warn(
+        'queue-end-not-told',
+        'Brokers were not reached in time: some records that are done will come again.',
+      )
+    await Promise.all([this.#background.close(), fetcher.leave()])
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  #fail(cause: unknown): void {
+    this.#failure ??= sluiceErrorOf(cause, `working in group ${this.#parts.options.group}`)
+    this.#parts.ending.abort()
+  }
+
+  async #tick(signal: AbortSignal): Promise<void> {
+    const { cluster, options } = this.#parts
+    const pauseMs = Math.min(tickMs, options.lockMs / 4)
+    for (;;) {
+      await sleep(this.#clock, pauseMs, signal)
+      if (signal.aborted) return
+      if (cluster.lost !== undefined) throw cluster.lost
+      const nowMs = this.#clock.nowMs()
+      this.#handBackUntil(nowMs - unbegunMsMax)
+      this.#fetcher.renew(nowMs - pauseMs)
+    }
+  }
+
+  #wantedCount(): number {
+    if (this.#alone !== undefined) return 0
+    const nowMs = this.#clock.nowMs()
+    const recent = this.#recent
+    recent.count *= Math.exp((recent.atMs - nowMs) / aheadMs)
+    recent.atMs = nowMs
+    const aheadCount = Math.min(aheadCountMax, Math.floor(recent.count))
+    const heldCount = this.#running.size + this.#waiting.length - this.#head
+    const count = this.#parts.concurrency + aheadCount - heldCount
+    // A busy worker asks for many at a time.
+    return count >= aheadCount / 2 ? count : 0
+  }
+
+  #take(jobs: readonly Job<K, V>[]): void {
+    const { work, concurrency, ending } = this.#parts
+    this.#waiting = this.#waiting.slice(this.#head).concat(jobs)
+    this.#head = 0
+    const alone = this.#alone ?? jobs.find((job) => work.mustBeAlone(job))
+    if (alone !== this.#alone && alone !== undefined && !ending.signal.aborted) {
+      this.#alone = alone
+      this.#waiting = this.#waiting.filter((job) => job !== alone)
+      this.#lane(async () => this.#workAlone(alone))
+    }
+    if (alone !== undefined || ending.signal.aborted) this.#handBackUntil(Infinity)
+    if (this.#laneCount === 0) this.#turns.restart()
+    while (this.#laneCount < Math.min(concurrency, this.#usefulLaneCount()))
+      this.#lane(async () => this.#workOff())
+  }
+
+  /** A lane begins its first handler at once, and that may end the run. */
+  #usefulLaneCount(): number {
+    const waitingCount = this.#waiting.length - this.#head
+    return waitingCount === 0 || this.#parts.ending.signal.aborted
+      ? 0
+      : waitingCount + this.#running.size
+  }
+
+  #lane(work: () => Promise<void>): void {
+    this.#laneCount += 1
+    this.#background.spawn('lane', async () => {
+      try {
+        await work()
+      } catch (cause) {
+        this.#fail(cause)
+      }
+      this.#laneCount -= 1
+      this.#idle.ring()
+      this.#fetcher.lookSoon()
+      // Records that came while this lane was ending were left to it.
+      if (this.#usefulLaneCount() > 0) this.#take([])
+    })
+  }
+
+  /** One lane: works on waiting records, one after the other, until there is none. */
+  async #workOff(): Promise<void> {
+    for (;;) {
+      // Those that rested together begin one after the other: each looks whether the one before it took long.
+      while (this.#resting !== undefined || this.#turns.isPauseDue())
+        await (this.#resting ??= this.#rest())
+      const job = this.#parts.ending.signal.aborted ? undefined : this.#waiting[this.#head]
+      if (job === undefined) return
+      this.#head += 1
+      if (!job.isLost) await this.#work(job)
+    }
+  }
+
+  async #workAlone(job: Job<K, V>): Promise<void> {
+    const { signal } = this.#parts.ending
+    await this.#idle.until(() => this.#laneCount === 1, { signal })
+    await sleep(this.#clock, 0) // the answer that brought the record may bring others, too
+    await this.#fetcher.changed.until(() => this.#fetcher.isQuiet(), { signal })
+    if (signal.aborted) this.#fetcher.settle(job, handBack)
+    else if (!job.isLost) await this.#work(job)
+    this.#alone = undefined
+  }
+
+  async #rest(): Promise<void> {
+    await sleep(this.#clock, 0)
+    this.#turns.restart()
+    this.#resting = undefined
+  }
+
+  async #work(job: Job<K, V>): Promise<void> {
+    let verdict = handBack
+    this.#running.add(job)
+    try {
+      verdict = await this.#parts.work.deal(job)
+    } finally {
+      this.#running.delete(job)
+      this.#recent.count += 1
+      // Work that is done counts even without the lock. Of a lost record there is nothing else to say.
+      if (!job.isLost || verdict.type === 'accept' || verdict.type === 'reject')
+        this.#fetcher.settle(job, verdict)
+    }
+  }
+
+  /** Hands back the waiting records that were taken until `takenAtMs`. */
+  #handBackUntil(takenAtMs: number): void {
+    for (
+      let job = this.#waiting[this.#head];
+      job !== undefined;
+      job = this.#waiting[++this.#head]
+    ) {
+      if (job.takenAtMs > takenAtMs) return
+      if (!job.isLost) this.#fetcher.settle(job, handBack)
+    }
+    this.#waiting = []
+    this.#head = 0
+  }
+
+  #lose(jobs: readonly Job<K, V>[]): void {
+    for (const job of jobs) {
+      job.isLost = true
+      job.abort()
+    }
+    const [first] = jobs
+    if (first === undefined) return
+    const { topic, partition, offset } = first.record
+    const what = `${jobs.length} records, first ${topic}-${partition} at offset ${offset}, may go to other workers: their locks ended.`
+    const why = `The event loop was blocked, or the broker was not reached, for more than lockMs (${this.#parts.options.lockMs}).`
+    this.#warn('queue-locks-lost', `${what} ${why}`)
+  }
+
+  #warn(event: string, reason: string): void {
+    const { cluster, options } = this.#parts
+    cluster.ports.telemetry.log('warn', event, { group: options.group, reason })
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * The retry topic of a queue. A record that has to wait for longer than a minute is sent there for later, and then accepted,
+ * so it keeps no place in its partition. One header says which record it is and how often it was tried; the worker takes
+ * it off again, so handlers and dead letters see the record as it was first read.
+ */
+import { textOf, utf8 } from '../../../base/bytes.ts'
+import { epoch, offset, partitionIndex } from '../../../base/id.ts'
+import { nextOffset } from '../../../core/record/batch-header.ts'
+import { encodeBatch } from '../../../core/record/batch-writer.ts'
+import { askAnyBroker } from '../ask-any-broker.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { BatchIterator, type ConsumedRecord } from '../consumed-record.ts'
+import { SluiceError } from '../errors.ts'
+import { type ProducerRecord } from '../records.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { type Deadline } from '../waiting.ts'
+
+/** A record as it was first read, wherever it was read now. */
+export interface Original<K, V> {
+  readonly id: string
+  readonly record: ConsumedRecord<K, V>
+  /** Tries before it came to the retry topic. */
+  readonly triedCount: number
+}
+
+const headerName = 'sluice-retry'
+/** `TOPIC-ID:PARTITION:OFFSET TRIES TIMESTAMP`; the first word is the record's id. */
+const headerForm = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,15})$/
+
+/** The record to send to the retry topic. */
+export function retryOf<K, V>(
+  { id, record }: Original<K, V>,
+  next: { readonly triedCount: number; readonly delayMs: number },
+): ProducerRecord<Uint8Array, Uint8Array | undefined> {
+  const header = { name: headerName, value: utf8(`${id} ${next.triedCount} ${record.timestampMs}`) }
+  return { ...record.raw(), headers: [...record.headers, header], delayMs: next.delayMs }
+}
+
+/** The record for which one of the retry topic stands; undefined for one that no worker has written. */
+export function originalOf<K, V>(
+  retried: ConsumedRecord<K, V>,
+  topic: TopicHandle<K, V>,
+): Original<K, V> | undefined {
+  const { headers } = retried
+  const header = headers.at(-1)
+  if (header?.name !== headerName || header.value?.every((byte) => byte < 128) !== true)
+    return undefined
+  const [, id, partition, at, triedCount, timestampMs] = headerForm.exec(textOf(header.value)) ?? []
+  if (id === undefined) return undefined
+  const { key, value } = retried.raw()
+  const content = { ...(key && { key }), ...(value && { value }), headers: headers.slice(0, -1) }
+  const baseOffset = offset(Number(at))
+  const records = [{ ...content, timestampMs: Number(timestampMs) }]
+  const bytes = encodeBatch({ records, baseOffset, leaderEpoch: epoch(0) })
+  const range = { baseOffset, nextOffset: nextOffset(bytes, 0) }
+  const stored = { bytes, at: 0, length: bytes.length, ...range, compression: 'none' } as const
+  const source = { topic, partition: partitionIndex(Number(partition)) }
+  const all = { from: 0, to: Infinity }
+  const record = new BatchIterator(source, [{ stored, plain: undefined }], all).nextRecord()
+  return record && { id, record, triedCount: Number(triedCount) }
+}
+
+/**
+ * Whether the retry topic exists, after it was made if it `isNeeded`. One that is not needed any more is still read: it
+ * may have records from the time when the waits were longer.
+ */
+export async function prepareRetryTopic(
+  cluster: ClusterView,
+  { name, isNeeded }: { readonly name: string; readonly isNeeded: boolean },
+  deadline: Deadline,
+): Promise<boolean> {
+  const lookup = { topics: [name], createsNothing: true } as const
+  const { topics } = await askAnyBroker(cluster, 'metadata', lookup, { deadline })
+  const isThere = topics[0]?.id !== undefined
+  if (isThere || !isNeeded) return isThere
+  const request = { topics: [{ name, configs: {} }], validateOnly: false }
+  const { error } =
+    (await askAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
+  if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return true
+  const message = `waits of more than a minute need the topic ${name}, which cannot be made: ${error.message} Make it, or name another as retry.topic.`
+  throw new SluiceError(error.code, message)
+}

@@ -1,0 +1,300 @@
+/**
+ * A worker's requests to the leaders of its partitions. Each leader has at most one request that waits for records, and
+ * one that acknowledges, so an acknowledgement never waits behind an empty partition. What is said while one is on its
+ * way goes with the next.
+ */
+import { type NodeId } from '../../../base/id.ts'
+import { isRetriable, type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import {
+  type Acknowledgement,
+  type PartitionShare,
+  type ShareFetchRequest,
+  type ShareFetchResponse,
+} from '../../../core/api/share-groups.ts'
+import { type Timer } from '../../ports/clock.ts'
+import { TransportFault } from '../../ports/fault.ts'
+import { Bell } from '../../runtime/bell.ts'
+import { Lifecycle } from '../../runtime/lifecycle.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { SluiceError } from '../errors.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { type Job, openDelivery } from './job.ts'
+import { SharedPartition } from './shared-partition.ts'
+
+/** A topic that the worker reads, and where a new group begins in it. */
+export interface SharedTopic<K, V> {
+  readonly topic: TopicHandle<K, V>
+  readonly from: 'earliest' | 'latest'
+}
+
+export interface ShareFetcherParts<K, V> {
+  readonly cluster: ClusterView
+  readonly topics: readonly SharedTopic<K, V>[]
+  readonly member: Pick<ShareFetchRequest, 'groupId' | 'memberId' | 'worker'>
+  /** How many more records the worker would take now. */
+  readonly wantedCount: () => number
+  readonly arrived: (jobs: readonly Job<K, V>[]) => void
+  readonly lost: (jobs: readonly Job<K, V>[]) => void
+  /** Hears of an error that no other try would mend. */
+  readonly fail: (cause: unknown) => void
+}
+
+type Wish = Pick<ShareFetchRequest, 'partitions' | 'recordCountMax' | 'waitMsMax' | 'isLeaving'>
+
+const waitMsMax = 1000
+const bytesMax = 1_048_576
+/** Time for the leader to claim and save, beyond its wait for records. */
+const answerMs = 9000
+const leaveMs = 2000
+
+export class ShareFetcher<K, V> {
+  /** Rings when a request has ended. */
+  readonly changed = new Bell()
+  readonly #parts: ShareFetcherParts<K, V>
+  readonly #fetches: Lifecycle
+  readonly #tellings: Lifecycle
+  readonly #partitions = new Map<string, SharedPartition<K, V>>()
+  readonly #fetching = new Set<NodeId>()
+  readonly #telling = new Set<NodeId>()
+  #next: { readonly atMs: number; readonly timer: Timer } | undefined
+  #missingSinceMs: number | undefined
+
+  constructor(parts: ShareFetcherParts<K, V>) {
+    this.#parts = parts
+    this.#fetches = lifecycleOf(parts.fail)
+    this.#tellings = lifecycleOf(parts.fail)
+  }
+
+  /** True while no request is on its way and nothing is left to say. */
+  isQuiet(): boolean {
+    if (this.#fetching.size + this.#telling.size > 0) return false
+    return [...this.#partitions.values()].every(({ hasWords }) => !hasWords)
+  }
+
+  /** Says what became of a record, which the worker does not hold from now on. */
+  settle(job: Job<K, V>, word: Pick<Acknowledgement, 'type' | 'waitMs'>): void {
+    const partition = this.#partitions.get(job.source.key)
+    const { offset } = job.record
+    if (partition?.held.get(offset) === job) partition.held.delete(offset)
+    partition?.say({ first: offset, last: offset, deliveryCount: job.deliveryCount, ...word })
+    this.lookSoon()
+  }
+
+  /** Renews the locks of the records that were taken until `takenAtMs`. */
+  renew(takenAtMs: number): void {
+    for (const partition of this.#partitions.values()) partition.renew(takenAtMs)
+    this.lookSoon()
+  }
+
+  /** Sends the requests that are due, after this turn of the event loop or after `ms`. */
+  lookSoon(ms = 0): void {
+    if (this.#next?.atMs === 0 || this.#tellings.isClosing) return
+    const { clock } = this.#parts.cluster.ports
+    const atMs = ms === 0 ? 0 : clock.nowMs() + ms
+    if (this.#next !== undefined && this.#next.atMs <= atMs) return
+    this.#next?.timer.cancel()
+    const timer = clock.after(ms, () => {
+      this.#next = undefined
+      this.#look()
+    })
+    this.#next = { atMs, timer }
+  }
+
+  /** Gives up the requests that wait for records. */
+  async stopFetching(): Promise<void> {
+    await this.#fetches.close()
+  }
+
+  /** Ends all requests, and has the leaders take back what they handed out and the worker never saw. */
+  async leave(): Promise<void> {
+    this.#next?.timer.cancel()
+    await Promise.all([this.#fetches.close(), this.#tellings.close()])
+    const wish = { partitions: [], recordCountMax: 0, waitMsMax: 0, isLeaving: true } as const
+    const leaving = Array.from(this.#byLeader().keys(), async (leader) =>
+      this.#ask(leader, wish, { timeoutMs: leaveMs }),
+    )
+    await Promise.all(leaving)
+  }
+
+  #look(): void {
+    const nowMs = this.#parts.cluster.ports.clock.nowMs()
+    const byLeader = this.#byLeader()
+    const recordCountMax = Math.ceil(this.#parts.wantedCount() / byLeader.size)
+    for (const [leader, all] of byLeader) {
+      for (const { retryAtMs } of all) if (retryAtMs > nowMs) this.lookSoon(retryAtMs - nowMs)
+      const ready = all.filter(({ retryAtMs }) => retryAtMs <= nowMs)
+      const toTell = ready.filter(({ hasWords, isTelling }) => hasWords && !isTelling)
+      if (toTell.length > 0 && !this.#telling.has(leader))
+        this.#tellings.spawn('tell', async (signal) => this.#tell(leader, toTell, signal))
+      if (ready.length === 0 || recordCountMax <= 0 || this.#fetching.has(leader)) continue
+      this.#fetches.spawn('fetch', async (signal) =>
+        this.#fetch(leader, ready, { recordCountMax, signal }),
+      )
+    }
+    this.changed.ring()
+  }
+
+  /** The partitions of the topics as the client knows them now. Those of a deleted topic are forgotten. */
+  #byLeader(): ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]> {
+    const { cluster, topics } = this.#parts
+    const byLeader = new Map<NodeId, SharedPartition<K, V>[]>()
+    let missing: ItemError | undefined
+    for (const { topic, from } of topics) {
+      const { id: topicId, partitions = [], error } = cluster.cache.topic(topic.name) ?? {}
+      missing ??= error
+      if (topicId === undefined) continue
+      for (const { partition, leader } of partitions) {
+        const key = partitionKey({ topicId, partition })
+        const known =
+          this.#partitions.get(key) ?? this.#add({ key, topic, topicId, partition }, from)
+        if (leader === undefined) missing ??= noLeader(`${topic.name}-${partition}`)
+        else byLeader.set(leader, [...(byLeader.get(leader) ?? []), known])
+      }
+    }
+    this.#noteMissing(missing)
+    return byLeader
+  }
+
+  #add(source: Job<K, V>['source'], from: SharedTopic<K, V>['from']): SharedPartition<K, V> {
+    for (const [key, { source: old }] of this.#partitions)
+      if (old.topic === source.topic && old.topicId !== source.topicId) this.#partitions.delete(key)
+    const partition = new SharedPartition(source, from)
+    this.#partitions.set(source.key, partition)
+    return partition
+  }
+
+  #noteMissing(error: ItemError | undefined): void {
+    const { clock } = this.#parts.cluster.ports
+    this.#missingSinceMs = error && (this.#missingSinceMs ?? clock.nowMs())
+    if (error !== undefined) this.#wait(error, this.#missingSinceMs ?? 0)
+  }
+
+  /** Says why the worker waits, or ends it where waiting would not help. */
+  #wait({ code, message }: ItemError, sinceMs: number): void {
+    const { cluster, member, fail } = this.#parts
+    const why = new SluiceError(code, message)
+    if (!isRetriable(code) && code !== 'UNKNOWN_SERVER_ERROR') fail(why)
+    else cluster.waits.failed({ what: `the queue of group ${member.groupId}`, why, sinceMs })
+  }
+
+  async #fetch(
+    leader: NodeId,
+    asked: readonly SharedPartition<K, V>[],
+    { recordCountMax, signal }: { readonly recordCountMax: number; readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { ports } = this.#parts.cluster
+    this.#fetching.add(leader)
+    try {
+      const wish = { partitions: asked.map((one) => entryOf(one, [])), recordCountMax, waitMsMax }
+      const outcome = await this.#ask(leader, wish, { timeoutMs: waitMsMax + answerMs, signal })
+      if (signal.aborted) return
+      const answers = byKey(outcome)
+      for (const partition of asked) {
+        const answer = answers.get(partition.source.key)
+        const error = outcome.ok ? answer?.error : outcome
+        if (error === undefined) partition.reached()
+        else this.#failed(partition, [], error)
+        if (answer === undefined || answer.acquired.length === 0) continue
+        const { jobs, gaps } = await openDelivery(ports, partition.source, answer)
+        for (const gap of gaps) partition.say({ ...gap, type: 'accept' })
+        this.#parts.arrived(this.#hold(partition, jobs))
+      }
+    } finally {
+      this.#fetching.delete(leader)
+      this.lookSoon()
+    }
+  }
+
+  /** Returns the records that are new to the worker. One that it has already goes on under its new lock. */
+  #hold({ held }: SharedPartition<K, V>, jobs: readonly Job<K, V>[]): readonly Job<K, V>[] {
+    const nowMs = this.#parts.cluster.ports.clock.nowMs()
+    return jobs.filter((job) => {
+      const known = held.get(job.record.offset)
+      job.takenAtMs = nowMs
+      if (known === undefined) held.set(job.record.offset, job)
+      else known.deliveryCount = job.deliveryCount
+      return known === undefined
+    })
+  }
+
+  async #tell(
+    leader: NodeId,
+    asked: readonly SharedPartition<K, V>[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.#telling.add(leader)
+    for (const partition of asked) partition.isTelling = true
+    const told = asked.map((partition) => ({ partition, words: partition.takeWords() }))
+    const partitions = told.map(({ partition, words }) => entryOf(partition, words))
+    const wish = { partitions, recordCountMax: 0, waitMsMax: 0 }
+    const outcome = await this.#ask(leader, wish, { timeoutMs: answerMs, signal })
+    if (signal.aborted) return
+    const answers = byKey(outcome)
+    for (const { partition, words } of told) {
+      const answer = answers.get(partition.source.key)
+      const error = outcome.ok ? answer?.acknowledgeError : outcome
+      partition.isTelling = false
+      if (error === undefined) this.#parts.lost(partition.answered(words, answer?.lost ?? []))
+      else this.#failed(partition, words, error)
+    }
+    this.#telling.delete(leader)
+    this.lookSoon()
+  }
+
+  #failed(
+    partition: SharedPartition<K, V>,
+    words: readonly Acknowledgement[],
+    error: ItemError,
+  ): void {
+    const { cluster } = this.#parts
+    const { clock, entropy } = cluster.ports
+    partition.failed(words, { nowMs: clock.nowMs(), chance: entropy.random() })
+    cluster.refreshSoon()
+    this.#wait(error, partition.failingSinceMs)
+  }
+
+  async #ask(
+    leader: NodeId,
+    wish: Wish,
+    options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
+  ): Promise<Outcome<ShareFetchResponse>> {
+    const { cluster, member } = this.#parts
+    try {
+      return await cluster.request(leader, 'share-fetch', { ...member, ...wish, bytesMax }, options)
+    } catch (cause) {
+      if (cause instanceof TransportFault) return refuse('BROKER_NOT_AVAILABLE', cause.message)
+      throw cause
+    }
+  }
+}
+
+/** Background work whose failure is not logged: `run` rejects with it. */
+export function lifecycleOf(fail: (cause: unknown) => void): Lifecycle {
+  return new Lifecycle({ log: () => undefined }, (_name, cause) => {
+    fail(cause)
+  })
+}
+
+function entryOf<K, V>(
+  { source: { topicId, partition }, from }: SharedPartition<K, V>,
+  acknowledgements: readonly Acknowledgement[],
+): PartitionShare {
+  return { topicId, partition, from, acknowledgements }
+}
+
+function byKey(
+  outcome: Outcome<ShareFetchResponse>,
+): ReadonlyMap<string, ShareFetchResponse['partitions'][number]> {
+  return new Map(outcome.ok ? outcome.value.partitions.map((one) => [partitionKey(one), one]) : [])
+}
+
+function partitionKey({
+  topicId,
+  partition,
+}: Pick<PartitionShare, 'topicId' | 'partition'>): string {
+  return `${topicId}/${partition}`
+}
+
+function noLeader(name: string): ItemError {
+  return { code: 'LEADER_NOT_AVAILABLE', message: `${name} has no leader now` }
+}

@@ -1,0 +1,204 @@
+/**
+ * Describes, sets and forgets the offsets of share groups, for the group coordinator. It knows whether a group has
+ * members; the offsets are in `__share_group_state`, perhaps at another broker. So a change takes two steps, and nobody
+ * joins the group between them.
+ */
+import { type Offset, offset } from '../../base/id.ts'
+import { type DeleteGroupsResponse, joiningEpoch } from '../../core/api/consumer-groups.ts'
+import { type ItemError, type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import {
+  type AlterShareOffsetsRequest,
+  type AlterShareOffsetsResponse,
+  type DescribeShareOffsetsResponse,
+  type ResetShareStateRequest,
+  type ResetShareStateResponse,
+  type ShareGroupHeartbeatRequest,
+  type ShareProgress,
+  type ShareStart,
+  type ShareState,
+} from '../../core/api/share-groups.ts'
+import { type Topics } from '../../core/coordinator/group/topics.ts'
+import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
+import { decideShareGroupIsEmpty } from '../../core/coordinator/share/share-decisions.ts'
+import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
+import { countIn, decodeShare, startOf } from '../../core/replica/share/saved-share.ts'
+import { decided } from '../../core/term/machine.ts'
+import { type GroupHistory } from './group-history.ts'
+
+/** The way to `__share_group_state` and to the leaders of partitions. */
+export interface ShareStorage {
+  /** Makes the topic if it is not there. Refused while the cluster cannot have share groups. */
+  readonly prepare: (context: RequestContext) => Promise<Refusal | undefined>
+  readonly reset: (
+    request: ResetShareStateRequest,
+    context: RequestContext,
+  ) => Promise<Outcome<ResetShareStateResponse>>
+  /** By `partitionKey`. */
+  readonly endsOf: (places: readonly PartitionId[]) => Promise<ReadonlyMap<string, Offset>>
+}
+
+interface ShareOffsetsParts {
+  readonly topics: () => Topics
+  readonly history: GroupHistory
+  readonly storage: ShareStorage
+  /** Asks the machine that keeps a group. */
+  readonly decide: <T>(
+    groupId: string,
+    context: RequestContext,
+    decide: (view: GroupsView) => GroupDecision<T>,
+  ) => Promise<Outcome<T>>
+}
+
+export class ShareOffsets {
+  readonly #parts: ShareOffsetsParts
+  /** Groups whose offsets are being changed. */
+  readonly #busy = new Set<string>()
+
+  constructor(parts: ShareOffsetsParts) {
+    this.#parts = parts
+  }
+
+  /** A member joins only once there is a place for what it does. */
+  async refuseJoin(
+    { memberEpoch }: ShareGroupHeartbeatRequest,
+    context: RequestContext,
+  ): Promise<Refusal | undefined> {
+    return memberEpoch === joiningEpoch ? this.#parts.storage.prepare(context) : undefined
+  }
+
+  /** The refusal for a group whose offsets are being changed. */
+  refuseBusy(groupId: string): Refusal | undefined {
+    if (!this.#busy.has(groupId)) return undefined
+    const message = `The offsets of group ${groupId} are being changed: try again shortly.`
+    return refuse('COORDINATOR_LOAD_IN_PROGRESS', message)
+  }
+
+  /** How far a group is. A name that is no share group's has no partitions. */
+  async describe(
+    groupId: string,
+    context: RequestContext,
+  ): Promise<Outcome<DescribeShareOffsetsResponse>> {
+    const { storage, topics } = this.#parts
+    const isShare = await this.#isShareGroup(groupId, context)
+    if (!isShare.ok) return isShare
+    if (!isShare.value) return { ok: true, value: { partitions: [] } }
+    const read = await storage.reset({ groupId, partitions: [] }, context)
+    if (!read.ok) return read
+    const states = read.value.partitions.filter(({ topicId }) => topics().byId(topicId))
+    const ends = await storage.endsOf(states)
+    const partitions = states.map((state) => progressOf(state, ends.get(partitionKey(state))))
+    return { ok: true, value: { partitions } }
+  }
+
+  async alter(
+    { groupId, partitions: asked }: AlterShareOffsetsRequest,
+    context: RequestContext,
+  ): Promise<Outcome<AlterShareOffsetsResponse>> {
+    const { storage, history, decide } = this.#parts
+    const partitions = asked.map(({ topicId, partition }) => {
+      const error = this.#refusePlace({ topicId, partition })
+      return { topicId, partition, ...(error && { error }) }
+    })
+    const changes = asked.filter((_, index) => partitions[index]?.error === undefined)
+    const makesIt = asked.some(({ startOffset }) => startOffset !== undefined)
+    const refusal = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
+    if (refusal !== undefined) return refusal
+    return this.#whileBusy([groupId], async () => {
+      const empty = await decide(groupId, context, (view) =>
+        decideShareGroupIsEmpty(view, groupId, { makesIt }),
+      )
+      const reset = empty.ok
+        ? await storage.reset({ groupId, partitions: changes }, context)
+        : empty
+      if (!reset.ok) return reset
+      history.note(groupId, `offsets were ${makesIt ? 'set' : 'forgotten'} by ${context.clientId}`)
+      return { ok: true, value: { partitions } }
+    })
+  }
+
+  /**
+   * Deletes groups of any type by `remove`, after the offsets of the share groups among them. In the other order a crash
+   * would leave offsets for the next group of that name.
+   */
+  async delete(
+    groupIds: readonly string[],
+    context: RequestContext,
+    remove: (groupIds: readonly string[]) => Promise<Outcome<DeleteGroupsResponse>>,
+  ): Promise<Outcome<DeleteGroupsResponse>> {
+    const refusals = new Map<string, Refusal>()
+    const shares: string[] = []
+    for (const groupId of new Set(groupIds)) {
+      const isShare = await this.#isShareGroup(groupId, context)
+      if (isShare.ok && isShare.value) shares.push(groupId)
+      else if (!isShare.ok && groupId !== '') refusals.set(groupId, isShare)
+    }
+    const busy = shares.map((groupId) => this.refuseBusy(groupId)).find((one) => one !== undefined)
+    if (busy !== undefined) return busy
+    return this.#whileBusy(shares, async () => {
+      for (const groupId of shares) {
+        const refusal = await this.#forget(groupId, context)
+        if (refusal !== undefined) refusals.set(groupId, refusal)
+      }
+      const removed = await remove(groupIds.filter((groupId) => !refusals.has(groupId)))
+      if (!removed.ok) return removed
+      const answers = new Map(removed.value.groups.map((group) => [group.groupId, group]))
+      for (const [groupId, { code, message }] of refusals)
+        answers.set(groupId, { groupId, error: { code, message } })
+      const groups = groupIds.map((groupId) => answers.get(groupId) ?? { groupId })
+      return { ok: true, value: { groups } }
+    })
+  }
+
+  async #forget(groupId: string, context: RequestContext): Promise<Refusal | undefined> {
+    const { storage, decide } = this.#parts
+    const empty = await decide(groupId, context, (view) =>
+      decideShareGroupIsEmpty(view, groupId, { makesIt: false }),
+    )
+    const request = { groupId, partitions: [], forgetsAll: true } as const
+    const outcome = empty.ok ? await storage.reset(request, context) : empty
+    return outcome.ok ? undefined : outcome
+  }
+
+  async #isShareGroup(groupId: string, context: RequestContext): Promise<Outcome<boolean>> {
+    return this.#parts.decide(groupId, context, ({ groups }) =>
+      decided([], groups.group(groupId)?.type === 'share'),
+    )
+  }
+
+  async #whileBusy<T>(
+    groupIds: readonly string[],
+    work: () => Promise<Outcome<T>>,
+  ): Promise<Outcome<T>> {
+    for (const groupId of groupIds) this.#busy.add(groupId)
+    try {
+      return await work()
+    } finally {
+      for (const groupId of groupIds) this.#busy.delete(groupId)
+    }
+  }
+
+  #refusePlace({ topicId, partition }: ShareStart): ItemError | undefined {
+    if (this.#parts.topics().byId(topicId)?.partitions[partition] !== undefined) return undefined
+    const message = `There is no partition ${partition} of a topic with the id ${topicId}.`
+    return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
+  }
+}
+
+function progressOf({ state, ...place }: ShareState, endOffset: Offset | undefined): ShareProgress {
+  const saved = decodeShare(state)
+  const [inFlightCount, freeCount] = [countIn(saved, 'held'), countIn(saved, 'free')]
+  const retryCount = countIn(
+    { ...saved, open: saved.open.filter(({ deliveryCount }) => deliveryCount > 0) },
+    'free',
+  )
+  const lag = Math.max(0, (endOffset ?? 0) - saved.endOffset) + inFlightCount + freeCount
+  return {
+    ...place,
+    startOffset: offset(startOf(saved)),
+    ...(endOffset !== undefined && { endOffset, lag }),
+    inFlightCount,
+    retryCount,
+    deadCount: saved.deadCount,
+  }
+}

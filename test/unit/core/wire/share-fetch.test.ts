@@ -1,0 +1,94 @@
+import { expect, test } from 'vitest'
+import { topicId as topicIdOf } from '../../../../src/base/id.ts'
+import { type ErrorCode, errorCodes, isRetriable } from '../../../../src/core/api/error-code.ts'
+import { shareAcknowledge, shareFetch } from '../../../../src/core/wire/apis/share-fetch.ts'
+import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
+import { planned } from './planned.ts'
+
+const topicId = topicIdOf('B'.repeat(21) + 'A')
+const nothing = { lost: [], acquired: [], records: [] }
+
+/** Sends requests over one connection. Each gives the operation that was asked for, if any, and the response. */
+function connection() {
+  const facts = {
+    shareSessions: new ShareSessions(),
+    topics: { idOf: () => topicId, nameOf: () => 'jobs' },
+  }
+  return (
+    api: typeof shareFetch,
+    shareSessionEpoch: number,
+    more: object = {},
+    partitions: readonly object[] = [],
+  ) => {
+    const wish = {
+      maxWaitMs: 500,
+      maxBytes: 1000,
+      maxRecords: 5,
+      shareAcquireMode: 0,
+      isRenewAck: false,
+    }
+    const request = {
+      groupId: 'g',
+      memberId: 'm',
+      shareSessionEpoch,
+      topics: [],
+      forgottenTopicsData: [],
+      ...wish,
+      ...more,
+    }
+    const steps = planned(api, request, { ok: true, value: { lockMs: 30_000, partitions } }, facts)
+    return steps.map((step) => (step as { readonly response?: unknown }).response ?? step)
+  }
+}
+
+function naming(acknowledgementBatches: readonly object[], ...indexes: readonly number[]): object {
+  const partitions = indexes.map((partitionIndex) => ({ partitionIndex, acknowledgementBatches }))
+  return { topics: [{ topicId, partitions }] }
+}
+
+test('a session remembers its partitions, counts both kinds of request, and its end frees what the member holds', () => {
+  const send = connection()
+  expect(send(shareFetch, 1).at(-1)).toMatchObject({ errorCode: 122 })
+  send(shareFetch, 0, naming([], 0, 1))
+  const forgottenTopicsData = [{ topicId, partitions: [0] }]
+  expect(send(shareFetch, 1, { forgottenTopicsData })[0]).toMatchObject({
+    partitions: [{ partition: 1 }],
+  })
+  expect(send(shareAcknowledge, 2)[0]).toMatchObject({ recordCountMax: 0, partitions: [] })
+  expect(send(shareFetch, 2).at(-1)).toMatchObject({ errorCode: 123 })
+  expect(send(shareAcknowledge, -1)[0]).toMatchObject({ isLeaving: true })
+  expect(send(shareFetch, 3).at(-1)).toMatchObject({ errorCode: 122 })
+})
+
+test('acknowledgements become runs of equal words, and a late one is Kafka’s INVALID_RECORD_STATE', () => {
+  const send = connection()
+  send(shareFetch, 0, naming([], 0))
+  const batches = [
+    { firstOffset: 0, lastOffset: 3, acknowledgeTypes: [1, 1, 2, 3] },
+    { firstOffset: 7, lastOffset: 9, acknowledgeTypes: [4] },
+  ]
+  const late = { topicId, partition: 0, ...nothing, lost: [{ first: 7, last: 7 }] }
+  const [asked, response] = send(shareAcknowledge, 1, naming(batches, 0), [late])
+  const acknowledgements = [
+    { first: 0, last: 1, type: 'accept' },
+    { first: 2, last: 2, type: 'release' },
+    { first: 3, last: 3, type: 'reject' },
+    { first: 7, last: 9, type: 'renew' },
+  ]
+  expect(asked).toMatchObject({ partitions: [{ acknowledgements }] })
+  expect(response).toMatchObject({ responses: [{ partitions: [{ errorCode: 121 }] }] })
+  const odd = naming([{ firstOffset: 0, lastOffset: 2, acknowledgeTypes: [1, 1] }], 0)
+  expect(send(shareAcknowledge, 2, odd).at(-1)).toMatchObject({
+    responses: [{ partitions: [{ errorCode: 42 }] }],
+  })
+})
+
+test('an error of a partition that passes by itself is one after which Kafka’s share consumer goes on', () => {
+  const numberOf = (code: ErrorCode): unknown => {
+    const failed = { topicId, partition: 0, ...nothing, error: { code, message: '' } }
+    const response = connection()(shareFetch, 0, naming([], 0), [failed]).at(-1)
+    return (response as { responses: { partitions: { errorCode: number }[] }[] }).responses[0]
+      ?.partitions[0]?.errorCode
+  }
+  expect(new Set(errorCodes.filter(isRetriable).map(numberOf))).toEqual(new Set([2, 3, 6, 56, 100]))
+})

@@ -1,0 +1,192 @@
+/** Share groups as Kafka's share consumers use them: the broker counts deliveries, and sets records aside. */
+import { expect, test } from 'vitest'
+import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { present } from '../../../../../src/base/assert.ts'
+import { concatBytes, textOf } from '../../../../../src/base/bytes.ts'
+import { epoch, nodeId, offset, partitionIndex } from '../../../../../src/base/id.ts'
+import {
+  type Acknowledgement,
+  type PartitionShared,
+  type ShareFetchRequest,
+} from '../../../../../src/core/api/share-groups.ts'
+import { verifyBatch } from '../../../../../src/core/record/batch-header.ts'
+import { readRecords } from '../../../../../src/core/record/batch-reader.ts'
+import { ShareMember } from '../../../../../src/engine/client/queue/share-member.ts'
+import { startCluster } from '../../client/start-cluster.ts'
+
+type Wish = Partial<ShareFetchRequest> & { readonly words?: readonly Acknowledgement[] }
+type Fetch = (
+  memberId: string,
+  wish?: Wish,
+) => Promise<Partial<PartitionShared> & { got: string[] }>
+
+function word(type: Acknowledgement['type'], first: number, last = first): Wish {
+  return { words: [{ type, first: offset(first), last: offset(last) }], recordCountMax: 0 }
+}
+
+/** Makes `jobs` with one batch, and group `g` with these settings. `got` has `FIRST-LAST/COUNT` for each range. */
+async function prepare(
+  cluster: TestCluster,
+  client: Client,
+  { values = ['0'], config = {} }: { values?: readonly string[]; config?: Record<string, string> },
+): Promise<Fetch> {
+  const topicId = present((await client.admin.createTopic('jobs', { partitions: 1 })).id, 'an id')
+  await client.admin.alterConfig(
+    { type: 'group', name: 'g' },
+    { 'share.auto.offset.reset': 'earliest', ...config },
+  )
+  await using producer = client.producer()
+  await producer.sendMany(
+    'jobs',
+    values.map((value) => ({ value })),
+  )
+  await new ShareMember(client.connection(), 'g', ['jobs']).report(new AbortController().signal)
+  return async (memberId, { words: acknowledgements = [], ...wish } = {}) => {
+    const partitions = [{ topicId, partition: partitionIndex(0), acknowledgements }]
+    const usual = { groupId: 'g', memberId, waitMsMax: 100, bytesMax: 1e6, recordCountMax: 500 }
+    const leader = nodeId(await cluster.leaderOf('jobs'))
+    const request = { ...usual, partitions, ...wish }
+    const outcome = await client
+      .connection()
+      .request(leader, 'share-fetch', request, { timeoutMs: 60_000 })
+    if (!outcome.ok) throw new Error(outcome.message)
+    const [answer] = outcome.value.partitions
+    const got = answer?.acquired.map((one) => `${one.first}-${one.last}/${one.deliveryCount}`) ?? []
+    return { ...answer, got }
+  }
+}
+
+test('a lock ends on time, the next member gets the record, and the first is told that it is too late', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const fetch = await prepare(cluster, client, {
+    config: { 'share.record.lock.duration.ms': '2000' },
+  })
+  expect((await fetch('ann')).got).toEqual(['0-0/1'])
+  await cluster.advance(1500)
+  await fetch('ann', word('renew', 0))
+  const sinceMs = cluster.nowMs()
+  expect((await fetch('bob', { waitMsMax: 10_000 })).got).toEqual(['0-0/2'])
+  expect(Math.round((cluster.nowMs() - sinceMs) / 1000)).toBe(2)
+  expect((await fetch('ann', word('accept', 0))).lost).toEqual([{ first: 0, last: 0 }])
+  expect((await fetch('bob', word('accept', 0))).lost).toEqual([])
+})
+
+test('a member that gets a small part of a batch is sent that part alone', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const values = Array.from({ length: 100 }, (_, index) => String(index).padEnd(100))
+  const fetch = await prepare(cluster, client, { values })
+  await fetch('ann', { recordCountMax: 40 })
+  const { got, records = [] } = await fetch('bob', { recordCountMax: 2 })
+  const batch = concatBytes(records)
+  expect([got, verifyBatch(batch, 0)]).toEqual([['40-41/1'], undefined])
+  const read = readRecords(batch, 0).map((one) => [one.offset, textOf(one.value() ?? batch).trim()])
+  expect(read).toEqual([
+    [40, '40'],
+    [41, '41'],
+  ])
+  expect((await fetch('eve', { recordCountMax: 2, takesWholeBatches: true })).got).toEqual([
+    '42-99/1',
+  ])
+})
+
+test('released records wait as the group says, and those that run out of deliveries or are rejected get dead letters', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const naming = { 'errors.deadletterqueue.topic.name': 'dlq' }
+  const early = client.admin.alterConfig({ type: 'group', name: 'g' }, naming)
+  await expect(early).rejects.toThrow('errors.deadletterqueue.group.enable=true')
+  await client.admin.createTopic('dlq', {
+    partitions: 1,
+    config: { 'errors.deadletterqueue.group.enable': 'true' },
+  })
+  const config = {
+    ...naming,
+    'errors.deadletterqueue.copy.record.enable': 'true',
+    'share.delivery.count.limit': '2',
+    'share.release.backoff.mode': 'fixed',
+  }
+  const fetch = await prepare(cluster, client, { values: ['bad', 'worse'], config })
+  await fetch('ann')
+  await fetch('ann', word('reject', 0))
+  await fetch('ann', word('release', 1))
+  expect((await fetch('ann', { waitMsMax: 800 })).got).toEqual([])
+  expect((await fetch('ann', { waitMsMax: 800 })).got).toEqual(['1-1/2'])
+  await fetch('ann', { isLeaving: true })
+  expect((await fetch('bob', { waitMsMax: 3000 })).got).toEqual([])
+  const letters: string[] = []
+  for await (const { value, headers } of client
+    .consumer()
+    .subscribe('dlq', { from: 'earliest', until: 'end' }))
+    letters.push(
+      [value, ...headers.map((one) => one.value)]
+        .map((bytes) => textOf(bytes ?? new Uint8Array()))
+        .join(),
+    )
+  expect(letters).toEqual([
+    'bad,jobs,0,0,g,1,Offset rejected by client.',
+    'worse,jobs,0,1,g,2,Offset delivery count exceeded the threshold.',
+  ])
+  const { partitions } = await client.admin.groups.describe('g')
+  expect(partitions).toMatchObject([{ committed: 2, lag: 0, shared: { dead: 2 } }])
+})
+
+test('records that were deleted while they were open are passed over', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const fetch = await prepare(cluster, client, { values: ['0', '1', '2', '3'] })
+  await fetch('ann', { recordCountMax: 2 })
+  await fetch('ann', word('release', 0, 1))
+  await client.admin.deleteRecords('jobs', [{ partition: 0, before: 3 }])
+  expect((await fetch('ann')).got).toEqual(['3-3/1'])
+})
+
+test('a leader that was replaced and does not know it hands out nothing, and counts survive the change', async () => {
+  await using cluster = await startCluster(3)
+  await using client = cluster.client()
+  const fetch = await prepare(cluster, client, { values: ['0', '1', '2'] })
+  await cluster.waitForIsr('jobs', 3)
+  const old = await cluster.leaderOf('jobs')
+  expect((await fetch('ann', { recordCountMax: 1 })).got).toEqual(['0-0/1'])
+  // The claim of a later leader, as its request would reach the keeper.
+  const { id: topicId } = await client.admin.describeTopic('jobs')
+  const keeper = nodeId(await cluster.leaderOf('__share_group_state'))
+  const ends = { startOffset: offset(0), logStartOffset: offset(0), partitionCount: 1 }
+  const partitions = [{ topicId, partition: partitionIndex(0), leaderEpoch: epoch(1), ...ends }]
+  const claim = { groupId: 'g', claimId: 'later', partitions }
+  await client.connection().request(keeper, 'claim-share-state', claim, { timeoutMs: 5000 })
+  for (const member of ['ann', 'bob'])
+    expect(await fetch(member)).toMatchObject({ got: [], error: { code: 'FENCED_LEADER_EPOCH' } })
+  await cluster.kill(old)
+  await cluster.advance(5000)
+  expect((await fetch('bob')).got).toEqual(['0-0/2', '1-2/1'])
+})
+
+test.each([
+  ['latest', []],
+  ['by_duration:PT1M', ['0-0/1']],
+  ['by_duration:PT0.5S', []],
+])(
+  'a new group with share.auto.offset.reset=%s gets %j of a record that is a second old',
+  async (rule, got) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    const fetch = await prepare(cluster, client, { config: { 'share.auto.offset.reset': rule } })
+    await cluster.advance(1000)
+    expect((await fetch('ann')).got).toEqual(got)
+  },
+)
+
+test.each([
+  ['share.auto.offset.reset', 'by_duration:P', 'a duration such as'],
+  ['share.delivery.count.limit', '0', 'from 1 to 1000'],
+  ['share.delivery.count.limt', '3', 'did you mean share.delivery.count.limit?'],
+])('%s=%s is refused for a group', async (key, value, message) => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await expect(
+    client.admin.alterConfig({ type: 'group', name: 'g' }, { [key]: value }),
+  ).rejects.toThrow(message)
+})
