@@ -7,6 +7,7 @@ export const scenarios = {
   cluster: async () => (await import('./cluster/run-cluster-seed.ts')).runClusterSeed,
   counters: async () => (await import('./counters/run-counters-seed.ts')).runCountersSeed,
   groups: async () => (await import('./groups/run-groups-seed.ts')).runGroupsSeed,
+  queues: async () => (await import('./queues/run-queues-seed.ts')).runQueuesSeed,
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,
   tiered: async () => (await import('./tiered/run-tiered-seed.ts')).runTieredSeed,

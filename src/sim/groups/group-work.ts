@@ -9,6 +9,7 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { GroupRules, type GroupTerms } from '../checker/group-rules.ts'
 import { type PartitionName, type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
+import { holdUp } from '../cluster/hold-up.ts'
 import { topicsOf, type WorkloadPlace } from '../cluster/start-workload.ts'
 import { GroupMember, type MemberPlace } from './group-member.ts'
 import { lateMsMax } from './weak-line.ts'
@@ -215,30 +216,14 @@ class WorkingGroup {
         if (random.chance(0.7)) await member.hang()
         member.machine.kill()
         return false
-      case 'stall': {
-        const process = member.machine.process()
-        process?.pause()
-        await this.#rest(random)
-        process?.resume()
-        return true
-      }
+      case 'stall':
       case 'cut': {
-        const { links } = this.#place.cluster.network
-        const wires = this.#place.cluster.nodes.flatMap(({ host }) => [
-          [host, member.machine.name] as const,
-          [member.machine.name, host] as const,
-        ])
-        for (const [from, to] of wires) links.cut(from, to)
-        await this.#rest(random)
-        for (const [from, to] of wires) links.heal(from, to)
+        // Often longer than a session.
+        const ms = random.next() * 2 * this.#plan.terms.sessionTimeoutMs
+        await holdUp(this.#place.cluster, member.machine, { how: ending, ms })
         return true
       }
     }
-  }
-
-  /** Often longer than a session. */
-  async #rest(random: Random): Promise<void> {
-    await sleep(this.#clock, random.next() * 2 * this.#plan.terms.sessionTimeoutMs)
   }
 
   #count(name: string): void {

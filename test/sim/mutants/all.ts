@@ -5,6 +5,7 @@ import { idempotenceMutants } from './idempotence.ts'
 import { laterMutants } from './later.ts'
 import { logLifeMutants } from './log-life.ts'
 import { type Mutant } from './mutant.ts'
+import { queueMutants } from './queues.ts'
 import { raftMutants } from './raft.ts'
 import { replicaMutants } from './replica.ts'
 import { serviceMutants } from './service.ts'
@@ -27,6 +28,7 @@ export const kinds: readonly (readonly Mutant[])[] = [
   idempotenceMutants,
   termMutants,
   groupMutants,
+  queueMutants,
   transactionMutants,
   streamsMutants,
   laterMutants,

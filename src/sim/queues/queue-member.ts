@@ -1,0 +1,179 @@
+/**
+ * One member of a share group, on a machine of its own that may be killed, held up or cut off. A worker is the SDK's
+ * `queue.run`. A plain member asks as Kafka's share consumers do: each fetch acknowledges the records of the one before.
+ */
+import { type NodeId, offset } from '../../base/id.ts'
+import { type Random } from '../../base/random.ts'
+import { type Acknowledgement, type PartitionShare } from '../../core/api/share-groups.ts'
+import { ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { type QueueContext, type QueuedRecord } from '../../engine/client/queue/queue-options.ts'
+import { ShareMember } from '../../engine/client/queue/share-member.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
+import { TransportFault } from '../../engine/ports/fault.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type SimCluster } from '../sim-cluster.ts'
+import { type SimMachine } from '../sim-machine.ts'
+import { offsetsIn, type QueueTap, tappedShares } from './queue-tap.ts'
+
+/** The parts that all members of a group share. */
+export interface QueuePlace extends Pick<QueueTap, 'faultChance' | 'record' | 'nameOf'> {
+  readonly cluster: SimCluster
+  readonly group: string
+  readonly topic: string
+  readonly deadLetter: string
+  readonly isPlain: boolean
+  readonly lockMs: number
+}
+
+/** Every so many offsets there is a record at which each try fails. */
+const badEvery = 13
+
+export class QueueMember {
+  readonly machine: SimMachine
+  readonly #place: QueuePlace
+  readonly #name: string
+  readonly #random: Random
+  readonly #clock: Clock
+  readonly #client: ClusterClient
+  readonly #stop = new AbortController()
+  #running: Promise<void> = Promise.resolve()
+
+  constructor(
+    place: QueuePlace,
+    { name, random }: { readonly name: string; readonly random: Random },
+  ) {
+    const { cluster } = place
+    const { machine, ports } = cluster.clientMachine()
+    this.machine = machine
+    this.#place = place
+    this.#name = name
+    this.#random = random
+    this.#clock = ports.clock
+    const tap = { ...place, member: name, clock: cluster.clock, random: random.fork('line') }
+    const transport = tappedShares(ports.transport, tap)
+    const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, clientId: name })
+  }
+
+  /** Works until it leaves. */
+  async run(): Promise<void> {
+    this.#running = this.#keepWorking()
+    await this.#running
+  }
+
+  async leave(): Promise<void> {
+    this.#stop.abort()
+    await this.#running
+    await this.#client.close()
+    this.machine.kill()
+  }
+
+  async #keepWorking(): Promise<void> {
+    while (!this.#stop.signal.aborted) {
+      try {
+        await (this.#place.isPlain ? this.#fetchPlainly() : this.#work())
+      } catch (cause) {
+        if (!(cause instanceof SluiceError)) throw cause
+        await sleep(this.#clock, 50)
+      }
+    }
+  }
+
+  async #work(): Promise<void> {
+    const { topic, group, lockMs, deadLetter } = this.#place
+    const random = this.#random
+    const queue = this.#client.queue(topic, { group, lockMs, stopTimeoutMs: random.below(300) })
+    await queue.run(async (record, context) => this.#handleRecord(record, context), {
+      signal: this.#stop.signal,
+      concurrency: 1 + random.below(6),
+      retry: { attempts: 3, backoff: { initialMs: 20, maxMs: 400 } },
+      deadLetter,
+    })
+  }
+
+  /** Some records take longer than a lock lasts. */
+  async #handleRecord(
+    { topic, partition, offset: at }: QueuedRecord<unknown, unknown>,
+    { signal }: QueueContext,
+  ): Promise<void> {
+    const { record, lockMs } = this.#place
+    const random = this.#random
+    const place = `${topic}-${partition}@${at}`
+    if (this.#stop.signal.aborted) record({ type: 'begun-after-stop', member: this.#name, place })
+    await sleep(this.#clock, random.next() * (random.chance(0.03) ? 2 * lockMs : 20), signal)
+    if (signal.aborted) throw new Error('told to stop')
+    if (at % badEvery === 1 || random.chance(0.1)) throw new Error('failed')
+    record({ type: 'handled', place })
+  }
+
+  async #fetchPlainly(): Promise<void> {
+    const { group, topic } = this.#place
+    const { signal } = this.#stop
+    const cluster = this.#client.connection()
+    const member = new ShareMember(cluster, group, [topic])
+    const words = new Map<number, readonly Acknowledgement[]>()
+    cluster.use(topic)
+    await member.report(signal)
+    while (!signal.aborted) {
+      const { id: topicId, partitions = [] } = cluster.cache.topic(topic) ?? {}
+      const { leader } = partitions[this.#random.below(Math.max(1, partitions.length))] ?? {}
+      const asked = partitions.flatMap(({ partition, leader: its }): PartitionShare | [] => {
+        if (its !== leader || topicId === undefined) return []
+        return {
+          topicId,
+          partition,
+          from: 'earliest',
+          acknowledgements: words.get(partition) ?? [],
+        }
+      })
+      for (const { partition } of asked) words.delete(partition)
+      if (leader !== undefined && (await this.#fetchOnce(leader, { member, asked, words })))
+        continue
+      cluster.refreshSoon()
+      await sleep(this.#clock, 100)
+    }
+  }
+
+  /** False when something failed. */
+  async #fetchOnce(
+    leader: NodeId,
+    call: {
+      readonly member: ShareMember
+      readonly asked: readonly PartitionShare[]
+      readonly words: Map<number, readonly Acknowledgement[]>
+    },
+  ): Promise<boolean> {
+    const { group: groupId, topic, record } = this.#place
+    const random = this.#random
+    const request = {
+      groupId,
+      memberId: call.member.memberId,
+      waitMsMax: 200,
+      bytesMax: 65_536,
+      recordCountMax: 1 + random.below(30),
+      ...(random.chance(0.5) && { takesWholeBatches: true as const }),
+      partitions: call.asked,
+    }
+    try {
+      const cluster = this.#client.connection()
+      const outcome = await cluster.request(leader, 'share-fetch', request, { timeoutMs: 3000 })
+      if (!outcome.ok) return false
+      for (const { partition, acquired } of outcome.value.partitions) {
+        // Of some records it says nothing: their locks have to end.
+        const offsets = acquired.flatMap(offsetsIn).filter(() => !random.chance(0.02))
+        const said = offsets.map((at): Acknowledgement => {
+          const type = random.chance(0.2) ? 'release' : 'accept'
+          if (type === 'accept') record({ type: 'handled', place: `${topic}-${partition}@${at}` })
+          return { first: offset(at), last: offset(at), type }
+        })
+        call.words.set(partition, said)
+      }
+      await sleep(this.#clock, random.next() * 50)
+      return outcome.value.partitions.every(({ error }) => error === undefined)
+    } catch (cause) {
+      if (cause instanceof TransportFault) return false
+      throw cause
+    }
+  }
+}

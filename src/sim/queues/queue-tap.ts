@@ -1,0 +1,101 @@
+/**
+ * Listens to the share fetches of one member, and tells the rules. It also strikes some of them, since `SimNetwork` seldom
+ * hits just these: the answer gets lost, or the request arrives long after the member has sent it again.
+ */
+import { type Random } from '../../base/random.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import {
+  type OffsetRange,
+  type ShareFetchRequest,
+  type ShareFetchResponse,
+} from '../../core/api/share-groups.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
+import { TransportFault } from '../../engine/ports/fault.ts'
+import { type Transport } from '../../engine/ports/transport.ts'
+import { type QueueEvent } from '../checker/queue-rules.ts'
+import { wrapRequests } from '../wrap-requests.ts'
+
+export interface QueueTap {
+  readonly member: string
+  /** The simulation's clock: that of a member stands still while it is paused. */
+  readonly clock: Clock
+  readonly random: Random
+  /** Share of the requests with acknowledgements or records that are struck. */
+  readonly faultChance: number
+  readonly record: (event: QueueEvent) => void
+  readonly nameOf: (topicId: string, partition: number) => string
+}
+
+const lateMsMax = 1500
+
+/** The same transport, over a weak line that is listened to. */
+export function tappedShares(transport: Transport, tap: QueueTap): Transport {
+  const { clock, random, faultChance } = tap
+  return wrapRequests(transport, (channel) => async (api, request, how) => {
+    if (api !== 'share-fetch') return channel.request(api, request, how)
+    const asked = { request: request as ShareFetchRequest, askedAtMs: clock.nowMs() }
+    const hasWords = noteWords(tap, asked)
+    if (hasWords && random.chance(faultChance / 2)) {
+      clock.after(random.next() * lateMsMax, () => {
+        const ignore = (): void => undefined
+        channel.request(api, request, { timeoutMs: how.timeoutMs }).then(ignore, ignore)
+      })
+      throw new TransportFault('disconnected', 'the request is held up')
+    }
+    const outcome = await channel.request(api, request, how)
+    const answer = outcome as Outcome<ShareFetchResponse>
+    if (!answer.ok || answer.value.partitions.length === 0) return outcome
+    noteAnswer(tap, { ...asked, broker: String(channel.peer()?.nodeId) }, answer.value)
+    if (random.chance(faultChance / 2))
+      throw new TransportFault('disconnected', 'the answer is lost')
+    return outcome
+  })
+}
+
+interface AskedShare {
+  readonly request: ShareFetchRequest
+  readonly askedAtMs: number
+}
+
+function noteWords(
+  { member, record, nameOf }: QueueTap,
+  { request, askedAtMs }: AskedShare,
+): boolean {
+  if (request.isLeaving === true) record({ type: 'leaves', member, askedAtMs })
+  for (const { topicId, partition, acknowledgements } of request.partitions)
+    for (const { type: word, deliveryCount, ...range } of acknowledgements)
+      for (const at of offsetsIn(range)) {
+        const place = `${nameOf(topicId, partition)}@${at}`
+        record({ type: 'said', member, place, askedAtMs, word, deliveryCount })
+      }
+  return request.partitions.some(({ acknowledgements }) => acknowledgements.length > 0)
+}
+
+function noteAnswer(
+  { member, clock, record, nameOf }: QueueTap,
+  { request, ...asked }: AskedShare & { readonly broker: string },
+  answer: ShareFetchResponse,
+): void {
+  const lock = request.worker && { lockMs: answer.lockMs }
+  for (const { topicId, partition, acknowledgeError, lost, acquired } of answer.partitions) {
+    const about = (at: number) => {
+      return { member, ...asked, atMs: clock.nowMs(), place: `${nameOf(topicId, partition)}@${at}` }
+    }
+    const entry = request.partitions.find(
+      (one) => one.topicId === topicId && one.partition === partition,
+    )
+    const words = acknowledgeError === undefined ? (entry?.acknowledgements ?? []) : []
+    const late = new Set(lost.flatMap(offsetsIn))
+    for (const { type: word, deliveryCount, ...range } of words)
+      for (const at of offsetsIn(range).filter((one) => !late.has(one)))
+        record({ type: 'taken', ...about(at), word, deliveryCount })
+    for (const { deliveryCount, ...range } of acquired)
+      for (const at of offsetsIn(range))
+        record({ type: 'delivered', ...about(at), deliveryCount, ...lock })
+  }
+}
+
+/** Each offset of a range. */
+export function offsetsIn({ first, last }: OffsetRange): readonly number[] {
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index)
+}

@@ -1,0 +1,185 @@
+/**
+ * A share group that works on the first topic of the workload while everything else happens. Each place in the group has
+ * one member after the other. When the faults are over the last ones stay, until the cluster says that all is done.
+ */
+import { textOf } from '../../base/bytes.ts'
+import { type Random } from '../../base/random.ts'
+import { ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Violation } from '../checker/history.ts'
+import { QueueRules } from '../checker/queue-rules.ts'
+import { type Guests } from '../cluster/guests.ts'
+import { holdUp } from '../cluster/hold-up.ts'
+import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { QueueMember, type QueuePlace } from './queue-member.ts'
+
+/** The group of one seed. */
+export interface QueuePlan extends Pick<QueuePlace, 'isPlain' | 'lockMs' | 'faultChance'> {
+  readonly memberCount: number
+  /** How long a member stays at most, in ms. */
+  readonly stayMsMax: number
+}
+
+const [group, topic, deadLetter] = ['workers', 'topic-0', 'dead']
+const endings = ['leave', 'kill', 'stall', 'cut'] as const
+
+export class QueueWork implements Guests {
+  readonly topics = [{ name: deadLetter, partitionCount: 1 }]
+  readonly #world: WorkloadPlace
+  readonly #plan: QueuePlan
+  readonly #place: QueuePlace
+  readonly #rules = new QueueRules()
+  readonly #counts: Record<string, number> = {}
+  readonly #last: QueueMember[] = []
+  readonly #running: Promise<void>[] = []
+  /** By partition, the offset before which the cluster said last that all is done. */
+  #doneTo: ReadonlyMap<number, number> = new Map()
+  #phase: 'working' | 'finishing' | 'closed' = 'working'
+  #failure: { readonly cause: unknown } | undefined
+
+  constructor(world: WorkloadPlace, plan: QueuePlan) {
+    this.#world = world
+    this.#plan = plan
+    this.#place = {
+      ...plan,
+      cluster: world.cluster,
+      group,
+      topic,
+      deadLetter,
+      nameOf: (_topicId, partition) => `${topic}-${partition}`,
+      record: (event) => {
+        if (event.type === 'delivered')
+          this.#count(event.deliveryCount === 1 ? 'first deliveries' : 'redeliveries')
+        if (event.type === 'taken') this.#count(`${event.word}s`)
+        this.#rules.observe(event)
+      },
+    }
+  }
+
+  start(): void {
+    const random = this.#world.cluster.scheduler.random.fork('queue')
+    for (let place = 0; place < this.#plan.memberCount; place++)
+      this.#spawn(this.#fill(place, random.fork(`place-${place}`)))
+  }
+
+  finish(): void {
+    this.#phase = 'finishing'
+    this.#spawn(this.#watch())
+  }
+
+  missing(): string | undefined {
+    if (this.#failure !== undefined) throw this.#failure.cause
+    if (this.#last.length < this.#plan.memberCount) return `members of ${group} still come and go`
+    if (this.#rules.broken() !== undefined) return undefined
+    for (const [partition, end] of this.#ends().entries()) {
+      const doneTo = this.#doneTo.get(partition) ?? 0
+      if (doneTo < end) return `${group} is at ${doneTo} of ${end} in ${topic}-${partition}`
+    }
+    return undefined
+  }
+
+  async close(): Promise<readonly Violation[]> {
+    this.#phase = 'closed'
+    await Promise.all(this.#running)
+    await Promise.all(this.#last.map(async (member) => member.leave()))
+    const places = this.#ends().flatMap((end, partition) =>
+      Array.from({ length: end }, (_, at) => `${topic}-${partition}@${at}`),
+    )
+    return this.#rules.finish(places, await this.#letters())
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    return this.#counts
+  }
+
+  /** One place in the group. */
+  async #fill(place: number, random: Random): Promise<void> {
+    const { clock } = this.#world.cluster
+    for (let life = 0; ; life++) {
+      await sleep(clock, random.next() * 500)
+      const name = `${group}/${place}.${life}`
+      const member = new QueueMember(this.#place, { name, random: random.fork(`life-${life}`) })
+      member.run().catch((cause: unknown) => {
+        this.#failure ??= { cause }
+      })
+      while (await this.#stays(member, random));
+      if (member.machine.process() === undefined) continue
+      this.#last.push(member)
+      return
+    }
+  }
+
+  /** The member lives for a while; false when it is gone, or stays for good. */
+  async #stays(member: QueueMember, random: Random): Promise<boolean> {
+    const { cluster } = this.#world
+    await sleep(cluster.clock, random.next() * this.#plan.stayMsMax)
+    if (this.#phase !== 'working') return false
+    const ending = endings[random.below(endings.length)] ?? 'leave'
+    this.#count(`worker ${ending}`)
+    if (ending === 'leave') await member.leave()
+    else if (ending === 'kill') member.machine.kill()
+    else
+      await holdUp(cluster, member.machine, {
+        how: ending,
+        ms: random.next() * 2 * this.#plan.lockMs,
+      })
+    return member.machine.process() !== undefined
+  }
+
+  /** Asks again and again how far the group is: a member may be killed before it hears that it is done. */
+  async #watch(): Promise<void> {
+    const client = this.#newClient()
+    while (this.#phase === 'finishing') {
+      await sleep(this.#world.cluster.clock, 300)
+      try {
+        const { partitions } = await client.admin.groups.describe(group, { timeoutMs: 3000 })
+        this.#doneTo = new Map(partitions.map((one) => [one.partition, one.committed ?? 0]))
+      } catch (cause) {
+        if (!(cause instanceof SluiceError)) throw cause
+      }
+    }
+    await client.close()
+  }
+
+  /** The records that have dead letters. */
+  async #letters(): Promise<ReadonlySet<string>> {
+    const client = this.#newClient()
+    const places = new Set<string>()
+    const all = { from: 'earliest', until: 'end' } as const
+    for await (const { headers } of client.consumer().subscribe(deadLetter, all)) {
+      const [partition, at] = ['partition', 'offset'].map((fact) => {
+        const header = headers.find(({ name }) => name === `dead-letter-${fact}`)
+        return textOf(header?.value ?? new Uint8Array())
+      })
+      places.add(`${topic}-${partition ?? ''}@${at ?? ''}`)
+    }
+    await client.close()
+    this.#counts['dead letters'] = places.size
+    return places
+  }
+
+  #newClient(): ClusterClient {
+    const { cluster } = this.#world
+    const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    return new ClusterClient(cluster.clientPorts(), { bootstrap })
+  }
+
+  /** The ends of the partitions that the topic began with. */
+  #ends(): readonly number[] {
+    const { shape, watch } = this.#world
+    const length = shape.partitionCounts[0] ?? 0
+    return Array.from({ length }, (_, partition) => watch.highWatermarkOf(topic, partition))
+  }
+
+  #spawn(work: Promise<void>): void {
+    const guarded = work.catch((cause: unknown) => {
+      this.#failure ??= { cause }
+    })
+    this.#running.push(guarded)
+  }
+
+  #count(name: string): void {
+    this.#counts[name] = (this.#counts[name] ?? 0) + 1
+  }
+}

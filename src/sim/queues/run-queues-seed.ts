@@ -1,0 +1,48 @@
+/**
+ * One seed of a share group: the cluster scenario, and workers that come and go. Leaders of its partitions and of its
+ * state fail over; in the end each record was handled or has a dead letter.
+ */
+import { type Random } from '../../base/random.ts'
+import { type ClusterShape, keepingShape } from '../cluster/cluster-shape.ts'
+import { clusterScenario } from '../cluster/run-cluster-seed.ts'
+import { type QueuePlan, QueueWork } from './queue-work.ts'
+
+interface QueuesShape extends ClusterShape {
+  readonly queue: QueuePlan
+}
+
+/** The queues scenario. */
+export const runQueuesSeed = clusterScenario({
+  name: 'queues',
+  shapeOf: queuesShape,
+  guests: (place, shape) => new QueueWork(place, shape.queue),
+})
+
+/** Locks are short, so that they end while a seed runs, and shorter than a leader's wait after a broken connection. */
+function queuesShape(random: Random): QueuesShape {
+  const shape = keepingShape(random)
+  const own = random.fork('queues')
+  const lockMs = 1000 + own.below(2000)
+  return {
+    ...shape,
+    settings: {
+      ...shape.settings,
+      'offsets.topic.num.partitions': '1',
+      'share.coordinator.state.topic.num.partitions': '1',
+      'group.share.session.timeout.ms': String(1000 + own.below(3000)),
+      'group.share.record.lock.duration.ms': String(lockMs),
+      'group.share.partition.max.record.locks': String(own.chance(0.3) ? 10 + own.below(20) : 2000),
+      // Plain members have no dead letters here, so their records must not run out of deliveries.
+      'group.share.delivery.count.limit': '1000',
+    },
+    partitionCounts: [1 + own.below(3)],
+    faultKinds: own.chance(0.5) ? [...shape.faultKinds, 'rolling-restart'] : shape.faultKinds,
+    queue: {
+      isPlain: own.chance(0.3),
+      lockMs,
+      memberCount: 2 + own.below(3),
+      stayMsMax: 1000 + own.below(5000),
+      faultChance: [0, 0.05, 0.2][own.below(3)] ?? 0,
+    },
+  }
+}
