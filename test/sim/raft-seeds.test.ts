@@ -9,3 +9,7 @@ test('120 seeds of the raft core keep every rule of the quorum', async () => {
   expect(verdict.counts['acknowledged']).toBeGreaterThan(2400)
   expect(verdict.counts['crashes']).toBeGreaterThan(120)
 })
+
+test('a snapshot is whole, though the disk had lost the one before it while the node ran', async () => {
+  expect((await runRaftSeed({ seed: 179822370538944 })).violations).toEqual([])
+})

@@ -35,6 +35,8 @@ export interface SimPiece {
 export class RaftSnapshots {
   readonly #disk: RaftDisk
   #state: SimState = emptyState
+  /** The batches that the state is made of. A snapshot comes from memory: it is whole even when the disk has lost the one before. */
+  #applied: SimBatch[] = []
   #hasLostState = false
   #gathered: { readonly snapshot: SnapshotId; readonly batches: readonly SimBatch[] } | undefined
   #loaded: SimSnapshot | undefined
@@ -70,7 +72,7 @@ export class RaftSnapshots {
     const mark = disk.mark()
     const common = mark && { mark }
     const newest = sound.at(-1)
-    this.#state = plan.type === 'lost' || newest === undefined ? emptyState : newest.state
+    this.#beginWith(plan.type === 'lost' ? undefined : newest)
     if (plan.type === 'lost') {
       return { endOffset: offset(0), epochs: [], voterSets: [], ...common }
     }
@@ -92,11 +94,12 @@ export class RaftSnapshots {
   /** Applies what is committed. Where the log starts behind the state, that comes from the leader's snapshot. */
   applyTo(highWatermark: Offset): void {
     const { start, batches } = this.#disk.contents()
-    if (this.#state.offset < start) this.#state = this.#loaded?.state ?? this.#state
+    if (this.#state.offset < start && this.#loaded !== undefined) this.#beginWith(this.#loaded)
     const { offset: from } = this.#state
     for (const batch of batches.slice(batches.findLastIndex((one) => one.baseOffset < from) + 1)) {
       if (batch.endOffset > highWatermark) return
       this.#state = applied(this.#state, batch)
+      this.#applied.push(batch)
     }
   }
 
@@ -106,7 +109,7 @@ export class RaftSnapshots {
     const sound = this.#disk.snapshots().findLast(({ isDamaged }) => !isDamaged)
     const newestEnd = sound?.id.endOffset ?? 0
     if (state.offset <= newestEnd) return undefined
-    const batches = this.#disk.log().filter((batch) => batch.endOffset <= state.offset)
+    const batches = [...this.#applied]
     const last = batches.at(-1)
     if (last === undefined) return undefined
     const id = { endOffset: state.offset, epoch: last.epoch }
@@ -154,6 +157,11 @@ export class RaftSnapshots {
   crash(): void {
     this.#gathered = undefined
     this.#loaded = undefined
-    this.#state = emptyState
+    this.#beginWith(undefined)
+  }
+
+  #beginWith(snapshot: SimSnapshot | undefined): void {
+    this.#state = snapshot?.state ?? emptyState
+    this.#applied = [...(snapshot?.batches ?? [])]
   }
 }
