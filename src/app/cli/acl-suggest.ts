@@ -19,7 +19,7 @@ export async function suggest(
   if (principal !== undefined && !principal.startsWith('User:'))
     throw new CommandError(
       'USAGE',
-      `A principal begins with its type: --principal User:${principal}`,
+      `--principal takes 'User:${principal}', with the type before the name.`,
     )
   const timestampMs = Math.max(0, Math.floor(Date.now() - durationMs(since, '--since')))
   const shell = Shell.of(command)

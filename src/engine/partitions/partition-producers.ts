@@ -83,8 +83,8 @@ export class PartitionProducers {
     return this.#state?.transactions.open() ?? []
   }
 
-  /** Whether the transaction that a producer writes in this epoch has begun here. */
-  hasTransaction(producerId: number, producerEpoch: number): boolean {
+  /** Whether the transaction that a producer writes in this epoch, or without one in any, has begun here. */
+  hasTransaction(producerId: number, producerEpoch?: number): boolean {
     return this.#state?.transactions.isOpen(producerId, producerEpoch) === true
   }
 

@@ -123,9 +123,8 @@ export class TransactionEntrance {
       addsPartitions || isRunning
         ? await this.#enlist({ ...producer, topics: [added], verifyOnly: true }, deadlineAtMs)
         : await this.#enlistTogether(producer, added, deadlineAtMs)
-    if (!outcome.ok) return outcome
-    this.#owners?.set(of.producerId, transactionalId)
-    return undefined
+    if (outcome.ok) this.#owners?.set(of.producerId, transactionalId)
+    return outcome.ok ? undefined : outcome
   }
 
   #isOwner(transactionalId: string, id: number): boolean {

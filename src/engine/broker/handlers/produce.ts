@@ -22,6 +22,7 @@ import {
   type ProduceResponse,
 } from '../../../core/api/produce.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
+import { isTransactional } from '../../../core/record/batch-header.ts'
 import { validateClaim } from '../../../core/record/validate.ts'
 import { claimOf } from '../../../core/replica/producer-state.ts'
 import { stampAppendTime } from '../../../core/replica/append-time.ts'
@@ -234,6 +235,11 @@ function judgeProducer(
   if (claim === undefined) {
     const message = `${nameOf(hosted)}: the batches of a producer do not follow on each other`
     return refusal('INVALID_RECORD', message)
+  }
+  // Such records need no transactional id, and would use up the numbers of the transaction's own.
+  if (!isTransactional(records, 0) && hosted.producers.hasTransaction(claim.producerId)) {
+    const message = `${nameOf(hosted)}: producer ${claim.producerId} has an open transaction, and these records are outside of it`
+    return refusal('INVALID_TXN_STATE', message)
   }
   const verdict = hosted.producers.check(claim)
   if (verdict.type === 'accept') return 'new'

@@ -54,6 +54,12 @@ test('records come into a running transaction only with its transactional id', a
     expect(await stage.produce(1, topicId, { bytes: batchOf(producer, 1) })).toMatchObject({
       error: { code: 'INVALID_REQUEST' },
     })
+    const next = { ...producer, epoch: producer.epoch + 1 }
+    for (const bytes of [batchOf(producer, 1, false), batchOf(next, 0, false)])
+      expect(await stage.produce(1, topicId, { bytes })).toHaveProperty(
+        'error.code',
+        'INVALID_TXN_STATE',
+      )
   })
 })
 
