@@ -2,7 +2,7 @@
  * `npm run sim`: seeds of the simulator. The last line is the verdict; the exit status is 1 when a
  * rule was broken, and then the seed and the command that replays it stand above.
  *
- *   npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|transactions|streams|later|tiered]
+ *   npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|transactions|streams|later|tiered|mirror]
  *   npm run sim -- --seed 17 --scenario cluster
  *   npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
  *   npm run sim -- --mutants [--scenario transactions] [--name "a marker"]

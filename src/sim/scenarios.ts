@@ -11,6 +11,7 @@ export const scenarios = {
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,
   tiered: async () => (await import('./tiered/run-tiered-seed.ts')).runTieredSeed,
+  mirror: async () => (await import('./mirror/run-mirror-seed.ts')).runMirrorSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
   later: async () => (await import('./later/run-later-seed.ts')).runLaterSeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>

@@ -84,6 +84,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'move partitions to other brokers',
     load: async () => import('./reassign.ts'),
   },
+  mirror: {
+    summary: 'topics of a Kafka cluster continue here',
+    load: async () => import('./mirror.ts'),
+  },
   logdirs: {
     summary: 'log directories of brokers, moves between them',
     load: async () => import('./logdirs.ts'),

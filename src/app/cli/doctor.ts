@@ -8,6 +8,7 @@ import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { tell } from './findings.ts'
 import { Shell } from './shell.ts'
+import type { SourceOptions } from './source-options.ts'
 import { clientTls } from './tls.ts'
 
 /** How long one address may take to answer. */
@@ -20,6 +21,7 @@ Examples:
   sluice doctor                                      the whole cluster
   sluice doctor --no-loss orders --group billing     what could lose records, line by line
   sluice doctor connect kafka.example.com:7092       from where the client runs
+  sluice doctor migrate --from kafka:9092            before sluice mirror start
   sluice doctor connect localhost:9092 --json`
 
 export function addCommand(program: Command): void {
@@ -34,6 +36,14 @@ export function addCommand(program: Command): void {
     .command('connect [address]')
     .description('why clients here cannot reach a cluster of Sluice or Kafka; default: --bootstrap')
     .action(connect)
+  doctor
+    .command('migrate')
+    .description('what of a Kafka cluster would not work here, or would not come along')
+    .option('--from <host:port,…>', 'its brokers')
+    .option('--from-config <file>', 'how it is reached: the properties of one of its clients')
+    .option('--topics <pattern>', 'the topics that are to be copied', '.*')
+    .option('--except <pattern>', 'those of them to leave out')
+    .action(migrate)
 }
 
 async function diagnose(
@@ -97,4 +107,24 @@ async function connect(address: string | undefined, _: object, command: Command)
     parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, ask })),
   )
   tell(shell, checked.flat())
+}
+
+async function migrate(
+  options: SourceOptions & { readonly topics: string; readonly except?: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const { sourceAccessOf } = await import('./source-options.ts')
+  const { parseChoice } = await import('../../core/mirror/names.ts')
+  const { checkMigrate } = await import('../doctor/check-migrate.ts')
+  const { gatherSource, gatherTarget } = await import('../doctor/gather-migrate.ts')
+  const chosen = parseChoice({ ...options, groups: '.*' })
+  if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
+  const source = await gatherSource(sourceAccessOf(options), chosen)
+  if (source instanceof Error)
+    throw new CommandError('FAILED', `The source cannot be asked: ${source.message}.`)
+  tell(
+    shell,
+    checkMigrate(source, await withClient(shell, async ({ admin }) => gatherTarget(admin))),
+  )
 }

@@ -58,6 +58,12 @@ export {
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from '../../engine/client/group/run-options.ts'
+export {
+  type MirrorAdmin,
+  type MirrorChoice,
+  type NewMirror,
+  type PromoteOptions,
+} from '../../engine/client/mirror-admin.ts'
 export { type Producer } from '../../engine/client/producer.ts'
 export { type Queue } from '../../engine/client/queue/queue.ts'
 export {

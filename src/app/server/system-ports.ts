@@ -4,6 +4,7 @@ import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { nodeCallerLogin } from '../../edge/grpc/login/node-caller.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
+import { kafkaLines } from '../../edge/kafka/lines.ts'
 import { levelStores } from '../../edge/leveldb/level-stores.ts'
 import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
@@ -74,6 +75,7 @@ export function systemPorts(
       },
     },
     compressor,
+    kafka: kafkaLines(clock),
     passwords: systemPasswords,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),

@@ -6,7 +6,10 @@
 import { settings } from '../../core/config/settings.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
+import { kafkaLines } from '../../edge/kafka/lines.ts'
+import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
+import { type KafkaLines } from '../../engine/ports/kafka-lines.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Listener, type ListenOptions } from '../../engine/ports/transport.ts'
 import { type ClusterNode } from '../../sim/sim-cluster.ts'
@@ -52,6 +55,8 @@ export class RealPorts {
     }
     return {
       ...ports,
+      kafka: linesOf(process, ports),
+      passwords: systemPasswords,
       listeners: {
         listen: async (options) =>
           options.endpoint.listener === publicListener
@@ -64,5 +69,22 @@ export class RealPorts {
   /** Resolves when the ports of dead brokers are free again. */
   async closed(): Promise<void> {
     await this.#closing
+  }
+}
+
+/** Connections to the source of a mirror, which end with the broker. */
+function linesOf(process: SimProcess, { clock }: Ports): KafkaLines {
+  const lines = kafkaLines(clock)
+  return {
+    ...lines,
+    open: (target) => {
+      const line = lines.open(target)
+      if (process.isAlive)
+        process.whenKilled(() => {
+          line.close()
+        })
+      else line.close()
+      return line
+    },
   }
 }

@@ -121,6 +121,12 @@ const deeds: { readonly [A in ApiName]?: DeedsOf<A> } = {
         `user ${name}: ${mechanism} ${credential === undefined ? 'removed' : 'set'}`,
       ),
     ),
+  'start-mirror': ({ settings: { from, topics } }) => [
+    onCluster('alter', `mirror of ${topics} at ${from}`),
+  ],
+  'alter-mirror': ({ sourceId, action, topics }) => [
+    onCluster('alter', `mirror of ${sourceId}: ${[action, ...topics].join(' ')}`),
+  ],
   'add-voter': ({ nodeId }) => [onCluster('alter', `voter ${nodeId} added`)],
   'remove-voter': ({ nodeId }) => [onCluster('alter', `voter ${nodeId} removed`)],
 }

@@ -30,6 +30,14 @@ import { commitOffsets, deleteOffsets, fetchOffsets } from './group-offsets.ts'
 import { listOffsets } from './list-offsets.ts'
 import { alterReplicaLogDirs, describeLogDirs } from './log-directories.ts'
 import { metadata } from './metadata.ts'
+import {
+  alterMirror,
+  describeMirrors,
+  noteCopies,
+  reportMirror,
+  startMirror,
+  syncMirror,
+} from './mirrors.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { produce } from './produce.ts'
 import { allocateProducerIds, initProducerId } from './producer-ids.ts'
@@ -138,6 +146,12 @@ export const apis = {
   'delete-acls': deleteAcls,
   'describe-users': describeUsers,
   'alter-users': alterUsers,
+  'start-mirror': startMirror,
+  'alter-mirror': alterMirror,
+  'describe-mirrors': describeMirrors,
+  'report-mirror': reportMirror,
+  'sync-mirror': syncMirror,
+  'note-copies': noteCopies,
   'register-broker': registerBroker,
   'broker-heartbeat': brokerHeartbeat,
   'alter-partition': alterPartition,

@@ -31,6 +31,7 @@ export type ServiceName =
   | 'Scheduled'
   | 'Replication'
   | 'Cluster'
+  | 'Mirrors'
   | 'Quorum'
   | 'Controller'
 
@@ -192,6 +193,13 @@ const operations = {
     viaBrokers: true,
     isRepeatable: true,
   },
+
+  'start-mirror': { service: 'Mirrors', answeredBy: 'any-broker', isRepeatable: true },
+  'alter-mirror': { service: 'Mirrors', answeredBy: 'active-controller', viaBrokers: true },
+  'describe-mirrors': { service: 'Mirrors', answeredBy: 'any-broker', isRead: true },
+  'report-mirror': { service: 'Mirrors', answeredBy: 'any-broker', isRead: true },
+  'sync-mirror': { service: 'Mirrors', answeredBy: 'active-controller' },
+  'note-copies': { service: 'Mirrors', answeredBy: 'active-controller' },
 
   vote: { service: 'Quorum', answeredBy: 'voter' },
   'begin-quorum-epoch': { service: 'Quorum', answeredBy: 'voter' },

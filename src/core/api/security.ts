@@ -23,7 +23,7 @@ import {
 } from '../security/acl.ts'
 import { scramMechanisms } from '../security/scram.ts'
 
-const acl = shape({
+export const acl = shape({
   resourceType: word(resourceTypes),
   patternType: word(patternTypes),
   name: text,

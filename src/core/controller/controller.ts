@@ -21,6 +21,8 @@ import { decideElectLeaders, decideRebalance } from './election/rebalance.ts'
 import { decideBootstrap } from './feature/bootstrap.ts'
 import { decideUpdateFeatures } from './feature/update.ts'
 import { decideAllocateProducerIds } from './producer-ids/allocate.ts'
+import { decideAlterMirror, decideNoteCopies } from './mirrors/alter.ts'
+import { decideSyncMirror } from './mirrors/sync.ts'
 import { decideAlterReassignments, decideListReassignments } from './moves/reassign.ts'
 import { decideAlterPartition } from './replication/alter-partition.ts'
 import { decideCreateAcls, decideDeleteAcls, decideDescribeAcls } from './security/acls.ts'
@@ -61,6 +63,9 @@ const deciders: Deciders = {
   'delete-acls': decideDeleteAcls,
   'describe-users': decideDescribeUsers,
   'alter-users': decideAlterUsers,
+  'alter-mirror': decideAlterMirror,
+  'sync-mirror': decideSyncMirror,
+  'note-copies': decideNoteCopies,
   'allocate-producer-ids': decideAllocateProducerIds,
 }
 

@@ -17,6 +17,14 @@ const part =
  * password="secret";`. Undefined when it is malformed, or names no user with a password.
  */
 export function readNodeLogin(text: string): NodeLogin | undefined {
+  const options = readLoginOptions(text)
+  const username = options?.get('username')
+  const password = options?.get('password')
+  return username === undefined || password === undefined ? undefined : { username, password }
+}
+
+/** All `name=value` of such a text; undefined when it is malformed. */
+export function readLoginOptions(text: string): ReadonlyMap<string, string> | undefined {
   const options = new Map<string, string>()
   let end = 0
   for (;;) {
@@ -27,10 +35,7 @@ export function readNodeLogin(text: string): NodeLogin | undefined {
     const [, name, double, single, plain = ''] = found
     if (name !== undefined) options.set(name, unescape(double ?? single) ?? plain)
   }
-  if (!/^\s*;?\s*$/.test(text.slice(end))) return undefined
-  const username = options.get('username')
-  const password = options.get('password')
-  return username === undefined || password === undefined ? undefined : { username, password }
+  return /^\s*;?\s*$/.test(text.slice(end)) ? options : undefined
 }
 
 const escapes: Readonly<Record<string, string>> = {

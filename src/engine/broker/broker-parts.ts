@@ -4,6 +4,7 @@ import { dynamicSetting, type ConfigViewer } from '../../core/config/effective-c
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { refuseCopy } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
 import { LogMoves } from '../partitions/log-moves.ts'
@@ -244,6 +245,7 @@ function makeLeading({ settings }: OpenBroker, ground: Ground): Leading {
     upkeep,
     standing,
     localId: identity.nodeId,
+    readOnly: ({ topicId }) => refuseCopy(ground.metadata.current(), topicId),
   })
   const sessions = new ReplicaSessions({
     clock,

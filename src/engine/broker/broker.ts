@@ -20,6 +20,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { Coordinator } from '../term/coordinator.ts'
 import { type MachinePlan } from '../term/seat.ts'
 import { BrokerLifecycle, type RegistrationRefused } from './broker-lifecycle.ts'
+import { brokerMirrors } from './broker-mirrors.ts'
 import { makeParts, type BrokerParts, type OpenBroker } from './broker-parts.ts'
 import { watchFollowers } from './follower-evidence.ts'
 import { groupProgress, type GroupPosition } from './group-progress.ts'
@@ -100,7 +101,7 @@ export class Broker {
       keeper: new ShareKeeper(parts, coordinate(parts, shareStatePlan)),
       leader: new ShareLeader(parts),
     }
-    this.#parts = { ...parts, shares, groups, transactions }
+    this.#parts = { ...parts, shares, mirrors: brokerMirrors(parts), groups, transactions }
     parts.peerLinks.answerHere(async (...call) => this.handle(...call))
     const { replicas, standing, lifeLink, controllerMoved } = this.#parts
     this.#life = new BrokerLifecycle({
@@ -132,6 +133,7 @@ export class Broker {
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
     background.spawn('share-states', async (signal) => this.#parts.shares.keeper.run(signal))
+    background.spawn('mirrors', async (signal) => this.#parts.mirrors.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
     this.#parts.tiers?.start(tierChores(groups, this.#parts.adminLink))
     if (!this.#options.settings['controller.crash.evidence.enable']) return

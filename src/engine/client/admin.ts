@@ -37,6 +37,7 @@ import { askDeletions, type Deletion } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminParts } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
+import { MirrorAdmin } from './mirror-admin.ts'
 import { refuseForeign } from './option-names.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from './records.ts'
@@ -67,6 +68,8 @@ export class Admin {
   readonly groups: GroupAdmin
   /** Moves of partitions to other brokers. */
   readonly reassignments: ReassignmentAdmin
+  /** Topics of other clusters that continue here. */
+  readonly mirrors: MirrorAdmin
   /** Access control lists. */
   readonly acls: AclAdmin
   /** Users that can log in. */
@@ -84,6 +87,7 @@ export class Admin {
     this.#cluster = cluster
     this.#timeoutMs = timeoutMs
     this.reassignments = new ReassignmentAdmin(cluster, timeoutMs)
+    this.mirrors = new MirrorAdmin(cluster, timeoutMs)
     this.acls = new AclAdmin(cluster, timeoutMs)
     this.users = new UserAdmin(cluster, timeoutMs)
     this.quotas = new QuotaAdmin(cluster, timeoutMs)

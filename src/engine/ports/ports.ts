@@ -5,6 +5,7 @@ import { type Clock } from './clock.ts'
 import { type Compressor } from './compressor.ts'
 import { type Entropy } from './entropy.ts'
 import { type FileStore } from './file-store.ts'
+import { type KafkaLines } from './kafka-lines.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
 import { type Passwords } from './passwords.ts'
@@ -22,6 +23,8 @@ export interface Ports {
   readonly listeners: Listeners
   readonly compressor: Compressor
   readonly telemetry: Telemetry
+  /** Absent: no mirror reaches its source. */
+  readonly kafka?: KafkaLines
   /** Absent: everything runs in one thread. */
   readonly threads?: Threads
   /** Absent: nobody can log in. */

@@ -1,6 +1,7 @@
 /** Writes a metadata image as text that is equal for equal images, whatever their history. */
 import { type PersistentMap } from '../../base/persistent-map.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { mirrorRecords } from '../../core/metadata/image/mirrors.ts'
 
 /** Most entries of an image are those of the image before it. */
 const texts = new WeakMap<object, string>()
@@ -16,6 +17,7 @@ export function imageText(image: MetadataImage): string {
     sorted(image.quotas),
     sorted(image.features),
     image.nextProducerId,
+    ordered([...mirrorRecords(image.mirrors)]),
     sorted(image.acls),
     sorted(image.users),
   ])

@@ -160,7 +160,8 @@ function logsOf(
   })
 }
 
-async function contentOf(log: PartitionLog, upTo: number): Promise<Uint8Array> {
+/** The batches of a log from its start up to an offset. */
+export async function contentOf(log: PartitionLog, upTo: number): Promise<Uint8Array> {
   const slices: Uint8Array[] = []
   let from = log.startOffset()
   while (from < upTo) {

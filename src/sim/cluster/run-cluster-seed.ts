@@ -114,8 +114,9 @@ function prepare<S extends ClusterShape>(
   const count = (name: string): void => {
     counts.set(name, (counts.get(name) ?? 0) + 1)
   }
-  const cluster = new SimCluster(scheduler, shape, {
+  const cluster: SimCluster = new SimCluster(scheduler, shape, {
     violate,
+    portsOf: (_, process, ports) => present?.portsOf?.(process, ports) ?? ports,
     onAnswer: (served) => {
       watch.answered(served)
     },
@@ -129,7 +130,8 @@ function prepare<S extends ClusterShape>(
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
   const place = { cluster, shape, watch, history, count }
-  return { ...place, faults, counts, guests: guests?.(place, shape) }
+  const present = guests?.(place, shape)
+  return { ...place, faults, counts, guests: present }
 }
 
 async function live(run: ClusterRun): Promise<readonly Violation[]> {

@@ -4,6 +4,7 @@ import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
 import { laterMutants } from './later.ts'
 import { logLifeMutants } from './log-life.ts'
+import { mirrorMutants } from './mirror.ts'
 import { type Mutant } from './mutant.ts'
 import { queueMutants } from './queues.ts'
 import { raftMutants } from './raft.ts'
@@ -25,7 +26,7 @@ export const kinds: readonly (readonly Mutant[])[] = [
   controllerMutants,
   [...replicaMutants, ...serviceMutants],
   logLifeMutants,
-  idempotenceMutants,
+  [...idempotenceMutants, ...mirrorMutants],
   termMutants,
   groupMutants,
   queueMutants,

@@ -82,6 +82,13 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-users': describesCluster,
   'alter-users': altersCluster,
 
+  'start-mirror': altersCluster,
+  'alter-mirror': altersCluster,
+  'describe-mirrors': describesCluster,
+  'report-mirror': isNode,
+  'sync-mirror': isNode,
+  'note-copies': isNode,
+
   vote: isNode,
   'begin-quorum-epoch': isNode,
   'end-quorum-epoch': isNode,

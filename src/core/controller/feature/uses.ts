@@ -29,6 +29,13 @@ const uses: readonly Use[] = [
       'A machine has several brokers, which older nodes do not know: decommission all but its first one first.',
   },
   {
+    // Older replicas of a promoted topic would not forget the source's producers.
+    level: extensionsLevel,
+    isIn: ({ mirrors }) => mirrors.sources.size > 0,
+    message:
+      'There is a mirror, which older nodes do not know: delete its topics, promoted ones too, and stop it first.',
+  },
+  {
     level: movesLevel,
     isIn: (image) => partitionsWhere(image, isMoving).length > 0,
     message: 'Partitions are moving, which older nodes do not know: wait or cancel it first.',

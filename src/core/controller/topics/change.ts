@@ -10,6 +10,7 @@ import { isInternalTopic } from '../../api/internal-topics.ts'
 import { type TopicImage } from '../../metadata/image/image.ts'
 import { targetReplicas } from '../../metadata/image/move.ts'
 import { deletedTopicRecords } from '../config/remote.ts'
+import { refuseCopy } from '../../metadata/image/read-only.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
@@ -61,7 +62,10 @@ export function decideCreatePartitions(
           'with more partitions, what it keeps would not be found any more',
         )
       : topicNamed(draft, growth.name)
-    const outcome = 'code' in topic ? topic : grow(draft, topic, { growth, addedCount })
+    const outcome =
+      'code' in topic
+        ? topic
+        : (refuseCopy(view.image, topic.id) ?? growTopic(draft, topic, { growth, addedCount }))
     if (typeof outcome === 'number') {
       addedCount += outcome
       return { name: growth.name }
@@ -82,8 +86,8 @@ function topicNamed(draft: Draft, name: string): TopicImage | Refusal {
   return topic ?? refuse('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
 }
 
-// Returns how many partitions were added.
-function grow(
+/** Returns how many partitions were added. */
+export function growTopic(
   draft: Draft,
   topic: TopicImage,
   { growth, addedCount }: { readonly growth: Growth; readonly addedCount: number },

@@ -7,7 +7,7 @@
  * Invariants, asserted here: a record names only topics and brokers that exist; partitions of a topic are
  * dense; the leader is in the ISR; ISR and ELR are disjoint and among the replicas.
  */
-import { assert, present, unreachable } from '../../../base/assert.ts'
+import { assert, present } from '../../../base/assert.ts'
 import {
   brokerEpoch,
   epoch as epochOf,
@@ -23,6 +23,7 @@ import {
   type MetadataImage,
   type PartitionRegistration,
 } from '../image/image.ts'
+import { applyMirrorRecord, withoutTopic } from '../image/mirrors.ts'
 import {
   type BrokerRegistrationChangeRecord,
   type RegisterBrokerRecord,
@@ -142,7 +143,7 @@ class Draft {
         this.#restorePartition(record)
         return
       default:
-        unreachable(record)
+        this.#image = { ...this.#image, mirrors: applyMirrorRecord(this.#image.mirrors, record) }
     }
   }
 
@@ -217,6 +218,7 @@ class Draft {
       topics: this.#image.topics.delete(id),
       topicIds: this.#image.topicIds.delete(topic.name),
       configs: this.#image.configs.delete(resource),
+      mirrors: withoutTopic(this.#image.mirrors, id),
     }
     this.#partitions.delete(id)
     this.#topicIdsRemoved.add(id)

@@ -2,6 +2,7 @@
 import { PersistentMap } from '../../../base/persistent-map.ts'
 import { epoch, offset } from '../../../base/id.ts'
 import { type MetadataImage } from './image.ts'
+import { noMirrors } from './mirrors.ts'
 
 export const emptyImage: MetadataImage = {
   offset: offset(0),
@@ -13,6 +14,7 @@ export const emptyImage: MetadataImage = {
   quotas: PersistentMap.empty(),
   features: PersistentMap.empty(),
   nextProducerId: 0,
+  mirrors: noMirrors,
   acls: PersistentMap.empty(),
   users: PersistentMap.empty(),
 }

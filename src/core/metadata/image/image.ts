@@ -17,6 +17,7 @@ import {
   type PartitionIndex,
   type TopicId,
 } from '../../../base/id.ts'
+import { type MirrorsImage } from './mirrors.ts'
 
 /** The address of one listener of a broker (the shape of `core/api/endpoint.ts`). */
 export interface ListenerEndpoint {
@@ -119,6 +120,7 @@ export interface MetadataImage {
   readonly features: PersistentMap<string, number>
   /** Producer ids below it are given away. */
   readonly nextProducerId: number
+  readonly mirrors: MirrorsImage
   /** Keyed by `aclKey`. */
   readonly acls: PersistentMap<string, Acl>
   /** Users who can log in, by name. */

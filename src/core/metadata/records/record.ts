@@ -7,6 +7,7 @@ import {
   unregisterBroker,
 } from './broker.ts'
 import { config, featureLevelChange, noOp } from './config.ts'
+import { mirrorRecordTypes } from './mirror.ts'
 import { newPartition, partitionChange } from './partition.ts'
 import { producerIds } from './producer-ids.ts'
 import {
@@ -34,6 +35,7 @@ export const recordTypes = [
   removeAccessControlEntry,
   userScramCredential,
   removeUserScramCredential,
+  ...mirrorRecordTypes,
   noOp,
   brokerState,
   partitionState,

@@ -4,6 +4,7 @@
  */
 import { brokerEpoch, nodeId, partitionIndex } from '../../../base/id.ts'
 import { type BrokerRegistration, type MetadataImage, type TopicImage } from '../image/image.ts'
+import { mirrorRecords } from '../image/mirrors.ts'
 import { scramMechanisms } from '../../security/scram.ts'
 import { type MetadataRecord } from '../records/record.ts'
 
@@ -22,6 +23,7 @@ const parts: { readonly [K in Written]: (image: MetadataImage) => Iterable<Metad
   },
   configs: ({ configs }) => configRecords(configs),
   quotas: ({ quotas }) => configRecords(quotas),
+  mirrors: ({ mirrors }) => mirrorRecords(mirrors),
   *acls({ acls }) {
     for (const acl of acls.values()) yield { type: 'access-control-entry', ...acl }
   },

@@ -93,6 +93,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-features': describeFeatures,
   'describe-log-dirs': describeLogDirs,
   'alter-replica-log-dirs': alterReplicaLogDirs,
+  'start-mirror': async ({ mirrors }, { settings }, context) => mirrors.start(settings, context),
+  'describe-mirrors': async ({ mirrors }, { findsTorn }, context) =>
+    mirrors.describe(findsTorn, context),
+  'report-mirror': async ({ mirrors }, request, context) => mirrors.report(request, context),
   explain,
   // Only callers without limits get here: the guard answers all others.
   'check-rights': (_, { rights }) => ({ ok: true, value: { results: rights.map(() => ({})) } }),

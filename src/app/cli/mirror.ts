@@ -1,0 +1,191 @@
+/** `sluice mirror …`: topics of a Kafka cluster, or of another Sluice, continue here at the same offsets. */
+import { type Command } from 'commander'
+import { type MirrorChoice } from '../../engine/client/mirror-admin.ts'
+import { confirm } from './confirm.ts'
+import { withClient } from './connect.ts'
+import { CommandError, exitStatus } from './failure.ts'
+import { promotionLines, remarksOn, statusTable } from './mirror-report.ts'
+import { throttleRate } from './move-throttle.ts'
+import { durationMs, Shell } from './shell.ts'
+import {
+  fromConfigOption,
+  fromOption,
+  sourceAccessOf,
+  type SourceOptions,
+} from './source-options.ts'
+
+const help = `
+A copy is read-only until it is promoted. Patterns match whole names, and may have commas between them.
+
+Examples:
+  sluice doctor migrate --from kafka:9092                 what would not work here
+  sluice mirror start --from kafka:9092 --topics 'orders.*'
+  sluice mirror start --from kafka:9093 --from-config client.properties --topics '.*' --throttle 50MB
+  sluice mirror status
+  sluice mirror promote                                   after the source's writers and readers have stopped
+  sluice mirror promote --now --topics orders             the source is gone`
+
+const whichOption = ['--from <host:port>', 'which mirror, if there are several'] as const
+
+interface StartOptions extends SourceOptions {
+  readonly topics: string
+  readonly except?: string
+  readonly groups: string
+  readonly acls: boolean
+  readonly throttle?: string
+  readonly syncEvery: string
+}
+
+interface ChoiceOptions {
+  readonly from?: string
+}
+
+export function addCommand(program: Command): void {
+  const mirror = program
+    .command('mirror')
+    .description('Topics of a Kafka cluster continue here, offset by offset.')
+    .addHelpText('after', help)
+  mirror
+    .command('start')
+    .description('begins to copy, goes on after a stop, or replaces the settings')
+    .option(...fromOption)
+    .option(...fromConfigOption)
+    .requiredOption('--topics <pattern>', 'the topics to copy, later ones too')
+    .option('--except <pattern>', 'those of them to leave out')
+    .option('--groups <pattern>', 'the groups whose offsets are copied', '.*')
+    .option('--no-acls', 'copy no access entries')
+    .option(
+      '--throttle <rate>',
+      'bytes a second that all brokers together fetch at most, such as 50MB',
+    )
+    .option(
+      '--sync-every <duration>',
+      'how often topics, groups and access entries are looked at',
+      '5s',
+    )
+    .action(start)
+  mirror
+    .command('status')
+    .description('how far each copy is; status 1 when one has stopped')
+    .option(...whichOption)
+    .option('--partitions', 'a line for each partition')
+    .action(status)
+  mirror
+    .command('promote')
+    .description('waits until nothing is behind, then makes the copies ordinary topics')
+    .option(...whichOption)
+    .option('--topics <pattern>', 'only these; default: all, and the mirror ends')
+    .option('--now', 'wait for nothing: abort what is open, and say what is missing or torn')
+    .action(promote)
+  mirror
+    .command('restart')
+    .description('deletes copies and makes them anew from the source')
+    .option(...whichOption)
+    .requiredOption('--topics <pattern>', 'the copies to delete')
+    .option('--yes', 'do not ask')
+    .action(restart)
+  mirror
+    .command('stop')
+    .description('ends the copying and forgets the login; copies stay read-only')
+    .option(...whichOption)
+    .action(stop)
+}
+
+async function start(options: StartOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { topics, except, groups, acls: copiesAcls, throttle = 'none' } = options
+  const rate = throttleRate(throttle)
+  const mirror = {
+    ...sourceAccessOf(options),
+    topics,
+    groups,
+    copiesAcls,
+    syncMs: Math.round(durationMs(options.syncEvery, '--sync-every')),
+    ...(except !== undefined && { except }),
+    ...(rate !== null && { bytesPerSecondMax: rate }),
+  }
+  const started = await withClient(shell, async ({ admin }) => admin.mirrors.start(mirror))
+  shell.answer(started, `Copying from ${mirror.from}: ${started.topics.join(', ')}.`)
+  for (const problem of started.problems) shell.note(problem)
+  shell.note(
+    'The copies are read-only until they are promoted. This shows how far they are: sluice mirror status',
+  )
+}
+
+async function status(
+  options: ChoiceOptions & { readonly partitions?: true },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const mirrors = await withClient(shell, async ({ admin }) =>
+    options.from === undefined
+      ? admin.mirrors.list()
+      : [await admin.mirrors.describe(choiceOf(options))],
+  )
+  if (mirrors.length === 0) shell.answer(mirrors, 'There is no mirror.')
+  else await shell.answerTable(mirrors, statusTable(mirrors, options.partitions === true))
+  for (const remark of mirrors.flatMap(remarksOn)) shell.note(remark)
+  const partitions = mirrors.flatMap(({ topics }) => topics.flatMap((topic) => topic.partitions))
+  if (partitions.some(({ state }) => state === 'stopped')) process.exitCode = exitStatus.failed
+}
+
+async function promote(
+  options: ChoiceOptions & { readonly topics?: string; readonly now?: true },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  shell.catchInterrupt()
+  const { timeoutMs } = shell.options
+  let last = ''
+  const onWaiting = (reason: string): void => {
+    if (reason !== last) shell.note(`Still waiting: ${reason}`)
+    last = reason
+  }
+  const promoted = await withClient(shell, async ({ admin }) =>
+    admin.mirrors.promote({
+      ...options,
+      onWaiting,
+      signal: shell.signal,
+      ...(timeoutMs !== undefined && { timeoutMs }),
+    }),
+  )
+  const { lines, isWhole } = promotionLines(promoted)
+  shell.answer(promoted, lines.join('\n'))
+  if (!isWhole && options.now !== true) process.exitCode = exitStatus.failed
+}
+
+async function restart(
+  options: ChoiceOptions & { readonly topics: string; readonly yes?: true },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const { topics } = options
+  const isSure =
+    options.yes ??
+    (await confirm(
+      `Delete the copies of ${topics}, with the records that the source no longer has?`,
+    ))
+  if (isSure === undefined)
+    throw new CommandError(
+      'USAGE',
+      'This deletes records that the source may no longer have: add --yes.',
+    )
+  if (!isSure) throw new CommandError('FAILED', 'Nothing was deleted.')
+  const names = await withClient(shell, async ({ admin }) =>
+    admin.mirrors.restart(topics, choiceOf(options)),
+  )
+  shell.answer({ topics: names }, `Deleted, to be copied anew: ${names.join(', ')}.`)
+}
+
+async function stop(options: ChoiceOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  await withClient(shell, async ({ admin }) => admin.mirrors.stop(choiceOf(options)))
+  shell.answer(
+    { isStopped: true },
+    'The mirror is stopped. Its copies stay read-only until they are promoted.',
+  )
+}
+
+function choiceOf({ from }: ChoiceOptions): MirrorChoice {
+  return from === undefined ? {} : { from }
+}

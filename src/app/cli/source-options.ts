@@ -1,0 +1,144 @@
+/**
+ * How a source is reached: `--from`, and `--from-config`, a properties file as Kafka's own clients and tools take it. Its stores are
+ * read here and handed on as texts, so that no broker needs the files. No message repeats a secret.
+ */
+import { readFileSync } from 'node:fs'
+import {
+  type SourceAccess,
+  type SourceLogin,
+  sourceMechanisms,
+  type SourceTls,
+} from '../../core/api/mirrors.ts'
+import { readProperties } from '../../core/config/properties.ts'
+import { readLoginOptions } from '../../core/security/node-login.ts'
+import { systemClock } from '../../edge/system/system-clock.ts'
+import { Certificates, type Store } from '../../edge/tls/certificates.ts'
+import { CertificateProblem } from '../../edge/tls/store.ts'
+import { CommandError } from './failure.ts'
+
+export interface SourceOptions {
+  readonly from?: string
+  readonly fromConfig?: string
+}
+
+export const fromOption = [
+  '--from <host:port,…>',
+  'brokers of the source: Kafka, or another Sluice',
+] as const
+export const fromConfigOption = [
+  '--from-config <file>',
+  'how the source is reached: the properties of one of its clients (security.protocol, sasl.…, ssl.…)',
+] as const
+
+type Properties = Readonly<Record<string, string | undefined>>
+
+const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
+const kafkaPort = 9092
+
+export function sourceAccessOf({ from: given, fromConfig }: SourceOptions): SourceAccess {
+  const properties: Properties = fromConfig === undefined ? {} : readProperties(textIn(fromConfig))
+  const addresses = given ?? properties['bootstrap.servers']
+  if (addresses === undefined) throw usage('Name the source: --from HOST:PORT.')
+  const from = addresses
+    .split(',')
+    .map((one) => one.trim().replace(/^\w+:\/\//, ''))
+    .map((one) => (/:\d+$/.test(one) ? one : `${one}:${kafkaPort}`))
+    .join()
+  const protocol = (properties['security.protocol'] ?? 'PLAINTEXT').trim().toUpperCase()
+  if (!protocols.includes(protocol))
+    throw usage(`security.protocol is one of ${protocols.join(', ')}.`)
+  const isPlain = properties['security.protocol'] === undefined
+  const stray = Object.keys(properties).find((key) => /^(sasl|ssl)\./.test(key))
+  if (isPlain && stray !== undefined)
+    throw usage(
+      `${fromConfig ?? ''} has ${stray}, which counts only with security.protocol: add that.`,
+    )
+  return {
+    from,
+    ...(protocol.startsWith('SASL_') && { login: loginOf(properties) }),
+    ...(protocol.endsWith('SSL') && { tls: tlsOf(properties) }),
+  }
+}
+
+/** Java's clients have the login in `sasl.jaas.config`, librdkafka has keys for it. */
+function loginOf(properties: Properties): SourceLogin {
+  const named = (properties['sasl.mechanism'] ?? properties['sasl.mechanisms'] ?? 'GSSAPI').trim()
+  const mechanism = sourceMechanisms.find((one) => one === named.toUpperCase())
+  if (mechanism === undefined)
+    throw usage(
+      `A mirror cannot log in by ${named}: set sasl.mechanism to one of ${sourceMechanisms.join(', ')}, or use a listener that knows clients by their certificates.`,
+    )
+  const options = readLoginOptions(properties['sasl.jaas.config'] ?? '')
+  if (options === undefined) throw usage('sasl.jaas.config is malformed: look at its quotes.')
+  const first = (option: string, ...keys: readonly string[]): string | undefined =>
+    options.get(option) ??
+    keys.map((key) => properties[`sasl.${key}`]).find((one) => one !== undefined)
+  if (mechanism !== 'OAUTHBEARER') {
+    const [username, password] = [first('username', 'username'), first('password', 'password')]
+    if (username !== undefined && password !== undefined) return { mechanism, username, password }
+    throw usage(`A login by ${mechanism} needs username and password in sasl.jaas.config.`)
+  }
+  const ofClient = (option: string, key: string): string | undefined =>
+    first(option, `oauthbearer.client.credentials.${key}`, `oauthbearer.${key}`)
+  const [username, password] = [
+    ofClient('clientId', 'client.id'),
+    ofClient('clientSecret', 'client.secret'),
+  ]
+  const tokenUrl = properties['sasl.oauthbearer.token.endpoint.url']?.trim()
+  const scope = first('scope', 'oauthbearer.scope')
+  if (username === undefined || password === undefined || tokenUrl === undefined)
+    throw usage(
+      'A login by OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
+    )
+  return { mechanism, username, password, tokenUrl, ...(scope !== undefined && { scope }) }
+}
+
+function tlsOf(properties: Properties): SourceTls {
+  const storesOf = (keys: Readonly<Record<string, string>>): readonly Store[] =>
+    Object.entries(keys).flatMap(([key, passwordKey]): readonly Store[] => {
+      const value = properties[`ssl.${key}`] ?? ''
+      if (value === '') return []
+      if (!key.endsWith('.location')) return [{ text: value, name: `ssl.${key}` }]
+      return [{ path: value.trim(), password: properties[`ssl.${passwordKey}`] ?? '' }]
+    })
+  const own = storesOf({
+    'keystore.location': 'keystore.password',
+    'keystore.certificate.chain': '',
+    'keystore.key': '',
+    'certificate.location': '',
+    'key.location': '',
+  })
+  const [trusted] = storesOf({
+    'truststore.certificates': '',
+    'truststore.location': 'truststore.password',
+    'ca.location': '',
+  })
+  const identification = properties['ssl.endpoint.identification.algorithm'] ?? 'https'
+  try {
+    const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
+    const options = { own, trusted, keyPassword: properties['ssl.key.password'] }
+    const { ca, ...mine } = new Certificates(options, surroundings).newest().pem
+    return {
+      ...mine,
+      ...(ca && { ca: ca.join('') }),
+      checksHost: !/^(none)?$/i.test(identification.trim()),
+    }
+  } catch (cause) {
+    if (cause instanceof CertificateProblem) throw usage(cause.message)
+    throw cause
+  }
+}
+
+function textIn(path: string): string {
+  try {
+    return readFileSync(path === '-' ? 0 : path, 'utf8').replace(/^\uFEFF/, '')
+  } catch (cause) {
+    throw usage(
+      `The file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}.`,
+    )
+  }
+}
+
+function usage(message: string): CommandError {
+  return new CommandError('USAGE', message)
+}

@@ -1,0 +1,145 @@
+/** Asks a source and this cluster for all that `check-migrate.ts` compares. It changes nothing in either. */
+import { type SourceAccess } from '../../core/api/mirrors.ts'
+import { type Chosen } from '../../core/mirror/names.ts'
+import { planRights } from '../../core/mirror/rights.ts'
+import { describeClientQuotasApi } from '../../core/wire/schemas/configs.ts'
+import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
+import { kafkaLines } from '../../edge/kafka/lines.ts'
+import { systemClock } from '../../edge/system/system-clock.ts'
+import { systemPasswords } from '../../edge/system/system-passwords.ts'
+import { type Admin } from '../../engine/client/admin.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { nameOf, SourceCluster, type SourceLayout } from '../../engine/mirror/source-cluster.ts'
+import { orFault, type SourceLink } from '../../engine/mirror/source-link.ts'
+import { askConfigs, askGroups, askRights, survey } from '../../engine/mirror/survey.ts'
+import { TransportFault } from '../../engine/ports/fault.ts'
+import { type SourceFacts, type TargetFacts } from './check-migrate.ts'
+
+/** The facts, or why the source cannot be asked. */
+export async function gatherSource(
+  access: SourceAccess,
+  chosen: Chosen,
+): Promise<SourceFacts | TransportFault> {
+  const clock = systemClock()
+  const source = new SourceCluster(
+    { clock, kafka: kafkaLines(clock), passwords: systemPasswords },
+    access,
+  )
+  try {
+    return await orFault(ask(source, chosen))
+  } finally {
+    source.close()
+  }
+}
+
+export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
+  const { clusterId, brokers, topics } = await admin.describeCluster({ topics: 'all' })
+  const live = brokers.filter(({ isFenced }) => !isFenced)
+  const directories = await Promise.all(
+    live.map(async ({ id }) => admin.describeLogDirs(id, { topics: [] })),
+  )
+  // Directories on one disk tell the same room.
+  const rooms = directories.flatMap((all) => [
+    ...new Map(
+      all.map(({ disk }) => [
+        disk?.totalBytes,
+        disk === undefined ? 0 : disk.freeBytes - disk.reserveBytes,
+      ]),
+    ).values(),
+  ])
+  const features = await admin.describeFeatures()
+  const level = features.find(({ name }) => name === 'metadata.version')?.level ?? 0
+  const mirrors = await admin.mirrors.list().catch(() => [])
+  const hasAuthorizer = await admin.acls.list({ name: '' }).then(
+    () => true,
+    (cause: unknown) => !(cause instanceof SluiceError && cause.code === 'SECURITY_DISABLED'),
+  )
+  return {
+    clusterId,
+    level,
+    hasAuthorizer,
+    brokerCount: live.length,
+    freeBytes: rooms.reduce((sum, bytes) => sum + Math.max(0, bytes), 0),
+    topics: topics.map(({ name }) => name),
+    copies: new Map(
+      mirrors.flatMap(({ sourceId, topics: all }) =>
+        all.map(({ name }) => [name, sourceId] as const),
+      ),
+    ),
+    users: (await admin.users.list()).map(({ name }) => name),
+  }
+}
+
+async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> {
+  const layout = await source.layout()
+  const names = [...layout.topics.keys()].filter(chosen.topics)
+  const surveyed = await survey(layout, chosen, true)
+  const answers = await Promise.all(
+    [...layout.brokers].map(async ([id, address]) =>
+      orFault(askBroker(source.link(address), id, layout)),
+    ),
+  )
+  const brokers = answers.flatMap((answer) => (answer instanceof TransportFault ? [] : answer))
+  const sizes = new Map(brokers.flatMap((broker) => broker.sizes ?? []))
+  const partitions = names.flatMap((name) => layout.topics.get(name)?.partitions ?? [])
+  const rights = await askRights(layout.link)
+  const described = await askConfigs(layout.link, 'topic', names)
+  return {
+    surveyed,
+    partitions,
+    brokerCount: layout.brokers.size,
+    unreached: answers.flatMap((answer) =>
+      answer instanceof TransportFault ? answer.message : [],
+    ),
+    bytes: brokers.every((broker) => broker.sizes !== undefined)
+      ? partitions.reduce((sum, place) => sum + (sizes.get(nameOf(place)) ?? 0), 0)
+      : undefined,
+    topicConfigs: new Map(
+      described.map(({ resourceName, configs }) => [resourceName, valuesOf(configs)]),
+    ),
+    brokerConfigs: brokers[0]?.configs ?? {},
+    groups: brokers.flatMap(({ groups }) => groups),
+    leftOutAclCount:
+      typeof rights === 'string'
+        ? 0
+        : planRights(rights, { topics: names, groups: chosen.groups }).leftOutCount,
+    quotaCount: await countQuotas(layout.link),
+  }
+}
+
+async function askBroker(link: SourceLink, id: number, layout: SourceLayout) {
+  const groups = await askGroups(link)
+  const [own] = await askConfigs(link, 'broker', [String(id)])
+  const { errorCode, results } = await link.ask(
+    describeLogDirsApi,
+    { topics: null },
+    { min: 1, max: 4 },
+  )
+  const sizes = results
+    .flatMap(({ topics }) => topics)
+    .flatMap(({ name: topic, partitions }) =>
+      partitions
+        .filter(
+          ({ partitionIndex }) =>
+            layout.topics.get(topic)?.partitions[partitionIndex]?.leaderId === id,
+        )
+        .map(
+          ({ partitionIndex: partition, partitionSize }) =>
+            [nameOf({ topic, partition }), partitionSize] as const,
+        ),
+    )
+  const isTold = errorCode === 0 && results.length > 0
+  return { groups, configs: valuesOf(own?.configs ?? []), sizes: isTold ? sizes : undefined }
+}
+
+async function countQuotas(link: SourceLink): Promise<number> {
+  if (link.newestVersion(describeClientQuotasApi) < 0) return 0
+  const request = { components: [], strict: false }
+  return (await link.ask(describeClientQuotasApi, request, { min: 0, max: 1 })).entries?.length ?? 0
+}
+
+function valuesOf(
+  configs: readonly { readonly name: string; readonly value: string | null }[],
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(configs.map(({ name, value }) => [name, value ?? '']))
+}

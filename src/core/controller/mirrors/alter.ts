@@ -1,0 +1,147 @@
+/**
+ * Promotes, restarts and stops mirrors, and keeps what the leaders of copies note. A promotion goes in steps, each of which
+ * survives whoever dies:
+ *
+ *   copying ─▶ promoting ─▶ each leader notes its cut, ends the copy in its log, notes that it is sealed ─▶ promoted
+ */
+import { present } from '../../../base/assert.ts'
+import { partitionIndex } from '../../../base/id.ts'
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import {
+  type AlterMirrorRequest,
+  type AlterMirrorResponse,
+  type NoteCopiesRequest,
+  type NoteCopiesResponse,
+} from '../../api/mirrors.ts'
+import { type MetadataImage } from '../../metadata/image/image.ts'
+import { copyAt, topicsOfMirror } from '../../metadata/image/mirrors.ts'
+import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
+import { type MetadataRecord } from '../../metadata/records/record.ts'
+import { decided } from '../../term/machine.ts'
+import { deletedTopicRecords } from '../config/remote.ts'
+import { type ClusterView, type Decision, Draft } from '../decision.ts'
+import { mirroredNamed, refuseUnknownMirror } from './sync.ts'
+
+export function decideAlterMirror(
+  view: ClusterView,
+  request: AlterMirrorRequest,
+): Decision<AlterMirrorResponse> {
+  const { image } = view
+  const { sourceId, action, topics: names } = request
+  const mirror = image.mirrors.sources.get(sourceId)
+  if (mirror === undefined) return refuseUnknownMirror(sourceId)
+  const stranger = names.find((name) => mirroredNamed(image, name)?.sourceId !== sourceId)
+  if (stranger !== undefined)
+    return refuse(
+      'INVALID_REQUEST',
+      `${stranger} is no copy of a topic at ${mirror.settings.from}.`,
+    )
+  const chosen = topicsOfMirror(image.mirrors, sourceId).filter(
+    (topic) => names.length === 0 || names.includes(nameOf(image, topic)),
+  )
+  const records =
+    action === 'stop'
+      ? planStop(mirror, { names, chosen })
+      : action === 'restart'
+        ? planRestart(image, mirror, { names, chosen })
+        : planPromotion(mirror, { names, chosen }, action === 'promote-now')
+  if ('ok' in records) return records
+  return decided(records, { topics: chosen.map((topic) => nameOf(image, topic)).toSorted() })
+}
+
+/** Takes each note by itself; one that is out of date is left out. */
+export function decideNoteCopies(
+  view: ClusterView,
+  { partitions, promoted }: NoteCopiesRequest,
+): Decision<NoteCopiesResponse> {
+  const { topics, mirrors } = view.image
+  const draft = new Draft(view)
+  const fresh = partitions.filter(
+    ({ topicId, partition, leaderEpoch, copy }) =>
+      (mirrors.topics.get(topicId)?.phase ?? 'promoted') !== 'promoted' &&
+      topics.get(topicId)?.partitions.at(partition)?.leaderEpoch === leaderEpoch &&
+      copyAt(mirrors, { topicId, partition }).version + 1 === copy.version,
+  )
+  draft.add(
+    fresh.map(({ topicId, partition, copy }) => ({
+      type: 'mirrored-partition',
+      topicId,
+      partition,
+      copy,
+    })),
+  )
+  const done = promoted.flatMap((result) => {
+    const topic = mirrors.topics.get(result.topicId)
+    if (topic === undefined || !isSealed(view.image, topic)) return []
+    return [{ ...topic, ...result, phase: 'promoted' } as const]
+  })
+  draft.add(done)
+  for (const sourceId of new Set(done.map((topic) => topic.sourceId))) {
+    const mirror = present(mirrors.sources.get(sourceId), `the mirror of ${sourceId}`)
+    const all = topicsOfMirror(draft.view().image.mirrors, sourceId)
+    const names = done.flatMap((one) => (one.sourceId === sourceId ? nameOf(view.image, one) : []))
+    const after = { ...mirror, promotedNames: [...mirror.promotedNames, ...names] }
+    const isOver = mirror.phase === 'ending' && all.every(({ phase }) => phase === 'promoted')
+    draft.add([isOver ? stopped(after) : after])
+  }
+  return decided(draft.records(), { storedCount: fresh.length + done.length })
+}
+
+/** Whether a topic that is being promoted lacks only the last step. */
+export function isSealed(image: MetadataImage, { topicId, phase }: MirroredTopicRecord): boolean {
+  const { partitions = [] } = image.topics.get(topicId) ?? {}
+  const isDone = (_: unknown, index: number): boolean =>
+    copyAt(image.mirrors, { topicId, partition: partitionIndex(index) }).isSealed
+  return phase === 'promoting' && partitions.every(isDone)
+}
+
+/** The topics that a request names, and those that it means. */
+interface Choice {
+  readonly names: readonly string[]
+  readonly chosen: readonly MirroredTopicRecord[]
+}
+
+type Plan = readonly MetadataRecord[] | Refusal
+
+function planStop(mirror: MirrorRecord, { names, chosen }: Choice): Plan {
+  if (names.length > 0)
+    return refuse('INVALID_REQUEST', 'A mirror stops as a whole: name no topics.')
+  if (chosen.length === 0) return [{ type: 'remove-mirror', sourceId: mirror.sourceId }]
+  return [stopped(mirror)]
+}
+
+function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
+  if (names.length === 0) return refuse('INVALID_REQUEST', 'Name the topics to copy anew.')
+  const own = chosen.find(({ phase }) => phase !== 'copying')
+  if (own !== undefined)
+    return refuse('INVALID_REQUEST', `${nameOf(image, own)} is ${own.phase}, and no copy any more.`)
+  if (mirror.phase !== 'running') return refuseStopped(mirror, 'start it again first')
+  return chosen.flatMap((topic) => [
+    ...deletedTopicRecords(image, { id: topic.topicId, name: nameOf(image, topic) }),
+    { type: 'remove-topic', topicId: topic.topicId } as const,
+  ])
+}
+
+function planPromotion(mirror: MirrorRecord, { names, chosen }: Choice, isNow: boolean): Plan {
+  const left = chosen.filter(({ phase }) => phase !== 'promoted')
+  if (mirror.phase === 'stopped' && !isNow && left.length > 0)
+    return refuseStopped(mirror, 'start it again, or promote what is here by --now')
+  const topics = left
+    .filter((topic) => topic.phase === 'copying' || (isNow && !topic.isNow))
+    .map((topic) => ({ ...topic, phase: 'promoting', isNow }) as const)
+  if (names.length > 0 || mirror.phase !== 'running') return topics
+  return [...topics, left.length === 0 ? stopped(mirror) : { ...mirror, phase: 'ending' }]
+}
+
+function stopped(mirror: MirrorRecord): MirrorRecord {
+  const { login: _, tls: __, ...settings } = mirror.settings
+  return { ...mirror, phase: 'stopped', settings }
+}
+
+function refuseStopped({ settings }: MirrorRecord, advice: string): Refusal {
+  return refuse('INVALID_REQUEST', `The mirror of ${settings.from} does not run: ${advice}.`)
+}
+
+function nameOf(image: MetadataImage, { topicId }: MirroredTopicRecord): string {
+  return present(image.topics.get(topicId), `topic ${topicId}`).name
+}

@@ -1,0 +1,191 @@
+/** Starts a mirror, and makes its topics, their partitions and settings, and its access entries as the source has them. */
+import { present } from '../../../base/assert.ts'
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import {
+  type SurveyedTopic,
+  type SyncMirrorRequest,
+  type SyncMirrorResponse,
+} from '../../api/mirrors.ts'
+import { refuseExtension } from '../../metadata/features.ts'
+import { type MetadataImage } from '../../metadata/image/image.ts'
+import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
+import { type Acl, aclKey } from '../../security/acl.ts'
+import { decided } from '../../term/machine.ts'
+import { decideAlterConfigs } from '../config/alter.ts'
+import { type ClusterView, type Decision, Draft } from '../decision.ts'
+import { refuseEntry } from '../security/check-entry.ts'
+import { type SoftFacts } from '../soft-facts.ts'
+import { growTopic } from '../topics/change.ts'
+import { decideCreateTopics } from '../topics/create.ts'
+import { refuseRequestSize } from '../topics/limits.ts'
+
+/** Each topic by itself. A start is refused as a whole when one of its topics would meet another of the same name. */
+export function decideSyncMirror(
+  view: ClusterView,
+  request: SyncMirrorRequest,
+  facts: Pick<SoftFacts, 'newTopicId'>,
+): Decision<SyncMirrorResponse> {
+  const mirror = mirrorOf(view.image, request)
+  if ('ok' in mirror) return mirror
+  if (mirror.phase !== 'running') return decided([], { problems: [] })
+  const draft = new Draft(view)
+  if (request.settings !== undefined) draft.add([mirror])
+  const wanted = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
+  const taken = wanted.filter(({ name }) => isOthers(view.image, name, mirror.sourceId))
+  const problems = taken.length === 0 ? [] : [takenSentence(taken.map(({ name }) => name))]
+  if (request.settings !== undefined && taken.length > 0)
+    return refuse('TOPIC_ALREADY_EXISTS', problems.join())
+  let addedCount = 0
+  for (const topic of wanted.filter((each) => !taken.includes(each))) {
+    const mirrored = mirroredNamed(view.image, topic.name)
+    if (mirrored !== undefined) {
+      problems.push(...update(draft, mirrored, topic))
+      continue
+    }
+    // One decision holds only so many partitions: the next one makes the rest.
+    if (addedCount > 0 && refuseRequestSize(addedCount + topic.partitionCount)) continue
+    addedCount += topic.partitionCount
+    problems.push(...create(draft, topic, { ...facts, sourceId: mirror.sourceId }))
+  }
+  const rights = request.rights && syncRights(draft, mirror, request.rights.acls)
+  const { aclKeys = mirror.aclKeys, problems: ofRights = [] } = rights ?? {}
+  const users = request.logins?.users ?? mirror.users
+  if (!isSame(aclKeys, mirror.aclKeys) || !isSame(users, mirror.users))
+    draft.add([{ ...mirror, aclKeys, users }])
+  return decided(draft.records(), { problems: [...problems, ...ofRights] })
+}
+
+/** The copy that has a name. */
+export function mirroredNamed(image: MetadataImage, name: string): MirroredTopicRecord | undefined {
+  const id = image.topicIds.get(name)
+  return id === undefined ? undefined : image.mirrors.topics.get(id)
+}
+
+export function refuseUnknownMirror(sourceId: string): Refusal {
+  const message = `There is no mirror of the cluster ${sourceId}. This lists them: sluice mirror status`
+  return refuse('RESOURCE_NOT_FOUND', message)
+}
+
+function mirrorOf(
+  image: MetadataImage,
+  { sourceId, settings }: SyncMirrorRequest,
+): MirrorRecord | Refusal {
+  const before = image.mirrors.sources.get(sourceId)
+  if (settings === undefined) return before ?? refuseUnknownMirror(sourceId)
+  const { aclKeys = [], users = [], promotedNames = [] } = before ?? {}
+  return (
+    refuseExtension(image, 'A mirror') ?? {
+      type: 'mirror',
+      sourceId,
+      phase: 'running',
+      settings,
+      promotedNames: promotedNames.filter((name) => mirroredNamed(image, name) !== undefined),
+      aclKeys,
+      users,
+    }
+  )
+}
+
+function isOthers(image: MetadataImage, name: string, sourceId: string): boolean {
+  return image.topicIds.has(name) && mirroredNamed(image, name)?.sourceId !== sourceId
+}
+
+function takenSentence(names: readonly string[]): string {
+  const what = names.length === 1 ? 'is a topic' : 'are topics'
+  return `${names.join(', ')} ${what} of this cluster, and cannot become a copy: delete what is here, or leave it out by --except.`
+}
+
+function create(
+  draft: Draft,
+  { name, partitionCount, configs, sourceTopicId }: SurveyedTopic,
+  facts: Pick<SoftFacts, 'newTopicId'> & { readonly sourceId: string },
+): readonly string[] {
+  const texts = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
+  const request = { topics: [{ name, partitionCount, configs: texts }], validateOnly: false }
+  const decision = decideCreateTopics(draft.view(), request, facts)
+  if (!decision.ok) return [`${name} is not copied: ${decision.message}`]
+  const { error, topicId } = present(
+    decision.reply(draft.view().image.offset).topics[0],
+    'the one topic',
+  )
+  if (error !== undefined) return [`${name} is not copied: ${error.message}`]
+  draft.add([
+    ...decision.records,
+    {
+      type: 'mirrored-topic',
+      topicId: present(topicId, 'the id of a new topic'),
+      sourceId: facts.sourceId,
+      ...(sourceTopicId !== undefined && { sourceTopicId }),
+      configs,
+      phase: 'copying',
+      isNow: false,
+      sourceEnds: [],
+      areGroupsBehind: false,
+    },
+  ])
+  return []
+}
+
+/** A topic with another id is not the one that was copied: its partitions' leaders say so. */
+function update(
+  draft: Draft,
+  mirrored: MirroredTopicRecord,
+  { name, partitionCount, configs, sourceTopicId }: SurveyedTopic,
+): readonly string[] {
+  const knownId = mirrored.sourceTopicId ?? sourceTopicId
+  if (mirrored.phase !== 'copying' || knownId !== sourceTopicId) return []
+  const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
+  if (partitionCount > topic.partitions.length) {
+    const grown = growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
+    if (typeof grown !== 'number') return [`${name} gets no more partitions: ${grown.message}`]
+  }
+  const before = new Map(mirrored.configs.map(({ key, value }) => [key, value]))
+  const unset = [...before.keys()].filter((old) => !configs.some(({ key }) => key === old))
+  const changes = [
+    ...configs.filter(({ key, value }) => before.get(key) !== value),
+    ...unset.map((key) => ({ key })),
+  ]
+  if (changes.length === 0 && knownId === mirrored.sourceTopicId) return []
+  const resources = [{ resource: { type: 'topic', name } as const, changes }]
+  const decision = decideAlterConfigs(draft.view(), { resources, validateOnly: false })
+  const error = decision.ok
+    ? decision.reply(draft.view().image.offset).resources[0]?.error
+    : decision
+  if (!decision.ok || error !== undefined)
+    return [`The new settings of ${name} are not copied: ${error?.message ?? ''}`]
+  const id = knownId !== undefined && { sourceTopicId: knownId }
+  draft.add([...decision.records, { ...mirrored, ...id, configs }])
+  return []
+}
+
+/** An entry that was here before the mirror is never removed by it. */
+function syncRights(
+  draft: Draft,
+  mirror: MirrorRecord,
+  acls: readonly Acl[],
+): { readonly aclKeys?: readonly string[]; readonly problems: readonly string[] } {
+  const { image, viewer } = draft.view()
+  if (viewer.settings['authorizer.class.name'] === '') {
+    const problem = `The source has ${acls.length} access entries for what is copied, and everybody may do everything here: they come along once authorizer.class.name is set on every node.`
+    return { problems: acls.length === 0 ? [] : [problem] }
+  }
+  const problems: string[] = []
+  const wanted = new Map<string, Acl>()
+  for (const acl of acls) {
+    const wrong = refuseEntry(acl)
+    if (wrong === undefined) wanted.set(aclKey(acl), acl)
+    else problems.push(`An access entry about ${acl.name} is not copied: ${wrong.message}`)
+  }
+  const added = [...wanted].filter(([key]) => !image.acls.has(key))
+  const gone = mirror.aclKeys.flatMap((key) => (wanted.has(key) ? [] : (image.acls.get(key) ?? [])))
+  draft.add([
+    ...added.map(([, acl]) => ({ type: 'access-control-entry', ...acl }) as const),
+    ...gone.map((acl) => ({ type: 'remove-access-control-entry', ...acl }) as const),
+  ])
+  const kept = mirror.aclKeys.filter((key) => wanted.has(key))
+  return { aclKeys: [...new Set([...kept, ...added.map(([key]) => key)])], problems }
+}
+
+function isSame(left: readonly string[], right: readonly string[]): boolean {
+  return left.length === right.length && left.every((each, index) => each === right[index])
+}

@@ -1,0 +1,77 @@
+/** The mirrors in a metadata image: how their records change it, how it is written as records again, and what others ask of it. */
+import { present } from '../../../base/assert.ts'
+import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
+import { PersistentMap } from '../../../base/persistent-map.ts'
+import { type PartitionCopy } from '../../api/mirrors.ts'
+import {
+  type AnyMirrorRecord,
+  type MirroredTopicRecord,
+  type MirrorRecord,
+} from '../records/mirror.ts'
+
+export interface MirrorsImage {
+  /** By the id of their source. Their settings hold secrets. */
+  readonly sources: PersistentMap<string, MirrorRecord>
+  /** A topic stays here after its promotion, until it is deleted. */
+  readonly topics: PersistentMap<TopicId, MirroredTopicRecord>
+  readonly copies: PersistentMap<TopicId, PersistentMap<PartitionIndex, PartitionCopy>>
+}
+
+export const noMirrors: MirrorsImage = {
+  sources: PersistentMap.empty(),
+  topics: PersistentMap.empty(),
+  copies: PersistentMap.empty(),
+}
+
+const noCopy: PartitionCopy = { version: 0, stretches: [], isSealed: false }
+
+/** What was noted of a partition's copy. */
+export function copyAt(
+  { copies }: MirrorsImage,
+  place: { readonly topicId: TopicId; readonly partition: PartitionIndex },
+): PartitionCopy {
+  return copies.get(place.topicId)?.get(place.partition) ?? noCopy
+}
+
+/** The topics of one mirror. */
+export function topicsOfMirror(
+  { topics }: MirrorsImage,
+  sourceId: string,
+): readonly MirroredTopicRecord[] {
+  return [...topics.values()].filter((topic) => topic.sourceId === sourceId)
+}
+
+export function applyMirrorRecord(mirrors: MirrorsImage, record: AnyMirrorRecord): MirrorsImage {
+  const { sources, topics, copies } = mirrors
+  switch (record.type) {
+    case 'mirror':
+      return { ...mirrors, sources: sources.set(record.sourceId, record) }
+    case 'remove-mirror':
+      return { ...mirrors, sources: sources.delete(record.sourceId) }
+    case 'mirrored-topic':
+      present(sources.get(record.sourceId), `the mirror of ${record.sourceId}`)
+      return { ...mirrors, topics: topics.set(record.topicId, record) }
+    case 'mirrored-partition': {
+      present(topics.get(record.topicId), `the mirrored topic ${record.topicId}`)
+      const before = copies.get(record.topicId) ?? PersistentMap.empty()
+      const after = before.set(record.partition, record.copy)
+      return { ...mirrors, copies: copies.set(record.topicId, after) }
+    }
+  }
+}
+
+/** The mirrors after a topic was deleted. */
+export function withoutTopic(mirrors: MirrorsImage, id: TopicId): MirrorsImage {
+  const { topics, copies } = mirrors
+  if (!topics.has(id)) return mirrors
+  return { ...mirrors, topics: topics.delete(id), copies: copies.delete(id) }
+}
+
+/** The records of a snapshot. */
+export function* mirrorRecords(mirrors: MirrorsImage): Generator<AnyMirrorRecord> {
+  yield* mirrors.sources.values()
+  yield* mirrors.topics.values()
+  for (const [topicId, copies] of mirrors.copies.entries())
+    for (const [partition, copy] of copies.entries())
+      yield { type: 'mirrored-partition', topicId, partition, copy }
+}

@@ -1,0 +1,18 @@
+/** Says why a topic takes no records of this cluster: each would take an offset that belongs to a record of the source. */
+import { type TopicId } from '../../../base/id.ts'
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import { type MetadataImage } from './image.ts'
+
+/** Undefined for a topic that is no copy, or was promoted. */
+export function refuseCopy({ mirrors, topics }: MetadataImage, id: TopicId): Refusal | undefined {
+  const mirrored = mirrors.topics.size === 0 ? undefined : mirrors.topics.get(id)
+  if (mirrored === undefined || mirrored.phase === 'promoted') return undefined
+  const name = topics.get(id)?.name ?? id
+  // This broker may hear of the promotion's end a moment after the producer did.
+  if (mirrored.phase === 'promoting') return refuse('NOT_READY', `${name} is being promoted`)
+  const from = mirrors.sources.get(mirrored.sourceId)?.settings.from ?? mirrored.sourceId
+  return refuse(
+    'POLICY_VIOLATION',
+    `${name} is a read-only copy of the topic at ${from}. Write there, or end the copy: sluice mirror promote --topics ${name}`,
+  )
+}

@@ -1,0 +1,144 @@
+/** Puts the state of a mirror together from the metadata, from what the leaders of its copies report, and from what the source says. */
+import { offset, partitionIndex, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import {
+  type CopyReport,
+  type CopyStatus,
+  type CutTransaction,
+  type MirroredTopicStatus,
+  type MirrorStatus,
+  type TornTransaction,
+} from '../api/mirrors.ts'
+import { type ConfigViewer, topicConfig } from '../config/effective-config.ts'
+import { isCompacted } from '../config/topic-settings.ts'
+import { type MetadataImage } from '../metadata/image/image.ts'
+import { copyAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
+import { type MirroredTopicRecord, type MirrorRecord } from '../metadata/records/mirror.ts'
+
+/** A topic as the source has it now; a partition whose leader did not answer has no end. */
+export interface SourceEnds {
+  readonly id: string | undefined
+  readonly partitions: readonly { readonly leaderEpoch: number; readonly endOffset?: number }[]
+}
+
+export interface StatusFacts {
+  readonly image: MetadataImage
+  readonly viewer: ConfigViewer
+  readonly mirror: MirrorRecord
+  /** Only those of present leaders, by `placeKey`. */
+  readonly reports: ReadonlyMap<string, CopyReport>
+  /** The source's topics that the mirror has or would take, by name; undefined when it did not answer or was not asked. */
+  readonly source: ReadonlyMap<string, SourceEnds> | undefined
+  readonly problems: readonly string[]
+}
+
+interface Place {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+}
+
+export function placeKey({ topicId, partition }: Place): string {
+  return `${topicId}/${partition}`
+}
+
+export function mirrorStatus(facts: StatusFacts): MirrorStatus {
+  const { image, mirror, source } = facts
+  const { sourceId, phase, settings, promotedNames, users } = mirror
+  const { from, bytesPerSecondMax } = settings
+  const topics = topicsOfMirror(image.mirrors, sourceId)
+    .map((topic) => topicStatus(facts, topic))
+    .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+  const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
+  const missing = [...(source ?? [])]
+    .filter(([name, { partitions }]) => (counts.get(name) ?? 0) < partitions.length)
+    .flatMap(([name]) => (promotedNames.includes(name) ? [] : [name]))
+  return {
+    sourceId,
+    from,
+    pattern: settings.topics,
+    phase,
+    ...(bytesPerSecondMax !== undefined && { bytesPerSecondMax }),
+    topics,
+    missing,
+    problems: [...new Set(facts.problems)],
+    usersWithoutPassword: users.filter((name) => !image.users.has(name)),
+    torn: tornOf(facts),
+  }
+}
+
+/** The transactions that promotions of a mirror's topics aborted, in the same order for the same image. */
+export function abortedOf(
+  image: MetadataImage,
+  sourceId: string,
+): readonly (Place & { readonly cut: CutTransaction })[] {
+  return topicsOfMirror(image.mirrors, sourceId).flatMap(({ topicId }) =>
+    [...(image.mirrors.copies.get(topicId)?.entries() ?? [])].flatMap(([partition, { cut }]) =>
+      (cut?.aborted ?? []).map((aborted) => ({ cut: aborted, topicId, partition })),
+    ),
+  )
+}
+
+function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransaction[] {
+  const aborted = abortedOf(image, mirror.sourceId)
+  const nameOf = ({ topicId, partition }: Place): string =>
+    `${image.topics.get(topicId)?.name ?? topicId}-${partition}`
+  return [...reports.values()].flatMap((report) =>
+    report.commits.flatMap(({ index, isCertain }) => {
+      const place = aborted[index]
+      if (place === undefined || placeKey(place) === placeKey(report)) return []
+      const { producerId, first: firstOffset } = place.cut
+      const places = { abortedIn: nameOf(place), committedIn: nameOf(report) }
+      return [{ producerId, firstOffset, isCertain, ...places }]
+    }),
+  )
+}
+
+function topicStatus(facts: StatusFacts, mirrored: MirroredTopicRecord): MirroredTopicStatus {
+  const { name = '', partitions = [] } = facts.image.topics.get(mirrored.topicId) ?? {}
+  return {
+    name,
+    phase: mirrored.phase,
+    isCompacted: isCompacted(topicConfig(facts.image, facts.viewer, name)),
+    areGroupsBehind: mirrored.areGroupsBehind,
+    partitions: partitions.map((_, index) =>
+      copyStatus(facts, mirrored, { name, partition: partitionIndex(index) }),
+    ),
+  }
+}
+
+function copyStatus(
+  { image, mirror, reports, source }: StatusFacts,
+  { topicId, phase, sourceEnds, sourceTopicId }: MirroredTopicRecord,
+  { name, partition }: { readonly name: string; readonly partition: PartitionIndex },
+): CopyStatus {
+  const { halt, cut } = copyAt(image.mirrors, { topicId, partition })
+  const report = reports.get(placeKey({ topicId, partition }))
+  const ofSource = source?.get(name)
+  const there = ofSource?.id === sourceTopicId ? ofSource?.partitions[partition] : undefined
+  const sourceEnd = phase === 'promoted' ? sourceEnds[partition] : there?.endOffset
+  const endOffset = cut?.endOffset ?? report?.highWatermark
+  const known = {
+    partition,
+    ...(endOffset !== undefined && { endOffset }),
+    ...(sourceEnd !== undefined && { sourceEndOffset: offset(sourceEnd) }),
+    openTransactionCount: cut?.aborted.length ?? report?.openTransactionCount ?? 0,
+  }
+  const waiting = (message: string): CopyStatus => ({ ...known, state: 'waiting', message })
+  if (phase !== 'copying') {
+    const problem = report === undefined ? noLeader : report.problem
+    const message = phase === 'promoted' ? halt?.message : problem
+    return { ...known, state: phase, ...(message !== undefined && { message }) }
+  }
+  if (halt !== undefined) return { ...known, state: 'stopped', message: halt.message }
+  if (mirror.phase === 'stopped') return waiting('the mirror is stopped')
+  if (report === undefined) return waiting(noLeader)
+  if (report.problem !== undefined) return waiting(report.problem)
+  if (sourceEnd === undefined) return waiting('the source does not say where it ends')
+  // The same end says nothing of a log that has had another leader since the two were compared.
+  const isCompared = report.sourceEpoch === there?.leaderEpoch
+  return {
+    ...known,
+    state: isCompared && report.highWatermark >= sourceEnd ? 'caught-up' : 'behind',
+  }
+}
+
+const noLeader = 'its leader here does not answer'

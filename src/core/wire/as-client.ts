@@ -1,0 +1,47 @@
+/** The other direction, for mirrors: writes a request with its header, and reads the response to it. */
+import { MalformedBytesError } from '../../base/bytes.ts'
+import { errorCodes } from '../api/error-code.ts'
+import { codecOf, isFlexible } from './codecs.ts'
+import { skipTagged } from './compile.ts'
+import { errorNumbers } from './error-numbers.ts'
+import { WireReader } from './reader.ts'
+import { type Api, type Read, type Written } from './schema.ts'
+import { apiVersionsApi } from './schemas/cluster.ts'
+import { WireWriter } from './writer.ts'
+
+interface Call<A extends Api> {
+  readonly api: A
+  readonly version: number
+  readonly correlationId: number
+}
+
+/** The parts of a frame, without its length. */
+export function writeRequest<A extends Api>(
+  { api, version, correlationId, clientId }: Call<A> & { readonly clientId: string },
+  request: Written<A['request']>,
+): readonly Uint8Array[] {
+  const to = new WireWriter()
+  to.int16(api.key)
+  to.int16(version)
+  to.int32(correlationId)
+  to.text(clientId, false)
+  if (isFlexible(api, version)) to.uvarint(0)
+  codecOf<A['request']>(api, api.request, version).write(to, request)
+  return to.finish()
+}
+
+/** Throws `MalformedBytesError`, also for the response to another request. */
+export function readResponse<A extends Api>(
+  { api, version, correlationId }: Call<A>,
+  frame: Uint8Array,
+): Read<A['response']> {
+  const from = new WireReader(frame)
+  if (from.int32() !== correlationId) throw new MalformedBytesError('it is for another request')
+  if (isFlexible(api, version) && api.key !== apiVersionsApi.key) skipTagged(from)
+  return codecOf<A['response']>(api, api.response, version).read(from)
+}
+
+/** Kafka's name for an error number, for a sentence. */
+export function errorName(number: number): string {
+  return errorCodes.find((code) => errorNumbers[code] === number) ?? `error ${number}`
+}

@@ -1,0 +1,252 @@
+/** The calls of operators that have topics of another cluster continue here. */
+import {
+  type AlterMirrorRequest,
+  type MirroredTopicStatus,
+  type MirrorStatus,
+  type SourceLogin,
+  type SourceTls,
+  type StartMirrorResponse,
+} from '../../core/api/mirrors.ts'
+import { parseNames, someOf } from '../../core/mirror/names.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { askAnyBroker } from './ask-any-broker.ts'
+import { type ClusterView } from './cluster-view.ts'
+import { SluiceError } from './errors.ts'
+import { type CallOptions } from './records.ts'
+import { type Deadline, deadlineOf, leftMs } from './waiting.ts'
+
+/** A mirror to start. Patterns match whole names, and may have commas between them: `orders,audit\..*`. */
+export interface NewMirror {
+  /** Brokers of the source: `host:port`, with commas between. */
+  readonly from: string
+  /** Pattern of the topics to copy; those that the source gets later come along. */
+  readonly topics: string
+  /** Pattern of those of them that are left out. */
+  readonly except?: string
+  /** Pattern of the groups whose offsets are copied. Default: all; empty: none. */
+  readonly groups?: string
+  /** Whether access entries are copied. Default true. */
+  readonly copiesAcls?: boolean
+  /** For all brokers together. Default: no limit. */
+  readonly bytesPerSecondMax?: number
+  /** The pause between two looks at the source's topics, groups and access entries. Default 5000. */
+  readonly syncMs?: number
+  /** Default: no login. */
+  readonly login?: SourceLogin
+  /** Texts of PEM files; `{}` trusts the authorities that Node.js trusts. Default: plain connections. */
+  readonly tls?: Partial<SourceTls>
+}
+
+/** Which mirror a call is about. */
+export interface MirrorChoice extends CallOptions {
+  /** The address that it was started with, or its source's cluster id. Not needed while there is one mirror. */
+  readonly from?: string
+}
+
+/** How topics are promoted. */
+export interface PromoteOptions extends MirrorChoice {
+  /** Pattern of the topics. Default: all, and then the mirror ends. */
+  readonly topics?: string
+  /** Waits for nothing: what is not copied stays behind, and open transactions are aborted. */
+  readonly now?: boolean
+  /** Told again and again what the call waits for. */
+  readonly onWaiting?: (reason: string) => void
+}
+
+const lookAgainMs = 1000
+const promotedAgainMs = 200
+
+/** Made by its client as `client.admin.mirrors`. Every call takes `signal` and `timeoutMs`, and rejects with `SluiceError`. */
+export class MirrorAdmin {
+  readonly #cluster: ClusterView
+  readonly #timeoutMs: number
+
+  constructor(cluster: ClusterView, timeoutMs: number) {
+    this.#cluster = cluster
+    this.#timeoutMs = timeoutMs
+  }
+
+  /**
+   * Makes the source's topics here, read-only, and has the brokers copy their records at the same offsets until they are promoted.
+   * For a source that has a mirror, it replaces the settings. `INVALID_CONFIG` when the source cannot be asked or no topic matches,
+   * `TOPIC_ALREADY_EXISTS` when one of the names is taken here.
+   *
+   * @example
+   * await client.admin.mirrors.start({ from: 'kafka:9092', topics: 'orders.*' })
+   */
+  async start(mirror: NewMirror, options: CallOptions = {}): Promise<StartMirrorResponse> {
+    const { tls, groups = '.*', copiesAcls = true, syncMs = 5000, ...rest } = mirror
+    const encrypted = tls !== undefined && { tls: { checksHost: true, ...tls } }
+    const settings = { ...rest, groups, copiesAcls, syncMs, ...encrypted }
+    const deadline = this.#deadline(options)
+    return askAnyBroker(this.#cluster, 'start-mirror', { settings }, { deadline })
+  }
+
+  /** The mirrors, with the state of each partition as its leader and the source tell it now. */
+  async list(options: CallOptions = {}): Promise<readonly MirrorStatus[]> {
+    return this.#describe(this.#deadline(options))
+  }
+
+  /** One mirror. `RESOURCE_NOT_FOUND` when there is none. */
+  async describe(choice: MirrorChoice = {}): Promise<MirrorStatus> {
+    return chosenMirror(await this.list(choice), choice.from)
+  }
+
+  /**
+   * Makes copies ordinary topics. Stop the source's writers and readers first: it waits until nothing is behind, no transaction is
+   * open and the source's ends have stood still for a second, without `timeoutMs` as long as that takes. Gives the promoted topics
+   * with their ends here and at the source, and the transactions that were torn. `INVALID_REQUEST` for a stopped partition.
+   */
+  async promote(options: PromoteOptions = {}): Promise<MirrorStatus> {
+    const { now = false, topics: pattern, signal } = options
+    const asking = signal === undefined ? {} : { signal }
+    const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
+    const until = async (
+      waitsFor: (mirror: MirrorStatus) => string | undefined,
+      how: {
+        readonly from: string | undefined
+        readonly pauseMs: number
+        readonly findsTorn?: true
+      },
+    ): Promise<MirrorStatus> => {
+      for (;;) {
+        const all = await this.#describe(this.#deadline(asking), how.findsTorn)
+        const mirror = narrowed(chosenMirror(all, how.from), pattern)
+        const reason = waitsFor(mirror)
+        if (reason === undefined) return mirror
+        await this.#pause(reason, how.pauseMs, { deadline, options })
+      }
+    }
+    const first = { from: options.from, pauseMs: lookAgainMs }
+    const ready = await until(now ? () => undefined : readiness(), first)
+    const topics = pattern === undefined ? [] : ready.topics.map(({ name }) => name)
+    const { sourceId } = ready
+    await this.#alter({ sourceId, action: now ? 'promote-now' : 'promote', topics }, asking)
+    // A topic that the mirror has made since is none of these.
+    const unfinished = (mirror: MirrorStatus): string | undefined =>
+      notPromoted({
+        ...mirror,
+        topics: mirror.topics.filter(({ name }) => pattern === undefined || topics.includes(name)),
+      })
+    const later = { from: sourceId, pauseMs: promotedAgainMs }
+    await until(unfinished, later)
+    // The next answer may come from a broker that has not heard of it yet.
+    return until(unfinished, { ...later, findsTorn: true })
+  }
+
+  /** Deletes the copies of the topics that a pattern names; the mirror then makes them anew, from the source's start. Gives their names. */
+  async restart(topics: string, choice: MirrorChoice = {}): Promise<readonly string[]> {
+    const mirror = narrowed(await this.describe(choice), topics)
+    const names = mirror.topics.map(({ name }) => name)
+    return this.#alter({ sourceId: mirror.sourceId, action: 'restart', topics: names }, choice)
+  }
+
+  /** Ends the copying, and has the cluster forget the source's login. Copies stay read-only, and `start` goes on where they end. */
+  async stop(choice: MirrorChoice = {}): Promise<void> {
+    const { sourceId } = await this.describe(choice)
+    await this.#alter({ sourceId, action: 'stop', topics: [] }, choice)
+  }
+
+  async #describe(deadline: Deadline, findsTorn = false): Promise<readonly MirrorStatus[]> {
+    return (await askAnyBroker(this.#cluster, 'describe-mirrors', { findsTorn }, { deadline }))
+      .mirrors
+  }
+
+  async #alter(request: AlterMirrorRequest, options: CallOptions): Promise<readonly string[]> {
+    const deadline = this.#deadline(options)
+    return (await askAnyBroker(this.#cluster, 'alter-mirror', request, { deadline })).topics
+  }
+
+  async #pause(
+    reason: string,
+    ms: number,
+    { deadline, options }: { readonly deadline: Deadline; readonly options: PromoteOptions },
+  ): Promise<void> {
+    const { clock } = this.#cluster.ports
+    if (leftMs(clock, deadline) < ms)
+      throw new SluiceError('TIMED_OUT', `The promotion still waits: ${reason}`)
+    options.onWaiting?.(reason)
+    await sleep(clock, ms, deadline.signal)
+  }
+
+  #deadline(options: CallOptions): Deadline {
+    return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
+  }
+}
+
+function chosenMirror(all: readonly MirrorStatus[], from: string | undefined): MirrorStatus {
+  const named = all.filter(
+    (one) => from === undefined || [one.sourceId, one.from, ...one.from.split(',')].includes(from),
+  )
+  const busy = named.filter(({ topics }) => topics.some(({ phase }) => phase !== 'promoted'))
+  const [first, second] = named.length > 1 && busy.length > 0 ? busy : named
+  if (first !== undefined && second === undefined) return first
+  const known = all.map((one) => one.from).join(' and ')
+  if (first !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', `There are mirrors of ${known}: say from which.`)
+  const message =
+    all.length === 0
+      ? 'There is no mirror.'
+      : `There is no mirror of ${from ?? ''}, only of ${known}.`
+  throw new SluiceError('RESOURCE_NOT_FOUND', message)
+}
+
+/** The mirror with only the topics that a pattern names. */
+function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStatus {
+  if (pattern === undefined) return mirror
+  const parsed = parseNames(pattern)
+  if (!parsed.ok) throw new SluiceError(parsed.code, parsed.message)
+  const topics = mirror.topics.filter(({ name }) => parsed.matches(name))
+  if (topics.length > 0)
+    return { ...mirror, topics, missing: mirror.missing.filter(parsed.matches) }
+  const names = someOf(mirror.topics.map(({ name }) => name))
+  throw new SluiceError(
+    'RESOURCE_NOT_FOUND',
+    `No copy matches ${pattern}. The mirror has ${names}.`,
+  )
+}
+
+/** Says what a promotion waits for, look after look. */
+function readiness(): (mirror: MirrorStatus) => string | undefined {
+  let endsBefore = ''
+  return ({ topics, missing, phase, from }) => {
+    const copies = placesOf(topics.filter((topic) => topic.phase === 'copying'))
+    const ends = copies.map(({ sourceEndOffset }) => sourceEndOffset).join()
+    const isStill = ends === endsBefore
+    endsBefore = ends
+    const stopped = copies.find(({ state }) => state === 'stopped')
+    if (stopped !== undefined || (phase === 'stopped' && copies.length > 0)) {
+      const what = stopped
+        ? `${stopped.name} has stopped: ${stopped.message ?? ''}`
+        : `The mirror of ${from} is stopped`
+      throw new SluiceError(
+        'INVALID_REQUEST',
+        `${what}. Only a promotion that waits for nothing (--now) takes it as it is.`,
+      )
+    }
+    const waiting = copies.find(({ state }) => state === 'waiting')
+    if (waiting !== undefined) return `${waiting.name} waits: ${waiting.message ?? ''}.`
+    if (missing.length > 0) return `not all of ${someOf(missing)} is here.`
+    const behind = copies.filter(({ state }) => state === 'behind').map(({ name }) => name)
+    if (behind.length > 0) return `not all records of ${someOf(behind)} are here.`
+    const open = copies.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)
+    if (open.length > 0) return `transactions are open in ${someOf(open)}.`
+    return isStill ? undefined : 'the source may still be written to.'
+  }
+}
+
+function notPromoted({ topics, problems }: MirrorStatus): string | undefined {
+  const left = placesOf(topics.filter(({ phase }) => phase !== 'promoted'))
+  const held = left.find(({ message }) => message !== undefined)
+  if (held !== undefined) return `${held.name} is being promoted: ${held.message ?? ''}.`
+  if (left.length === 0) return undefined
+  return ['the copies are cut, and the groups get their last offsets.', ...problems].join(' ')
+}
+
+function placesOf(
+  topics: readonly MirroredTopicStatus[],
+): readonly (MirroredTopicStatus['partitions'][number] & { readonly name: string })[] {
+  return topics.flatMap(({ name, partitions }) =>
+    partitions.map((one) => ({ ...one, name: `${name}-${one.partition}` })),
+  )
+}

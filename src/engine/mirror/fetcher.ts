@@ -1,0 +1,265 @@
+/**
+ * Fetches the copies that this broker leads from one broker of the source, as a consumer of uncommitted records does, and appends
+ * the same batches at the same offsets. The next fetch is on its way while the followers take the last answer.
+ *
+ * Invariants:
+ * - A batch is appended only if it came over the connection, and from the source's leader epoch, under which the copy's history
+ *   was found to agree.
+ * - Its epoch at the source is in the metadata before it is in the log.
+ */
+import { type Budget } from '../../base/budget.ts'
+import { offset, type Offset } from '../../base/id.ts'
+import { addressText } from '../../core/client/address.ts'
+import { withStretches } from '../../core/mirror/history.ts'
+import { checkCopied, type CopiedBatches } from '../../core/record/copied-batches.ts'
+import { encodeGap } from '../../core/record/producer-reset.ts'
+import { noTopicId } from '../../core/wire/apis/step.ts'
+import { type Read } from '../../core/wire/schema.ts'
+import { fetchApi } from '../../core/wire/schemas/log.ts'
+import { StorageFault, TransportFault } from '../ports/fault.ts'
+import { Bell } from '../runtime/bell.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { compareCopies, type PlacedCopy, refusedSentence } from './compare.ts'
+import { haltNote, type LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { type MirrorParts } from './mirror-parts.ts'
+import { byTopic, nameOf } from './source-cluster.ts'
+import { orFault, type SourceLink } from './source-link.ts'
+
+/** What the fetchers of one mirror on one broker share. */
+export interface FetcherParts extends MirrorParts {
+  readonly budget: Budget
+  /** This broker's share of the mirror's limit; `Infinity` without one. */
+  readonly bytesPerSecond: () => number
+  /** The source's layout seems to be out of date. */
+  readonly doubt: () => void
+}
+
+type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions'][number]
+
+interface AskedCopy extends PlacedCopy {
+  readonly endOffset: Offset
+}
+
+interface Arrived {
+  readonly asked: AskedCopy
+  readonly checked: CopiedBatches
+}
+
+const answerBytesMax = 16 * 1024 * 1024
+const partitionBytesMax = 4 * 1024 * 1024
+/** No fetch is sent while so much waits for the followers. */
+const waitingBytesMax = 2 * answerBytesMax
+/** After this time an append that is not committed holds back its own partition only. */
+const commitMsMax = 5000
+const waitMsMax = 500
+/** How long a fetch may wait for records while other partitions are about to want one. */
+const shortWaitMs = 10
+const silenceMsMax = 15_000
+/** From this version on a fetch names topics by their ids. */
+const idsVersion = 13
+
+export class Fetcher {
+  readonly #parts: FetcherParts
+  readonly #link: SourceLink
+  readonly #changed = new Bell()
+  #copies: readonly LedCopy[] = []
+  #waitingBytes = 0
+  #roundCount = 0
+
+  constructor(parts: FetcherParts, link: SourceLink) {
+    this.#parts = parts
+    this.#link = link
+  }
+
+  /** These are the copies whose leader at the source is this fetcher's broker. */
+  assign(copies: readonly LedCopy[]): void {
+    this.#copies = copies
+    this.#changed.ring()
+  }
+
+  /** Fetches until `signal` aborts; the owner of the link closes it then. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { ports, budget } = this.#parts
+    const { clock } = ports
+    while (!signal.aborted) {
+      const due = this.#copies.flatMap((led) => {
+        const isDue = led.isCopying() && !led.isResting() && led.hindrance() === undefined
+        return isDue && led.place !== undefined ? [{ ...led.place, led }] : []
+      })
+      const waitMs = budget.waitMs(clock.nowMs())
+      if (waitMs > 0) await sleep(clock, Math.min(waitMs, waitMsMax), signal)
+      else if (!due.some(hasRoom) || this.#waitingBytes >= waitingBytesMax) {
+        const timeout = this.#copies.length > 0 && { timeout: { clock, ms: waitMsMax / 2 } }
+        await this.#changed.wait({ signal, ...timeout })
+      } else await this.#tryRound(due, signal)
+    }
+  }
+
+  async #tryRound(due: readonly PlacedCopy[], signal: AbortSignal): Promise<void> {
+    const fault = await orFault(this.#round(due, signal))
+    if (!(fault instanceof TransportFault) || signal.aborted) return
+    for (const { led } of due) if (this.#copies.includes(led)) led.rest(fault.message)
+    this.#parts.doubt()
+  }
+
+  async #round(due: readonly PlacedCopy[], signal: AbortSignal): Promise<void> {
+    const link = this.#link
+    await link.open()
+    const connection = this.#connection()
+    const isCompared = ({ led: { compared }, leaderEpoch }: PlacedCopy): boolean =>
+      compared?.connection === this.#connection() && compared.sourceEpoch === leaderEpoch
+    const unsure = due.filter((copy) => !isCompared(copy))
+    if (unsure.length > 0 && !(await compareCopies(this.#parts, { link, connection }, unsure)))
+      this.#parts.doubt()
+    const ready = due.filter((copy) => isCompared(copy) && hasRoom(copy) && copy.led.isCopying())
+    if (ready.length === 0) return
+    // An answer fills up from the front: each partition gets its turn there.
+    const first = this.#roundCount++ % ready.length
+    const asked = [...ready.slice(first), ...ready.slice(0, first)].map((copy) => ({
+      ...copy,
+      endOffset: copy.led.hosted.log.endOffset(),
+    }))
+    const answer = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
+    const mayAppend = (copy: AskedCopy): boolean =>
+      !signal.aborted &&
+      isCompared(copy) &&
+      copy.led.isCopying() &&
+      copy.led.hindrance() === undefined &&
+      copy.led.hosted.log.endOffset() === copy.endOffset
+    await this.#take(asked, answer.partitions, mayAppend)
+    const { clock } = this.#parts.ports
+    if (answer.throttleMs > 0) await sleep(clock, Math.min(answer.throttleMs, silenceMsMax), signal)
+  }
+
+  #connection(): string {
+    return `${addressText(this.#link.address)}/${this.#link.connectCount}`
+  }
+
+  async #fetch(
+    asked: readonly AskedCopy[],
+    maxWaitMs: number,
+  ): Promise<{ readonly partitions: ReadonlyMap<string, Fetched>; readonly throttleMs: number }> {
+    const { budget, bytesPerSecond, ports } = this.#parts
+    const maxBytes = Math.ceil(Math.min(answerBytesMax, bytesPerSecond() / 4))
+    const topics = byTopic(asked).map(([topic, copies]) => ({
+      topic,
+      topicId: copies[0]?.topicId ?? noTopicId,
+      partitions: copies.map(({ partition, leaderEpoch, led }) => ({
+        partition,
+        currentLeaderEpoch: leaderEpoch,
+        fetchOffset: led.nextOffset(),
+        partitionMaxBytes: Math.min(partitionBytesMax, maxBytes),
+      })),
+    }))
+    const hasIds = topics.every(({ topicId }) => topicId !== noTopicId)
+    const answer = await this.#link.ask(
+      fetchApi,
+      { maxWaitMs, minBytes: 1, maxBytes, topics, forgottenTopicsData: [] },
+      { min: 10, max: hasIds ? idsVersion : idsVersion - 1, silenceMsMax },
+    )
+    if (answer.errorCode !== 0)
+      throw new TransportFault('rejected', refusedSentence(answer.errorCode))
+    const names = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
+    const partitions = new Map<string, Fetched>()
+    for (const { topic: named, topicId, partitions: answers } of answer.responses) {
+      const topic = named === '' ? (names.get(topicId) ?? '') : named
+      for (const fetched of answers) {
+        budget.spend(fetched.records?.length ?? 0, ports.clock.nowMs())
+        partitions.set(nameOf({ topic, partition: fetched.partitionIndex }), fetched)
+      }
+    }
+    return { partitions, throttleMs: answer.throttleTimeMs }
+  }
+
+  /** Appends what needs no note at once, and the rest when the notes are stored. */
+  async #take(
+    all: readonly AskedCopy[],
+    answers: ReadonlyMap<string, Fetched>,
+    mayAppend: (copy: AskedCopy) => boolean,
+  ): Promise<void> {
+    const notes: Note[] = []
+    const later: Arrived[] = []
+    for (const asked of all.filter(mayAppend)) {
+      const { led } = asked
+      // A source that holds a client to its quota answers without any partition.
+      const fetched = answers.get(nameOf(asked))
+      const checked = fetched && this.#check(asked, fetched)
+      if (fetched === undefined || checked === undefined) continue
+      if ('led' in checked) notes.push(checked)
+      else if (this.#append({ asked, checked })) this.#followStart(led, fetched.logStartOffset)
+      else {
+        notes.push({ led, copy: withStretches(led.noted(), checked.stretches, led.leaderEpoch) })
+        later.push({ asked, checked })
+      }
+    }
+    this.#parts.announcer.flush()
+    await storeNotes(this.#parts, notes)
+    for (const arrived of later) if (mayAppend(arrived.asked)) this.#append(arrived)
+    this.#parts.announcer.flush()
+  }
+
+  /** The batches to append, or the note that stops the copy; undefined when it rests. */
+  #check({ led, endOffset }: AskedCopy, fetched: Fetched): CopiedBatches | Note | undefined {
+    if (fetched.errorCode !== 0) {
+      led.rest(refusedSentence(fetched.errorCode))
+      this.#parts.doubt()
+      return undefined
+    }
+    const checked = checkCopied(fetched.records ?? new Uint8Array(0), endOffset)
+    if (checked.ok) {
+      led.goOn()
+      const next = led.nextOffset()
+      // A source whose records are all gone still has its end, and the next record belongs there.
+      const isEmptied = endOffset < next && fetched.highWatermark === next
+      return isEmptied && checked.batches.length === 0
+        ? { ...checked, batches: encodeGap(next) }
+        : checked
+    }
+    const { why, message } = checked
+    if (why !== 'damaged')
+      return haltNote(led, { reason: why === 'unusable' ? why : 'diverged', message })
+    led.rest(message)
+    return undefined
+  }
+
+  /** False when the epochs of the batches are not noted yet. */
+  #append({ asked: { led }, checked: { batches, stretches } }: Arrived): boolean {
+    const { appender, announcer, background, ports } = this.#parts
+    const bytes = batches.length
+    if (bytes === 0) return true
+    const noted = led.noted()
+    if (withStretches(noted, stretches, led.leaderEpoch) !== noted) return false
+    const landed = appender.appendCopy(led.hosted, led.leader, batches)
+    announcer.moved(led.hosted)
+    led.commitsFirst = landed.baseOffset
+    this.#waitingBytes += bytes
+    background.spawn('mirror-commit', async () => {
+      await appender.committed(led.hosted, landed, ports.clock.nowMs() + commitMsMax)
+      this.#waitingBytes -= bytes
+      this.#changed.ring()
+    })
+    return true
+  }
+
+  /** Records that the source has deleted go here too: nothing else deletes those of a topic that its readers empty. */
+  #followStart({ hosted }: LedCopy, sourceStart: number): void {
+    const { background, announcer } = this.#parts
+    const start = Math.min(sourceStart, hosted.state.highWatermark())
+    // The local start of a topic in an object store moves only over what is uploaded.
+    if (start <= hosted.log.startOffset() || hosted.old() !== undefined) return
+    background.spawn('mirror-start', async () => {
+      try {
+        if (!(await hosted.startAt(offset(start)))) return
+      } catch (cause) {
+        if (cause instanceof StorageFault) return // told by the directory; the next answer tries again
+        throw cause
+      }
+      announcer.moved(hosted)
+      announcer.flush()
+    })
+  }
+}
+
+function hasRoom({ led }: PlacedCopy): boolean {
+  return led.hosted.state.highWatermark() >= led.commitsFirst
+}

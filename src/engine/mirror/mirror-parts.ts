@@ -1,0 +1,37 @@
+/** The parts of a broker that its mirrors use. */
+import { type ClusterId, type NodeId } from '../../base/id.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type Announcer } from '../partitions/announcer.ts'
+import { type Appender, type BrokerStanding } from '../partitions/appender.ts'
+import { type Partitions } from '../partitions/partitions.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+import { type Bell } from '../runtime/bell.ts'
+import { type Lifecycle } from '../runtime/lifecycle.ts'
+
+export interface MirrorParts {
+  readonly ports: Ports
+  readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
+  readonly viewer: ConfigViewer
+  readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
+  /** Rings when the partitions here have taken their roles from an image. */
+  readonly applied: Bell
+  readonly background: Lifecycle
+  readonly standing: BrokerStanding
+  readonly partitions: Partitions
+  readonly appender: Appender
+  readonly announcer: Announcer
+  readonly askController: <A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    deadlineAtMs: number,
+  ) => Promise<Outcome<Apis[A]['response']>>
+  /** Asks a broker, which may be this one; undefined when no answer came. */
+  readonly askBroker: <A extends ApiName>(
+    to: NodeId,
+    call: { readonly api: A; readonly request: Apis[A]['request'] },
+    timeoutMs: number,
+  ) => Promise<Outcome<Apis[A]['response']> | undefined>
+}

@@ -1,0 +1,192 @@
+/**
+ * One mirror on one broker, for as long as its settings stay the same: finds the copies that this broker leads, learns where the
+ * source has them, gives each to the fetcher for that broker of the source, and seals those that are being promoted.
+ */
+import { Budget } from '../../base/budget.ts'
+import { type NodeId } from '../../base/id.ts'
+import { type MirrorSettings } from '../../core/api/mirrors.ts'
+import { type Address, addressText } from '../../core/client/address.ts'
+import { topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
+import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { Bell } from '../runtime/bell.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { Fetcher, type FetcherParts } from './fetcher.ts'
+import { haltNote, LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { type MirrorParts } from './mirror-parts.ts'
+import { sealSome } from './seal.ts'
+import { SourceCluster, type SourceLayout } from './source-cluster.ts'
+import { orFault } from './source-link.ts'
+import { Steward } from './steward.ts'
+
+/** The source's layout is asked for again after this time, and at the earliest after the shorter one. */
+const layoutMsMax = 5000
+const layoutMsMin = 200
+const sealPauseMs = 20
+
+export class MirrorRun {
+  readonly steward: Steward
+  readonly #parts: FetcherParts
+  readonly #mirror: MirrorRecord
+  readonly #source: SourceCluster
+  /** Fetches wait at the source: they have links of their own. */
+  readonly #fetching: SourceCluster
+  readonly #fetchers = new Map<string, Fetcher>()
+  readonly #abort = new AbortController()
+  /** Rings after each look, and when a fetcher doubts the layout. */
+  readonly #changed = new Bell()
+  #copies = new Map<string, LedCopy>()
+  #isInDoubt = false
+  #bytesPerSecond = Infinity
+
+  constructor(parts: MirrorParts, mirror: MirrorRecord) {
+    const { ports } = parts
+    const { settings, sourceId } = mirror
+    this.#mirror = mirror
+    this.#source = new SourceCluster(ports, settings, sourceId)
+    this.#fetching = new SourceCluster(ports, settings, sourceId)
+    this.steward = new Steward(parts, mirror)
+    this.#parts = {
+      ...parts,
+      budget: new Budget({ spareMs: 250, waitMsMax: 600_000 }),
+      bytesPerSecond: () => this.#bytesPerSecond,
+      doubt: () => {
+        this.#isInDoubt = true
+        this.#changed.ring()
+      },
+    }
+  }
+
+  /** Whether it runs by the settings of this record. */
+  isFor({ settings, phase }: MirrorRecord): boolean {
+    const isStopped = this.#mirror.phase === 'stopped'
+    return isStopped === (phase === 'stopped') && isSame(settings, this.#mirror.settings)
+  }
+
+  start(): void {
+    const { background } = this.#parts
+    const { signal } = this.#abort
+    background.spawn('mirror-seals', async () => this.#seal(signal))
+    background.spawn('mirror-steward', async () => this.steward.run(signal))
+    if (this.#mirror.phase === 'stopped') return
+    background.spawn('mirror-layout', async () => this.#follow(signal))
+  }
+
+  close(): void {
+    this.#abort.abort()
+    this.#source.close()
+    this.#fetching.close()
+    this.steward.close()
+  }
+
+  /** The copies that this broker leads, promoted ones too. */
+  copies(): readonly LedCopy[] {
+    return [...this.#copies.values()].filter((led) => led.isLed())
+  }
+
+  /** To be called whenever partitions may have other roles. */
+  look(): void {
+    const { metadata, partitions, budget } = this.#parts
+    const { mirrors, topics } = metadata.current()
+    const { sourceId, settings } = this.#mirror
+    const before = this.#copies
+    this.#copies = new Map()
+    for (const hosted of partitions.all()) {
+      const leader = hosted.state.leader()
+      if (leader === undefined || mirrors.topics.get(hosted.topicId)?.sourceId !== sourceId)
+        continue
+      const known = before.get(hosted.key)
+      const led = known?.leader === leader ? known : new LedCopy(this.#parts, hosted, leader)
+      this.#copies.set(hosted.key, led)
+    }
+    this.#changed.ring()
+    if (settings.bytesPerSecondMax === undefined) return
+    const leaders = new Set<NodeId>()
+    for (const { topicId, phase } of topicsOfMirror(mirrors, sourceId))
+      for (const { leader } of topics.get(topicId)?.partitions ?? [])
+        if (phase === 'copying' && leader !== undefined) leaders.add(leader)
+    this.#bytesPerSecond = settings.bytesPerSecondMax / Math.max(1, leaders.size)
+    budget.limit(this.#bytesPerSecond)
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#parts.ports
+    const isDue = (): boolean =>
+      this.#isInDoubt || this.copies().some((led) => led.place === undefined && led.isCopying())
+    while (!signal.aborted) {
+      if (this.#isInDoubt) this.#source.doubt()
+      this.#isInDoubt = false
+      const copying = this.copies().filter((led) => led.isCopying())
+      const isPlaced = await this.#place(copying, signal)
+      if (copying.length > 0) await sleep(clock, isPlaced ? layoutMsMin : 5 * layoutMsMin, signal)
+      await this.#changed.until(isDue, { signal, timeout: { clock, ms: layoutMsMax } })
+    }
+  }
+
+  /** Gives each copy to a fetcher; false when one has none. */
+  async #place(copies: readonly LedCopy[], signal: AbortSignal): Promise<boolean> {
+    const names = [...new Set(copies.map(({ hosted }) => hosted.topicName))]
+    const layout = names.length === 0 ? undefined : await orFault(this.#source.layout(names))
+    if (signal.aborted) return false
+    if (layout instanceof TransportFault) {
+      for (const led of copies) if (led.compared === undefined) led.rest(layout.message)
+      return false
+    }
+    const notes: Note[] = []
+    const assigned = new Map<Fetcher, LedCopy[]>()
+    for (const led of copies) {
+      const address = layout && placeCopy(led, layout, notes)
+      if (address === undefined) continue
+      const fetcher = this.#fetcherFor(address)
+      if (assigned.get(fetcher)?.push(led) === undefined) assigned.set(fetcher, [led])
+    }
+    for (const fetcher of this.#fetchers.values()) fetcher.assign(assigned.get(fetcher) ?? [])
+    await storeNotes(this.#parts, notes)
+    const isPlaced = copies.every(({ place }) => place !== undefined)
+    this.#isInDoubt ||= !isPlaced
+    return isPlaced
+  }
+
+  #fetcherFor(address: Address): Fetcher {
+    const known = this.#fetchers.get(addressText(address))
+    if (known !== undefined) return known
+    const fetcher = new Fetcher(this.#parts, this.#fetching.link(address))
+    this.#fetchers.set(addressText(address), fetcher)
+    this.#parts.background.spawn('mirror-fetch', async () => fetcher.run(this.#abort.signal))
+    return fetcher
+  }
+
+  async #seal(signal: AbortSignal): Promise<void> {
+    const due = (): readonly LedCopy[] =>
+      this.copies().filter((led) => led.topic()?.phase === 'promoting' && !led.noted().isSealed)
+    while (await this.#changed.until(() => due().length > 0, { signal })) {
+      if (signal.aborted) return
+      await sealSome(this.#parts, due())
+      await sleep(this.#parts.ports.clock, sealPauseMs, signal)
+    }
+  }
+}
+
+/** Tells a copy where the source has its partition, and returns the address of its leader; else it rests, or gets a note. */
+function placeCopy(led: LedCopy, layout: SourceLayout, notes: Note[]): Address | undefined {
+  const { topicName, partition } = led.hosted
+  const { id, error, partitions = [] } = layout.topics.get(topicName) ?? {}
+  const place = partitions[partition]
+  const address = layout.brokers.get(place?.leaderId ?? -1)
+  const knownId = led.topic()?.sourceTopicId
+  led.place = undefined
+  if (id !== undefined && knownId !== undefined && id !== knownId) {
+    const message = `the source's topic was deleted and made again: its id is ${id}, and the copy is of ${knownId}`
+    notes.push(haltNote(led, { reason: 'recreated', message }))
+  } else if (error === 'UNKNOWN_TOPIC_OR_PARTITION')
+    led.rest('the source has no such topic any more')
+  else if (error !== undefined) led.rest(`the source answers ${error}`)
+  else if (place === undefined) led.rest('the source has no such partition any more')
+  else if (address === undefined) led.rest('it has no leader at the source')
+  else led.place = place
+  return led.place && address
+}
+
+function isSame(one: MirrorSettings, other: MirrorSettings): boolean {
+  return one === other || JSON.stringify(one) === JSON.stringify(other)
+}

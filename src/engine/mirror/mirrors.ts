@@ -1,0 +1,254 @@
+/** The mirrors of one broker: runs one for each in the metadata, and answers the requests about them. Without any it only waits. */
+import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import {
+  type CopyReport,
+  type DescribeMirrorsResponse,
+  type MirrorSettings,
+  type MirrorStatus,
+  type ReportMirrorRequest,
+  type ReportMirrorResponse,
+  type StartMirrorResponse,
+} from '../../core/api/mirrors.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import { mirroredNamed } from '../../core/controller/mirrors/sync.ts'
+import { refuseExtension } from '../../core/metadata/features.ts'
+import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
+import { type Chosen, parseChoice, someOf } from '../../core/mirror/names.ts'
+import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type LedCopy } from './led-copy.ts'
+import { type MirrorParts } from './mirror-parts.ts'
+import { MirrorRun } from './mirror-run.ts'
+import { gatherReports } from './reports.ts'
+import { findCommits } from './seal.ts'
+import { nameOf, SourceCluster } from './source-cluster.ts'
+import { orFault, unreachedSentence } from './source-link.ts'
+import { type Survey, survey } from './survey.ts'
+
+/** How long a description waits for the source, and for other brokers. */
+const lookMsMax = 4000
+/** The share of a request's time that may go into asking others. */
+const askingShare = 0.7
+const rolesMs = 250
+const syncMsMin = 100
+const syncMsMax = 3_600_000
+
+export class Mirrors {
+  readonly #parts: MirrorParts
+  readonly #runs = new Map<string, MirrorRun>()
+  /** Clients of sources that requests have opened. */
+  readonly #asking = new Set<SourceCluster>()
+
+  constructor(parts: MirrorParts) {
+    this.#parts = parts
+  }
+
+  /** Follows the images until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { metadata, applied, ports } = this.#parts
+    while (!signal.aborted) {
+      this.#look()
+      // A replica whose log is being opened or cut takes its role after the image.
+      const topics = [...metadata.current().mirrors.topics.values()]
+      const isBusy = topics.some(({ phase }) => phase !== 'promoted')
+      const timeout = isBusy && { timeout: { clock: ports.clock, ms: rolesMs } }
+      await applied.wait({ signal, ...timeout })
+    }
+    for (const each of [...this.#runs.values(), ...this.#asking]) each.close()
+  }
+
+  /** Asks the source before anything is stored, so that a wrong address, password or pattern is refused at once. */
+  async start(
+    settings: MirrorSettings,
+    { deadlineAtMs }: RequestContext,
+  ): Promise<Outcome<StartMirrorResponse>> {
+    const { metadata, ports, askController } = this.#parts
+    const chosen =
+      refuseExtension(metadata.current(), 'A mirror') ??
+      refuseNumbers(settings) ??
+      parseChoice(settings)
+    if (!chosen.ok) return chosen
+    const source = new SourceCluster(ports, settings)
+    const surveyed = await this.#ask(source, this.#shareOf(deadlineAtMs), async () =>
+      this.#survey(source, settings, chosen),
+    )
+    if (surveyed instanceof TransportFault)
+      return refuse('INVALID_CONFIG', unreachedSentence(surveyed))
+    if ('ok' in surveyed) return surveyed
+    const { problems, ...request } = surveyed
+    const outcome = await askController('sync-mirror', { ...request, settings }, deadlineAtMs)
+    if (!outcome.ok) return outcome
+    const { sourceId } = request
+    const names = request.topics.map(({ name }) => name)
+    const phaseOf = (name: string): string | undefined =>
+      mirroredNamed(metadata.current(), name)?.phase
+    const isKnown = (): boolean =>
+      metadata.current().mirrors.sources.get(sourceId)?.phase === 'running' &&
+      names.every((name) => phaseOf(name) !== undefined)
+    const ms = Math.min(lookMsMax / 2, this.#shareOf(deadlineAtMs))
+    await metadata.published.until(isKnown, { timeout: { clock: ports.clock, ms } })
+    const topics = names.filter((name) => phaseOf(name) === 'copying')
+    return {
+      ok: true,
+      value: { sourceId, topics, problems: [...problems, ...outcome.value.problems] },
+    }
+  }
+
+  async describe(
+    findsTorn: boolean,
+    { deadlineAtMs }: RequestContext,
+  ): Promise<Outcome<DescribeMirrorsResponse>> {
+    const all = [...this.#parts.metadata.current().mirrors.sources.values()]
+    const msMax = this.#shareOf(deadlineAtMs)
+    const mirrors = await Promise.all(all.map(async (one) => this.#status(one, findsTorn, msMax)))
+    const sorted = mirrors.toSorted((one, other) => (one.sourceId < other.sourceId ? -1 : 1))
+    return { ok: true, value: { mirrors: sorted } }
+  }
+
+  async report(
+    { sourceId, aborted }: ReportMirrorRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ReportMirrorResponse>> {
+    const { clock } = this.#parts.ports
+    const run = this.#runs.get(sourceId)
+    const until = { clock, deadlineAtMs: clock.nowMs() + this.#shareOf(context.deadlineAtMs) }
+    const copies: CopyReport[] = []
+    const unread: string[] = []
+    for (const led of run?.copies() ?? []) {
+      const commits = aborted.length === 0 ? [] : await findCommits(led, aborted, until)
+      if (commits === undefined) unread.push(nameOf(led.where()))
+      copies.push(reportOf(led, commits ?? []))
+    }
+    const partly = `More transactions may be torn: ${someOf(unread)} could not be read in time.`
+    const problems = [...(run?.steward.problems() ?? []), ...(unread.length > 0 ? [partly] : [])]
+    return { ok: true, value: { copies, problems } }
+  }
+
+  #look(): void {
+    const { sources } = this.#parts.metadata.current().mirrors
+    for (const [sourceId, run] of this.#runs) {
+      const mirror = sources.get(sourceId)
+      if (mirror !== undefined && run.isFor(mirror)) continue
+      run.close()
+      this.#runs.delete(sourceId)
+    }
+    for (const mirror of sources.values()) {
+      const known = this.#runs.get(mirror.sourceId)
+      const run = known ?? new MirrorRun(this.#parts, mirror)
+      this.#runs.set(mirror.sourceId, run)
+      run.look()
+      if (known === undefined) run.start()
+    }
+  }
+
+  async #survey(
+    source: SourceCluster,
+    settings: MirrorSettings,
+    chosen: Chosen,
+  ): Promise<Survey | Refusal> {
+    const layout = await source.layout()
+    if (layout.clusterId === this.#parts.identity.clusterId)
+      return refuse(
+        'INVALID_CONFIG',
+        `${settings.from} is this cluster itself: name the one to copy from.`,
+      )
+    const names = [...layout.topics.keys()].filter((name) => !name.startsWith('__')).toSorted()
+    if (!names.some(chosen.topics)) {
+      const seen = names.length === 0 ? 'It shows none.' : `It has ${someOf(names)}.`
+      const message = `No topic at ${settings.from} matches ${settings.topics}, as a pattern of whole names. ${seen}`
+      return refuse('INVALID_CONFIG', message)
+    }
+    // Brokers are reached by the addresses that they advertise, which may be others than the first one.
+    const opened = await Promise.all(
+      [...layout.brokers.values()].map(async (address) => orFault(source.link(address).open())),
+    )
+    const away = opened
+      .filter((one) => one instanceof TransportFault)
+      .map(({ message }) => `The source names a broker that cannot be asked from here: ${message}.`)
+    if (away.length === opened.length)
+      return refuse('INVALID_CONFIG', `${away[0] ?? ''} Look at advertised.listeners there.`)
+    const surveyed = await survey(layout, chosen, settings.copiesAcls)
+    if (surveyed.topics.length === 0) return refuse('INVALID_CONFIG', surveyed.problems.join(' '))
+    return { ...surveyed, problems: [...away, ...surveyed.problems] }
+  }
+
+  async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {
+    const { metadata, viewer, ports } = this.#parts
+    const { sourceId, settings, phase } = mirror
+    const image = metadata.current()
+    const aborted = findsTorn ? abortedOf(image, sourceId).map(({ cut }) => cut) : []
+    const lookMs = Math.min(msMax, lookMsMax)
+    const chosen = parseChoice(settings)
+    const takes = (name: string): boolean =>
+      mirroredNamed(image, name)?.sourceId === sourceId ||
+      (phase === 'running' && chosen.ok && chosen.topics(name))
+    const client = new SourceCluster(ports, settings, sourceId)
+    const ends = async (): Promise<ReadonlyMap<string, SourceEnds>> =>
+      client.ends(await client.layout(), takes, lookMs / 2)
+    const [{ reports, problems }, source] = await Promise.all([
+      gatherReports(this.#parts, { sourceId, aborted }, aborted.length > 0 ? msMax : lookMs),
+      phase === 'stopped' ? undefined : this.#ask(client, lookMs, ends),
+    ])
+    const facts = { image, viewer, mirror, reports }
+    if (!(source instanceof TransportFault)) return mirrorStatus({ ...facts, source, problems })
+    return mirrorStatus({
+      ...facts,
+      source: undefined,
+      problems: [unreachedSentence(source), ...problems],
+    })
+  }
+
+  /** Works with a client of the request's own, which is closed afterwards, or after `msMax`. */
+  async #ask<T>(
+    source: SourceCluster,
+    msMax: number,
+    work: () => Promise<T>,
+  ): Promise<T | TransportFault> {
+    let late: TransportFault | undefined
+    const timer = this.#parts.ports.clock.after(msMax, () => {
+      late = new TransportFault('timeout', `it does not answer within ${Math.round(msMax)} ms`)
+      source.close()
+    })
+    this.#asking.add(source)
+    try {
+      const result = await orFault(work())
+      return result instanceof TransportFault ? (late ?? result) : result
+    } finally {
+      timer.cancel()
+      source.close()
+      this.#asking.delete(source)
+    }
+  }
+
+  #shareOf(deadlineAtMs: number): number {
+    return Math.max(1, Math.floor(askingShare * (deadlineAtMs - this.#parts.ports.clock.nowMs())))
+  }
+}
+
+function reportOf(led: LedCopy, commits: CopyReport['commits']): CopyReport {
+  const { hosted, leaderEpoch, compared } = led
+  const problem = led.problem()
+  return {
+    topicId: hosted.topicId,
+    partition: hosted.partition,
+    leaderEpoch,
+    highWatermark: hosted.state.highWatermark(),
+    ...(compared !== undefined && { sourceEpoch: compared.sourceEpoch }),
+    openTransactionCount: hosted.producers.openTransactions().length,
+    ...(problem !== undefined && { problem }),
+    commits,
+  }
+}
+
+function refuseNumbers({ bytesPerSecondMax, syncMs }: MirrorSettings): Refusal | undefined {
+  if (bytesPerSecondMax === 0)
+    return refuse(
+      'INVALID_CONFIG',
+      'A mirror with 0 bytes a second copies nothing: stop it instead.',
+    )
+  if (syncMs >= syncMsMin && syncMs <= syncMsMax) return undefined
+  return refuse(
+    'INVALID_CONFIG',
+    `A mirror looks at its source every ${syncMsMin} ms to 1 hour, not every ${syncMs} ms.`,
+  )
+}

@@ -1,0 +1,42 @@
+/** Gathers what the brokers know of the copies that they lead. */
+import { type NodeId } from '../../base/id.ts'
+import { type CopyReport, type ReportMirrorRequest } from '../../core/api/mirrors.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { placeKey } from '../../core/mirror/status.ts'
+import { type MirrorParts } from './mirror-parts.ts'
+
+export interface Reports {
+  /** By `placeKey`; only those of the leaders that this broker's image knows. */
+  readonly reports: ReadonlyMap<string, CopyReport>
+  readonly problems: readonly string[]
+}
+
+/** The brokers in service, lowest id first. */
+export function liveBrokers({ brokers }: MetadataImage): readonly NodeId[] {
+  const live = [...brokers.values()].filter(({ isFenced }) => !isFenced)
+  return live.map(({ id }) => id).toSorted((one, other) => one - other)
+}
+
+export async function gatherReports(
+  { metadata, askBroker }: MirrorParts,
+  request: ReportMirrorRequest,
+  timeoutMs: number,
+): Promise<Reports> {
+  const ids = liveBrokers(metadata.current())
+  const call = { api: 'report-mirror', request } as const
+  const outcomes = await Promise.all(ids.map(async (id) => askBroker(id, call, timeoutMs)))
+  const { topics } = metadata.current()
+  const copies = outcomes
+    .flatMap((outcome) => (outcome?.ok === true ? outcome.value.copies : []))
+    .filter(
+      (one) => topics.get(one.topicId)?.partitions[one.partition]?.leaderEpoch === one.leaderEpoch,
+    )
+  return {
+    reports: new Map(copies.map((copy) => [placeKey(copy), copy])),
+    problems: outcomes.flatMap((outcome, index) =>
+      outcome?.ok === true
+        ? outcome.value.problems
+        : [`Broker ${ids[index] ?? ''} does not answer.`],
+    ),
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * A leader's part of a promotion. It notes where the copy ends and what is open there, appends the aborts and the batch after which
+ * the source's producers are forgotten, and notes when that is committed. Whoever leads next goes on from the last note.
+ */
+import { offset, type Offset } from '../../base/id.ts'
+import { type CopyReport, type CutTransaction } from '../../core/api/mirrors.ts'
+import { CommitSearch } from '../../core/mirror/torn.ts'
+import { baseOffset, maxTimestampMs } from '../../core/record/batch-header.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type Clock } from '../ports/clock.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { type MirrorParts } from './mirror-parts.ts'
+
+const readBytesMax = 1024 * 1024
+
+/** Takes the next step with each of the copies that can take one. */
+export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): Promise<void> {
+  const notes: Note[] = []
+  for (const led of copies) {
+    if (!led.isLed() || led.isResting() || led.hindrance() !== undefined) continue
+    led.goOn()
+    const { hosted } = led
+    const copy = led.noted()
+    const endOffset = hosted.log.endOffset()
+    if (hosted.state.highWatermark() < endOffset || copy.isSealed) continue
+    if (copy.cut === undefined) {
+      const aborted: CutTransaction[] = []
+      for (const open of hosted.producers.openTransactions())
+        aborted.push({ ...open, sinceMs: await timeAt(hosted, open.first) })
+      notes.push({ led, copy: { ...copy, cut: { endOffset, aborted } } })
+    } else if (led.isTakenOver) notes.push({ led, copy: { ...copy, isSealed: true } })
+    else {
+      led.isTakenOver = true
+      parts.appender.takeOver(hosted, led.leader)
+      parts.announcer.moved(hosted)
+      parts.announcer.flush()
+    }
+  }
+  await storeNotes(parts, notes)
+}
+
+/** The commits of some transactions among the copied records; undefined when not all of them could be read in time. */
+export async function findCommits(
+  led: LedCopy,
+  aborted: readonly CutTransaction[],
+  until: { readonly clock: Clock; readonly deadlineAtMs: number },
+): Promise<CopyReport['commits'] | undefined> {
+  const { log, state } = led.hosted
+  const search = new CommitSearch(aborted)
+  const upTo = led.noted().cut?.endOffset ?? state.highWatermark()
+  const timestampMs = aborted.reduce((least, { sinceMs }) => Math.min(least, sinceMs), Infinity)
+  if (upTo <= log.startOffset()) return []
+  try {
+    const first = await log.batchAtTime({ timestampMs, from: log.startOffset(), upTo })
+    let from =
+      first === undefined ? upTo : offset(Math.max(baseOffset(first, 0), log.startOffset()))
+    while (from < upTo) {
+      const read = await log.read({ from, upTo, bytesMax: readBytesMax, provesBodies: true })
+      if (until.clock.nowMs() > until.deadlineAtMs) return undefined
+      if (read.nextOffset <= from) break
+      for (const slice of read.slices) search.take(slice)
+      from = read.nextOffset
+    }
+    return search.found()
+  } catch (cause) {
+    if (cause instanceof StorageFault) return undefined
+    throw cause
+  }
+}
+
+/** The time of the batch at an offset; 0 when it is gone. */
+async function timeAt({ log }: HostedPartition, at: Offset): Promise<number> {
+  try {
+    const [batch] = (await log.read({ from: at, bytesMax: 1 })).slices
+    return batch === undefined ? 0 : Math.max(0, maxTimestampMs(batch, 0))
+  } catch (cause) {
+    if (cause instanceof StorageFault) return 0
+    throw cause
+  }
+}

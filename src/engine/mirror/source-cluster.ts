@@ -1,0 +1,206 @@
+/** A source as its client sees it: its brokers and topics, and a link to each broker that is asked something. */
+import { type SourceAccess } from '../../core/api/mirrors.ts'
+import { type Address, addressText, parseAddresses } from '../../core/client/address.ts'
+import { type SourceEnds } from '../../core/mirror/status.ts'
+import { noTopicId } from '../../core/wire/apis/step.ts'
+import { errorName } from '../../core/wire/as-client.ts'
+import { metadataApi } from '../../core/wire/schemas/cluster.ts'
+import { listOffsetsApi } from '../../core/wire/schemas/log.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { orFault, SourceLink, type SourcePorts } from './source-link.ts'
+
+export interface SourcePartition {
+  readonly topic: string
+  /** Kafka before 2.8 gives topics no id. */
+  readonly topicId: string | undefined
+  readonly partition: number
+  /** -1: none. */
+  readonly leaderId: number
+  readonly leaderEpoch: number
+  readonly replicaCount: number
+}
+
+interface SourceTopic {
+  readonly id: string | undefined
+  /** Kafka's name for why the topic is not described. */
+  readonly error: string | undefined
+  /** Partition i is `partitions[i]`. */
+  readonly partitions: readonly SourcePartition[]
+}
+
+/** What one broker of the source says of its cluster. */
+export interface SourceLayout {
+  readonly clusterId: string
+  readonly brokers: ReadonlyMap<number, Address>
+  readonly topics: ReadonlyMap<string, SourceTopic>
+  /** The link to that broker, for questions that any broker answers. */
+  readonly link: SourceLink
+}
+
+/** Kafka's numbers for the two ends of a log. */
+const timestamps = { earliest: -2, latest: -1 }
+
+export class SourceCluster {
+  readonly #ports: SourcePorts
+  readonly #access: SourceAccess
+  readonly #sourceId: string | undefined
+  readonly #links = new Map<string, SourceLink>()
+  /** The addresses to ask for the layout, the one to try first in front. */
+  #addresses: readonly Address[] = []
+  #isClosed = false
+
+  /** With `sourceId` no other cluster counts: at a switch, the source's name may come to point to this one. */
+  constructor(ports: SourcePorts, access: SourceAccess, sourceId?: string) {
+    this.#ports = ports
+    this.#access = access
+    this.#sourceId = sourceId
+  }
+
+  /** Asks one broker after the other for some topics, or for all. Rejects with `TransportFault`. */
+  async layout(names?: readonly string[]): Promise<SourceLayout> {
+    const given = parseAddresses(this.#access.from)
+    if (!given.ok) throw new TransportFault('unresolved', given.message)
+    const faults: TransportFault[] = []
+    for (const address of distinct([...this.#addresses, ...given.addresses])) {
+      const layout = await orFault(this.#layoutAt(this.link(address), names))
+      if (layout instanceof TransportFault) faults.push(layout)
+      else {
+        const brokers = [...layout.brokers.values()]
+        const isNamed = (one: Address): boolean =>
+          brokers.map(addressText).includes(addressText(one))
+        this.#addresses = distinct([address, ...this.#addresses.filter(isNamed), ...brokers])
+        return layout
+      }
+    }
+    const sentences = faults.slice(0, 3).map(({ message }) => message)
+    throw new TransportFault(faults[0]?.code ?? 'refused', sentences.join('; '))
+  }
+
+  /** The next layout comes from another broker: the last one may be cut off from its cluster, and out of date. */
+  doubt(): void {
+    this.#addresses = [...this.#addresses.slice(1), ...this.#addresses.slice(0, 1)]
+  }
+
+  link(address: Address): SourceLink {
+    const key = addressText(address)
+    const link = this.#links.get(key) ?? new SourceLink(this.#ports, this.#access, address)
+    this.#links.set(key, link)
+    if (this.#isClosed) link.close()
+    return link
+  }
+
+  /** Where the partitions of some topics end, as far as their leaders say within `silenceMsMax`. */
+  async ends(
+    layout: SourceLayout,
+    takes: (name: string) => boolean,
+    silenceMsMax: number,
+  ): Promise<ReadonlyMap<string, SourceEnds>> {
+    const topics = [...layout.topics].filter(([name]) => takes(name))
+    const all = topics.flatMap(([, { partitions }]) => partitions)
+    const answers = await Promise.all(
+      [...layout.brokers].map(async ([id, address]) => {
+        const led = all.filter(({ leaderId }) => leaderId === id)
+        if (led.length === 0) return []
+        const listed = await orFault(listEnds(this.link(address), led, 'latest', silenceMsMax))
+        return listed instanceof TransportFault ? [] : [...listed]
+      }),
+    )
+    const found = new Map(answers.flat())
+    const endOf = (place: SourcePartition): SourceEnds['partitions'][number] => {
+      const { errorCode, offset = -1 } = found.get(nameOf(place)) ?? {}
+      const { leaderEpoch } = place
+      return errorCode === 0 && offset >= 0 ? { leaderEpoch, endOffset: offset } : { leaderEpoch }
+    }
+    return new Map(
+      topics.map(([name, { id, partitions }]) => [name, { id, partitions: partitions.map(endOf) }]),
+    )
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const link of this.#links.values()) link.close()
+  }
+
+  async #layoutAt(link: SourceLink, names: readonly string[] | undefined): Promise<SourceLayout> {
+    const request = {
+      topics: names?.map((name) => ({ name, topicId: noTopicId })) ?? null,
+      allowAutoTopicCreation: false,
+      includeTopicAuthorizedOperations: false,
+    }
+    await link.open()
+    const answer = await orFault(link.ask(metadataApi, request, { min: 7, max: 12 }))
+    if (answer instanceof TransportFault) {
+      const mayNeedLogin = answer.code === 'disconnected' && this.#access.login === undefined
+      const hint = mayNeedLogin ? ': if it expects a login, set security.protocol' : ''
+      throw new TransportFault(answer.code, `${answer.message}${hint}`)
+    }
+    const clusterId = answer.clusterId ?? ''
+    if (clusterId !== (this.#sourceId ?? clusterId)) {
+      const what = `is of the cluster ${clusterId}, not of the source ${this.#sourceId ?? ''}`
+      throw new TransportFault('rejected', `${addressText(link.address)} ${what}`)
+    }
+    const topics = answer.topics.map(({ name, topicId, errorCode, partitions }) => {
+      const [topic, id] = [name ?? '', topicId === noTopicId ? undefined : topicId]
+      const places = partitions
+        .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
+        .filter(({ partitionIndex }, index) => partitionIndex === index)
+        .map(({ partitionIndex: partition, leaderId, leaderEpoch, replicaNodes }) => {
+          const replicaCount = replicaNodes.length
+          return { topic, topicId: id, partition, leaderId, leaderEpoch, replicaCount }
+        })
+      const error = errorCode === 0 ? undefined : errorName(errorCode)
+      return [topic, { id, error, partitions: places }] as const
+    })
+    const brokers = answer.brokers
+      .filter(({ port }) => port > 0 && port <= 65_535)
+      .map(({ nodeId, host, port }) => [nodeId, { host, port }] as const)
+    return { clusterId, link, brokers: new Map(brokers), topics: new Map(topics) }
+  }
+}
+
+/** `orders-3`. */
+export function nameOf(place: { readonly topic: string; readonly partition: number }): string {
+  return `${place.topic}-${place.partition}`
+}
+
+/** Items by topic, as Kafka's requests list them. */
+export function byTopic<T extends { readonly topic: string }>(
+  items: readonly T[],
+): readonly (readonly [string, readonly T[]])[] {
+  const topics = new Map<string, T[]>()
+  for (const item of items) {
+    const known = topics.get(item.topic)
+    if (known === undefined) topics.set(item.topic, [item])
+    else known.push(item)
+  }
+  return [...topics]
+}
+
+/** Asks a leader for the starts or the high watermarks of its partitions; by `nameOf`. Rejects with `TransportFault`. */
+export async function listEnds(
+  link: SourceLink,
+  places: readonly SourcePartition[],
+  which: keyof typeof timestamps,
+  silenceMsMax?: number,
+): Promise<ReadonlyMap<string, { readonly errorCode: number; readonly offset: number }>> {
+  const topics = byTopic(places).map(([name, partitions]) => ({
+    name,
+    partitions: partitions.map(({ partition, leaderEpoch }) => ({
+      partitionIndex: partition,
+      currentLeaderEpoch: leaderEpoch,
+      timestamp: timestamps[which],
+    })),
+  }))
+  const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
+  const asking = { min: 4, max: 7, ...(silenceMsMax !== undefined && { silenceMsMax }) }
+  const answer = await link.ask(listOffsetsApi, request, asking)
+  return new Map(
+    answer.topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map((one) => [nameOf({ topic, partition: one.partitionIndex }), one] as const),
+    ),
+  )
+}
+
+function distinct(addresses: readonly Address[]): readonly Address[] {
+  return [...new Map(addresses.map((one) => [addressText(one), one])).values()]
+}

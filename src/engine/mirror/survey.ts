@@ -1,0 +1,184 @@
+/** Asks a source what a mirror takes besides records: topics with their settings, access entries, users, and the offsets of groups. */
+import { type SurveyedTopic, type SyncMirrorRequest } from '../../core/api/mirrors.ts'
+import { planConfigs } from '../../core/mirror/configs.ts'
+import { type Chosen, type Matches } from '../../core/mirror/names.ts'
+import { planRights } from '../../core/mirror/rights.ts'
+import { errorName } from '../../core/wire/as-client.ts'
+import { errorNumbers } from '../../core/wire/error-numbers.ts'
+import { type Read } from '../../core/wire/schema.ts'
+import { describeConfigsApi } from '../../core/wire/schemas/configs.ts'
+import { listGroupsApi } from '../../core/wire/schemas/groups.ts'
+import { offsetFetchApi } from '../../core/wire/schemas/offsets.ts'
+import {
+  describeAclsApi,
+  describeUserScramCredentialsApi,
+} from '../../core/wire/schemas/security.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type SourceLayout } from './source-cluster.ts'
+import { type SourceLink } from './source-link.ts'
+
+/** What is to be told to the controller, and a sentence for each thing that is left out. */
+export interface Survey extends Omit<SyncMirrorRequest, 'settings'> {
+  readonly problems: readonly string[]
+}
+
+/** Topics or groups in one request. */
+const askedCountMax = 200
+/** Kafka's numbers for the owners of settings. */
+const resourceTypes = { topic: 2, broker: 4 }
+/** Kafka's number for a field of a filter that selects everything. */
+const any = 1
+const needsRight = ' The login needs the right DescribeConfigs on it.'
+
+/** Rejects with `TransportFault`. */
+export async function survey(
+  layout: SourceLayout,
+  chosen: Chosen,
+  copiesAcls: boolean,
+): Promise<Survey> {
+  const problems: string[] = []
+  const names = [...layout.topics.keys()].filter(chosen.topics).toSorted()
+  const topics = await surveyTopics(layout, names, problems)
+  const common = { sourceId: layout.clusterId, topics, problems }
+  if (!copiesAcls) return common
+  const acls = await askRights(layout.link)
+  const users = await askUsers(layout.link)
+  if (typeof acls === 'string') problems.push(acls)
+  if (typeof users === 'string') problems.push(users)
+  const taken = { topics: names, groups: chosen.groups }
+  return {
+    ...common,
+    ...(typeof acls !== 'string' && { rights: { acls: planRights(acls, taken).acls } }),
+    ...(typeof users !== 'string' && { logins: { users } }),
+  }
+}
+
+/** A topic whose settings are unknown is not made: this cluster's retention could delete what the source keeps. */
+async function surveyTopics(
+  { topics, link }: SourceLayout,
+  names: readonly string[],
+  problems: string[],
+): Promise<readonly SurveyedTopic[]> {
+  const surveyed: SurveyedTopic[] = []
+  for (const { resourceName: name, errorCode, configs } of await askConfigs(link, 'topic', names)) {
+    const { id, partitions = [] } = topics.get(name) ?? {}
+    if (errorCode !== 0) {
+      const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? needsRight : ''
+      problems.push(
+        `The source does not tell the settings of ${name}: ${errorName(errorCode)}.${why}`,
+      )
+      continue
+    }
+    const planned = planConfigs(name, configs)
+    problems.push(...planned.leftOut)
+    if (!planned.isSafe || partitions.length === 0) continue
+    const topic = { name, partitionCount: partitions.length, configs: planned.configs }
+    surveyed.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
+  }
+  return surveyed
+}
+
+type DescribedConfigs = Read<typeof describeConfigsApi.response>['results']
+
+/** The settings of topics, or of the broker that is asked. */
+export async function askConfigs(
+  link: SourceLink,
+  of: keyof typeof resourceTypes,
+  names: readonly string[],
+): Promise<DescribedConfigs> {
+  const all: DescribedConfigs[number][] = []
+  for (const some of inChunks(names)) {
+    const resourceType = resourceTypes[of]
+    const resources = some.map((name) => ({
+      resourceType,
+      resourceName: name,
+      configurationKeys: null,
+    }))
+    const request = { resources, includeSynonyms: false, includeDocumentation: false }
+    const { results } = await link.ask(describeConfigsApi, request, { min: 1, max: 4 })
+    all.push(...results.filter(({ resourceName }) => some.includes(resourceName)))
+  }
+  return all
+}
+
+/** All access entries, or a sentence that says why they are not told. */
+export async function askRights(
+  link: SourceLink,
+): Promise<Read<typeof describeAclsApi.response>['resources'] | string> {
+  if (link.newestVersion(describeAclsApi) < 1) return []
+  const filter = {
+    resourceTypeFilter: any,
+    resourceNameFilter: null,
+    patternTypeFilter: any,
+    principalFilter: null,
+    hostFilter: null,
+    operation: any,
+    permissionType: any,
+  }
+  const { errorCode, resources } = await link.ask(describeAclsApi, filter, { min: 1, max: 3 })
+  if (errorCode === 0 || errorCode === errorNumbers.SECURITY_DISABLED) return resources
+  return `Access entries are not copied: the source answers ${errorName(errorCode)}. The login needs the right Describe on the cluster; --no-acls does without.`
+}
+
+async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
+  const api = describeUserScramCredentialsApi
+  if (link.newestVersion(api) < 0) return []
+  const { errorCode, results } = await link.ask(api, { users: null }, { min: 0, max: 0 })
+  if (errorCode === 0) return results.map(({ user }) => user).toSorted()
+  return `The source does not tell its users: ${errorName(errorCode)}.`
+}
+
+/** What a group has committed for a partition. */
+export interface SourceOffset {
+  readonly topic: string
+  readonly partition: number
+  /** Absent while a transaction is about to change it. */
+  readonly offset: number | undefined
+  readonly metadata: string
+}
+
+/** The groups that one broker coordinates. Rejects with `TransportFault`, also while the broker is loading some. */
+export async function askGroups(
+  link: SourceLink,
+): Promise<Read<typeof listGroupsApi.response>['groups']> {
+  const request = { statesFilter: [], typesFilter: [] }
+  const { errorCode, groups } = await link.ask(listGroupsApi, request, { min: 0, max: 5 })
+  if (errorCode === 0) return groups
+  throw new TransportFault('rejected', `a broker lists no groups: ${errorName(errorCode)}`)
+}
+
+/** The offsets of the groups that one broker coordinates, by group; for one that it does not tell, Kafka's name for why. */
+export async function askOffsets(
+  link: SourceLink,
+  takes: Matches,
+): Promise<ReadonlyMap<string, readonly SourceOffset[] | string>> {
+  const names = (await askGroups(link))
+    .filter(({ groupId, protocolType }) => takes(groupId) && protocolType !== 'share')
+    .map(({ groupId }) => groupId)
+  const isBatched = link.newestVersion(offsetFetchApi) >= 8
+  const found = new Map<string, readonly SourceOffset[] | string>()
+  for (const some of inChunks(names, isBatched ? askedCountMax : 1)) {
+    const [groupId = ''] = some
+    const groups = some.map((name) => ({ groupId: name, topics: null }))
+    const request = { groupId, topics: null, groups, requireStable: true }
+    const answer = await link.ask(offsetFetchApi, request, { min: 2, max: 9 })
+    for (const group of isBatched ? answer.groups : [{ ...answer, groupId }]) {
+      const offsets = group.topics.flatMap(({ name: topic, partitions }) =>
+        partitions
+          .filter(({ errorCode, committedOffset }) => errorCode !== 0 || committedOffset >= 0)
+          .map(({ partitionIndex: partition, errorCode, committedOffset, metadata }) => {
+            const offset = errorCode === 0 ? committedOffset : undefined
+            return { topic, partition, offset, metadata: metadata ?? '' }
+          }),
+      )
+      found.set(group.groupId, group.errorCode === 0 ? offsets : errorName(group.errorCode))
+    }
+  }
+  return found
+}
+
+function inChunks(names: readonly string[], size = askedCountMax): readonly (readonly string[])[] {
+  return Array.from({ length: Math.ceil(names.length / size) }, (_, index) =>
+    names.slice(index * size, (index + 1) * size),
+  )
+}

@@ -1,0 +1,105 @@
+/**
+ * Judges the replicas of a copy against the source's log.
+ *
+ * - M1 a replica holds a beginning of one history of the source, byte for byte but for the leader epoch, and lacks only what was
+ *   compacted or deleted there. Unless its partition has stopped, that is the present history, and all of it.
+ * - M2 after a promotion no replica knows a producer of the source, or has an open transaction of one.
+ */
+import {
+  baseOffset,
+  forEachBatch,
+  nextOffset,
+  recordCount,
+} from '../../core/record/batch-header.ts'
+import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
+import { type Violation } from '../checker/history.ts'
+import { contentOf } from '../cluster/final-state.ts'
+import { type SimCluster } from '../sim-cluster.ts'
+import { type SourceBatch, type SourceLog } from './source-log.ts'
+
+/** From here on a batch is as it was at the source; before it stand its offset, its length and the leader epoch. */
+const sameFrom = 16
+
+/** The replicas of a partition on the nodes that run. */
+export function replicasOf(
+  cluster: SimCluster,
+  topic: string,
+  partition: number,
+): readonly HostedPartition[] {
+  return cluster.nodes
+    .flatMap((node) => [...(cluster.partsOf(node)?.hosted() ?? [])])
+    .filter((hosted) => hosted.topicName === topic && hosted.partition === partition)
+}
+
+/** M1. `endOffset`: where the copy ends. `isWhole`: it is to have all that the source has. */
+export async function judgeCopy(
+  { log, topicName, partition }: HostedPartition,
+  source: SourceLog,
+  { endOffset, isWhole }: { readonly endOffset: number; readonly isWhole: boolean },
+): Promise<readonly Violation[]> {
+  const start = log.startOffset()
+  const bytes = await contentOf(log, endOffset)
+  const batches: Uint8Array[] = []
+  forEachBatch(bytes, (at, length) => {
+    const isKept = recordCount(bytes, at) > 0 && nextOffset(bytes, at) > start
+    if (isKept) batches.push(bytes.subarray(at, at + length))
+  })
+  const from = Math.max(
+    start,
+    Math.min(source.startOffset, batches[0] ? baseOffset(batches[0], 0) : endOffset),
+  )
+  const histories = isWhole ? [source.history] : [source.history, ...source.lostHistories]
+  const differences = histories.map((history) =>
+    differenceOf(batches, history, { from, endOffset }),
+  )
+  const wrong = [
+    differences.includes(undefined) ? undefined : differences[0],
+    start > source.startOffset
+      ? `starts at ${start}, the source at ${source.startOffset}`
+      : undefined,
+    isWhole && endOffset !== source.endOffset
+      ? `ends at ${endOffset}, the source at ${source.endOffset}`
+      : undefined,
+  ]
+  return wrong.flatMap((what) =>
+    what === undefined ? [] : { rule: 'M1', message: `${topicName}-${partition} ${what}` },
+  )
+}
+
+/** M2, before anybody has written to the promoted partition. */
+export function judgeProducers({
+  producers,
+  topicName,
+  partition,
+}: HostedPartition): readonly Violation[] {
+  const ids = [...(producers.describe() ?? []), ...producers.openTransactions()].map(
+    ({ producerId }) => producerId,
+  )
+  return ids.length === 0
+    ? []
+    : [{ rule: 'M2', message: `${topicName}-${partition} knows the producers ${ids.join()}` }]
+}
+
+function differenceOf(
+  batches: readonly Uint8Array[],
+  history: readonly SourceBatch[],
+  { from, endOffset }: { readonly from: number; readonly endOffset: number },
+): string | undefined {
+  let index = 0
+  for (const { base, next, bytes, isCompacted } of history) {
+    const copy = batches[index]
+    const isThere = copy !== undefined && baseOffset(copy, 0) === base
+    if (isThere && !isSame(copy, bytes)) return `has another batch at ${base}`
+    if (isThere) index += 1
+    else if (!isCompacted && next > from && base < endOffset) return `lacks the batch at ${base}`
+  }
+  const more = batches[index]
+  return more && `has a batch at ${baseOffset(more, 0)} that the source has not`
+}
+
+function isSame(copy: Uint8Array, original: Uint8Array): boolean {
+  return (
+    copy.length === original.length &&
+    copy.every((byte, at) => at < sameFrom || byte === original[at])
+  )
+}

@@ -1,0 +1,293 @@
+/** How a broker of the simulated Kafka cluster answers the requests that a mirror sends, byte for byte. */
+import { present } from '../../base/assert.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
+import { type Acl } from '../../core/security/acl.ts'
+import {
+  operationNumbers,
+  patternTypeNumbers,
+  permissionNumbers,
+  resourceTypeNumbers,
+} from '../../core/security/numbers.ts'
+import { noTopicId } from '../../core/wire/apis/step.ts'
+import { codecOf, isFlexible } from '../../core/wire/codecs.ts'
+import { errorNumbers } from '../../core/wire/error-numbers.ts'
+import { readRequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
+import { WireReader } from '../../core/wire/reader.ts'
+import { type Api, type Read, type Written } from '../../core/wire/schema.ts'
+import { apiVersionsApi, metadataApi } from '../../core/wire/schemas/cluster.ts'
+import { describeConfigsApi } from '../../core/wire/schemas/configs.ts'
+import { listGroupsApi } from '../../core/wire/schemas/groups.ts'
+import { fetchApi, listOffsetsApi, offsetForLeaderEpochApi } from '../../core/wire/schemas/log.ts'
+import { offsetFetchApi } from '../../core/wire/schemas/offsets.ts'
+import {
+  describeAclsApi,
+  describeUserScramCredentialsApi,
+} from '../../core/wire/schemas/security.ts'
+import { WireWriter } from '../../core/wire/writer.ts'
+import { type SourceLog } from './source-log.ts'
+
+export interface SimTopic {
+  readonly id: string
+  /** The topic's own settings. */
+  configs: Readonly<Record<string, string>>
+  readonly logs: SourceLog[]
+}
+
+export interface KafkaState {
+  readonly clusterId: string
+  readonly isOld: boolean
+  readonly brokerIds: readonly number[]
+  readonly topics: ReadonlyMap<string, SimTopic>
+  /** By group, then by `TOPIC-PARTITION`. `unstable`: a transaction is about to change the offset. */
+  readonly groups: ReadonlyMap<string, ReadonlyMap<string, number | 'unstable'>>
+  readonly acls: readonly Acl[]
+  readonly users: readonly string[]
+  /** Topics whose settings the mirror may not see. */
+  readonly deniedTopics: ReadonlySet<string>
+  readonly partitionBytesMax: number
+  /** The records as they arrive. */
+  readonly damaged: (records: Uint8Array) => Uint8Array
+}
+
+interface Asked {
+  readonly kafka: KafkaState
+  readonly brokerId: number
+  readonly mayWait: boolean
+}
+
+interface Served {
+  readonly api: Api
+  /** The newest versions of Kafka 2.4 and of Kafka 4.3. */
+  readonly newest: readonly [number, number]
+  readonly answer: (request: never, asked: Asked) => unknown
+}
+
+/** The answer to a frame; or for how many ms a fetch waits for records. */
+export function answerFrame(
+  kafka: KafkaState,
+  { frame, ...asked }: Omit<Asked, 'kafka'> & { readonly frame: Uint8Array },
+): Uint8Array | number {
+  const rowOf = (key: number): Served =>
+    present(
+      served.find(({ api }) => api.key === key),
+      `API ${key}`,
+    )
+  const from = new WireReader(frame)
+  const header = readRequestHeader(from, (key, version) => isFlexible(rowOf(key).api, version))
+  const { api, answer } = rowOf(header.apiKey)
+  const request = codecOf(api, api.request, header.version).read(from)
+  const response = answer(request as never, { ...asked, kafka })
+  if (typeof response === 'number') return response
+  const to = new WireWriter()
+  writeResponseHeader(to, header.correlationId, isFlexible(api, header.version))
+  codecOf(api, api.response, header.version).write(to, response as never)
+  return concatBytes(to.finish())
+}
+
+function serve<A extends Api>(
+  api: A,
+  newest: Served['newest'],
+  answer: (request: Read<A['request']>, asked: Asked) => Written<A['response']> | number,
+): Served {
+  return { api, newest, answer }
+}
+
+const defaults = {
+  'cleanup.policy': 'delete',
+  'retention.ms': '604800000',
+  'segment.ms': '604800000',
+}
+
+const served: readonly Served[] = [
+  serve(apiVersionsApi, [3, 4], (_, { kafka }) => ({
+    errorCode: 0,
+    apiKeys: served
+      .map(({ api, newest }) => ({
+        apiKey: api.key,
+        minVersion: 0,
+        maxVersion: newest[kafka.isOld ? 0 : 1],
+      }))
+      .filter(({ maxVersion }) => maxVersion >= 0),
+  })),
+  serve(metadataApi, [9, 13], ({ topics }, { kafka }) => ({
+    errorCode: 0,
+    clusterId: kafka.clusterId,
+    brokers: kafka.brokerIds.map((nodeId) => ({ nodeId, host: `kafka-${nodeId}`, port: 9092 })),
+    topics: (topics?.map(({ name }) => name ?? '') ?? [...kafka.topics.keys()]).map((name) => {
+      const { id: topicId = noTopicId, logs = [] } = kafka.topics.get(name) ?? {}
+      const partitions = logs.map(({ leaderId, leaderEpoch }, partitionIndex) => {
+        const replicas = {
+          replicaNodes: kafka.brokerIds,
+          isrNodes: kafka.brokerIds,
+          offlineReplicas: [],
+        }
+        return { errorCode: 0, partitionIndex, leaderId, leaderEpoch, ...replicas }
+      })
+      const errorCode = logs.length === 0 ? errorNumbers.UNKNOWN_TOPIC_OR_PARTITION : 0
+      return { errorCode, name, topicId, partitions }
+    }),
+  })),
+  serve(fetchApi, [11, 18], fetch),
+  serve(listOffsetsApi, [5, 11], ({ topics }, asked) => ({
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex, currentLeaderEpoch, timestamp }) => {
+        const log = ledLog(asked, asked.kafka.topics.get(name), partitionIndex, currentLeaderEpoch)
+        if (typeof log === 'number') return { partitionIndex, errorCode: log }
+        return {
+          partitionIndex,
+          errorCode: 0,
+          offset: timestamp === -2 ? log.startOffset : log.endOffset,
+        }
+      }),
+    })),
+  })),
+  serve(offsetForLeaderEpochApi, [3, 4], ({ topics }, asked) => ({
+    topics: topics.map(({ topic, partitions }) => ({
+      topic,
+      partitions: partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
+        const log = ledLog(asked, asked.kafka.topics.get(topic), partition, currentLeaderEpoch)
+        if (typeof log === 'number') return { partition, errorCode: log }
+        return { partition, errorCode: 0, ...log.epochEnd(leaderEpoch) }
+      }),
+    })),
+  })),
+  serve(describeConfigsApi, [2, 4], ({ resources }, { kafka }) => ({
+    results: resources.map(({ resourceType, resourceName }) => {
+      const own = kafka.topics.get(resourceName)?.configs ?? {}
+      const configs = Object.entries({ ...defaults, ...own }).map(([name, value]) => {
+        const plain = { readOnly: false, isSensitive: false, synonyms: [], documentation: null }
+        return { name, value, configSource: name in own ? 1 : 5, ...plain }
+      })
+      const errorCode = kafka.deniedTopics.has(resourceName)
+        ? errorNumbers.TOPIC_AUTHORIZATION_FAILED
+        : 0
+      return {
+        errorCode,
+        errorMessage: null,
+        resourceType,
+        resourceName,
+        configs: errorCode === 0 ? configs : [],
+      }
+    }),
+  })),
+  serve(listGroupsApi, [3, 5], (_, { kafka, brokerId }) => ({
+    errorCode: 0,
+    groups: [...kafka.groups.keys()]
+      .filter(
+        (group) =>
+          kafka.brokerIds[coordinatorPartition(group, kafka.brokerIds.length)] === brokerId,
+      )
+      .map((groupId) => ({
+        groupId,
+        protocolType: 'consumer',
+        groupState: 'Empty',
+        groupType: 'classic',
+      })),
+  })),
+  serve(offsetFetchApi, [6, 10], ({ groupId, groups }, { kafka }) => ({
+    topics: committed(kafka, groupId),
+    groups: groups.map((group) => ({
+      groupId: group.groupId,
+      topics: committed(kafka, group.groupId),
+    })),
+  })),
+  serve(describeAclsApi, [1, 3], (_, { kafka }) => ({
+    errorCode: 0,
+    errorMessage: null,
+    resources: kafka.acls.map(({ name, principal, host, ...acl }) => ({
+      resourceType: resourceTypeNumbers[acl.resourceType],
+      resourceName: name,
+      patternType: patternTypeNumbers[acl.patternType],
+      acls: [
+        {
+          principal,
+          host,
+          operation: operationNumbers[acl.operation],
+          permissionType: permissionNumbers[acl.permission],
+        },
+      ],
+    })),
+  })),
+  serve(describeUserScramCredentialsApi, [-1, 0], (_, { kafka }) => ({
+    errorCode: 0,
+    errorMessage: null,
+    results: kafka.users.map((user) => ({
+      user,
+      errorCode: 0,
+      errorMessage: null,
+      credentialInfos: [],
+    })),
+  })),
+]
+
+function fetch(
+  request: Read<typeof fetchApi.request>,
+  asked: Asked,
+): Written<typeof fetchApi.response> | number {
+  const { kafka } = asked
+  let leftBytes = request.maxBytes
+  const responses = request.topics.map(({ topic, topicId, partitions }) => {
+    const found =
+      kafka.topics.get(topic) ?? [...kafka.topics.values()].find(({ id }) => id === topicId)
+    const answers = partitions.map(({ partition: partitionIndex, fetchOffset, ...wanted }) => {
+      const log = ledLog(asked, found, partitionIndex, wanted.currentLeaderEpoch)
+      const none = {
+        partitionIndex,
+        highWatermark: -1,
+        abortedTransactions: null,
+        records: new Uint8Array(0),
+      }
+      if (typeof log === 'number') return { ...none, errorCode: log }
+      const { startOffset: logStartOffset, endOffset: highWatermark } = log
+      if (fetchOffset < logStartOffset || fetchOffset > highWatermark)
+        return { ...none, errorCode: errorNumbers.OFFSET_OUT_OF_RANGE }
+      const bytesMax = Math.min(wanted.partitionMaxBytes, kafka.partitionBytesMax, leftBytes)
+      const records = bytesMax > 0 ? kafka.damaged(log.read(fetchOffset, bytesMax)) : none.records
+      leftBytes -= records.length
+      return { ...none, errorCode: 0, highWatermark, logStartOffset, records }
+    })
+    return { topic, topicId, partitions: answers }
+  })
+  const hasErrors = responses.some(({ partitions }) =>
+    partitions.some(({ errorCode }) => errorCode !== 0),
+  )
+  const hasNews = hasErrors || leftBytes < request.maxBytes
+  return asked.mayWait && !hasNews ? request.maxWaitMs : { errorCode: 0, responses }
+}
+
+/** The log, or Kafka's number for why this broker does not answer for it. */
+function ledLog(
+  { brokerId }: Asked,
+  topic: SimTopic | undefined,
+  partition: number,
+  knownEpoch: number,
+): SourceLog | number {
+  const log = topic?.logs[partition]
+  if (log === undefined) return errorNumbers.UNKNOWN_TOPIC_OR_PARTITION
+  if (knownEpoch > log.leaderEpoch) return errorNumbers.UNKNOWN_LEADER_EPOCH
+  if (knownEpoch >= 0 && knownEpoch < log.leaderEpoch) return errorNumbers.FENCED_LEADER_EPOCH
+  return log.leaderId === brokerId ? log : errorNumbers.NOT_LEADER_OR_FOLLOWER
+}
+
+type CommittedTopics = Written<typeof offsetFetchApi.response>['groups'][number]['topics']
+
+/** Each offset comes with an epoch of the source, as a consumer of Kafka commits it. */
+function committed(
+  kafka: KafkaState,
+  group: string,
+): readonly (CommittedTopics[number] & { name: string })[] {
+  return [...(kafka.groups.get(group) ?? [])].map(([place, offset]) => {
+    const [, name = '', partition = ''] = /^(.*)-(\d+)$/.exec(place) ?? []
+    const isStable = offset !== 'unstable'
+    const one = {
+      partitionIndex: Number(partition),
+      committedOffset: isStable ? offset : -1,
+      committedLeaderEpoch: 77,
+      metadata: `of ${group}`,
+      errorCode: isStable ? 0 : errorNumbers.UNSTABLE_OFFSET_COMMIT,
+    }
+    return { name, topicId: noTopicId, partitions: [one] }
+  })
+}

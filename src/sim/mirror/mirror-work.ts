@@ -1,0 +1,277 @@
+/**
+ * An operator who moves in from a source that misbehaves, while the cluster fails too. The topic `switch` is promoted in the midst
+ * of it. The topic `orders` is copied to the end, begun anew if it has stopped, and promoted then. Besides `copy-rules.ts`:
+ *
+ * - M3 a partition stops only after a misdeed of the source, and always when records were dropped before they were sent.
+ * - M4 after a promotion groups are where they were at the source, but not beyond the copy's end.
+ * - M5 the records of a new producer follow those of the source.
+ */
+import { type Random } from '../../base/random.ts'
+import { type MirroredTopicStatus } from '../../core/api/mirrors.ts'
+import { ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { type Ports } from '../../engine/ports/ports.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Violation } from '../checker/history.ts'
+import { type Guests } from '../cluster/guests.ts'
+import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type SimProcess } from '../sim-process.ts'
+import { judgeCopy, judgeProducers, replicasOf } from './copy-rules.ts'
+import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
+import { type SourcePlan, SourceWork } from './source-work.ts'
+
+export interface MirrorPlan extends SourcePlan {
+  /** When the writers of `switch` stop, and whether it is promoted without waiting. */
+  readonly switchAfterMs: number
+  readonly isNow: boolean
+  readonly bytesPerSecondMax: number | undefined
+}
+
+const retryMs = 200
+
+export class MirrorWork implements Guests {
+  readonly topics = [{ name: 'own', partitionCount: 1 }]
+  readonly #place: WorkloadPlace
+  readonly #plan: MirrorPlan
+  readonly #random: Random
+  readonly #kafka: SimKafka
+  readonly #orders: SourceWork
+  readonly #switch: SourceWork
+  readonly #client: ClusterClient
+  readonly #violations: Violation[] = []
+  #writing: readonly SourceWork[]
+  #isHealed = false
+  #waitsFor: string | undefined = 'the start'
+  #failure: { readonly cause: unknown } | undefined
+
+  constructor(place: WorkloadPlace, plan: MirrorPlan) {
+    const { cluster, watch, count } = place
+    this.#place = place
+    this.#plan = plan
+    const random = cluster.scheduler.random.fork('mirror')
+    const kafka = new SimKafka(cluster.scheduler)
+    this.#random = random
+    this.#kafka = kafka
+    kafka.isOld = plan.isOld
+    kafka.partitionBytesMax = 100 + random.below(2000)
+    const copiedTo = (topic: string, partition: number): number =>
+      watch.highWatermarkOf(topic, partition)
+    const source = { kafka, random, count, copiedTo, wallMs: () => cluster.clock.wallMs() }
+    this.#orders = new SourceWork(source, plan, 'orders')
+    this.#switch = new SourceWork(source, { ...plan, misdeeds: [] }, 'switch')
+    this.#writing = [this.#orders, this.#switch]
+    const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+  }
+
+  portsOf(process: SimProcess, ports: Ports): Ports {
+    return { ...ports, kafka: this.#kafka.linesOf(process) }
+  }
+
+  start(): void {
+    this.#live().catch((cause: unknown) => {
+      this.#failure = { cause }
+    })
+  }
+
+  finish(): void {
+    this.#isHealed = true
+  }
+
+  missing(): string | undefined {
+    if (this.#failure !== undefined) throw this.#failure.cause
+    return this.#waitsFor === undefined ? undefined : `the mirror waits for ${this.#waitsFor}`
+  }
+
+  async close(): Promise<readonly Violation[]> {
+    await this.#client.close()
+    return this.#violations
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    const logs = [...this.#orders.topic.logs, ...this.#switch.topic.logs]
+    return { copied: logs.reduce((sum, { servedTo }) => sum + servedTo, 0) }
+  }
+
+  async #live(): Promise<void> {
+    const { mirrors } = this.#client.admin
+    const { bytesPerSecondMax } = this.#plan
+    const limit = bytesPerSecondMax !== undefined && { bytesPerSecondMax }
+    const { cluster, watch } = this.#place
+    await this.#until(
+      'all brokers',
+      () => watch.image()?.brokers.size === cluster.bootstrap().length,
+    )
+    await this.#insist('the start', async () =>
+      mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 500, ...limit }),
+    )
+    const [, switched] = await Promise.all([this.#disturb(), this.#switchOver()])
+    await this.#judgePromoted(this.#switch, switched)
+    this.#orders.endAll()
+    const stopped = await this.#settled()
+    if (stopped) await this.#restart()
+    const { topics } = await this.#insist('the last promotion', async () => mirrors.promote())
+    await this.#judgePromoted(this.#orders, topics[0])
+    this.#waitsFor = undefined
+  }
+
+  /** The source lives and fails until the faults of the cluster are over. */
+  async #disturb(): Promise<void> {
+    const [kafka, random] = [this.#kafka, this.#random]
+    kafka.chances.reset = random.chance(0.5) ? 0.02 : 0
+    kafka.chances.flip = random.chance(0.5) ? 0.02 : 0
+    while (!this.#isHealed) {
+      await this.#sleep(random.next() * this.#plan.pauseMsMax)
+      for (const work of this.#writing) work.step()
+      if (random.chance(0.01))
+        kafka.away.set(1 + random.below(2), random.chance(0.8) ? 'down' : 'silent')
+      else if (random.chance(0.1)) kafka.away.clear()
+    }
+    kafka.away.clear()
+    Object.assign(kafka.chances, { reset: 0, flip: 0 })
+  }
+
+  async #switchOver(): Promise<MirroredTopicStatus | undefined> {
+    const { switchAfterMs, isNow: now } = this.#plan
+    await this.#sleep(switchAfterMs)
+    this.#writing = [this.#orders]
+    if (!now) this.#switch.endAll()
+    const promote = async () => this.#client.admin.mirrors.promote({ topics: 'switch', now })
+    return (await this.#insist('the promotion of switch', promote)).topics[0]
+  }
+
+  /** Waits until each partition of `orders` has caught up or stopped, and judges it; true when one has stopped. */
+  async #settled(): Promise<boolean> {
+    const work = this.#orders
+    const { partitions } = await this.#insist('the end of orders', async () => {
+      const { topics, missing } = await this.#client.admin.mirrors.describe()
+      const topic = topics.find(({ name }) => name === work.name)
+      const left = topic?.partitions.find(
+        ({ state }) => state !== 'caught-up' && state !== 'stopped',
+      )
+      const isWhole = missing.length === 0 || work.replaced !== undefined
+      if (topic !== undefined && left === undefined && isWhole) return topic
+      throw new SluiceError('TIMED_OUT', JSON.stringify({ left, missing }))
+    })
+    await this.#replicated(work.name, partitions.length)
+    for (const { partition, state, endOffset = 0, message = '' } of partitions) {
+      const log = (work.replaced ?? work.topic).logs[partition]
+      if (log === undefined) continue
+      const isStopped = state === 'stopped'
+      if (isStopped) this.#place.count('stopped copies')
+      const isReplaced = work.replaced !== undefined
+      if (isStopped ? !isReplaced && !work.mayStop.has(log) : isReplaced || work.mustStop.has(log))
+        this.#broken('M3', `orders-${partition} is ${state} ${message}`)
+      for (const hosted of replicasOf(this.#place.cluster, work.name, partition))
+        this.#violations.push(
+          ...(await judgeCopy(hosted, log, {
+            endOffset: isStopped ? hosted.log.endOffset() : endOffset,
+            isWhole: !isStopped,
+          })),
+        )
+    }
+    return partitions.some(({ state }) => state === 'stopped')
+  }
+
+  async #restart(): Promise<void> {
+    const idOf = (): string | undefined => this.#place.watch.image()?.topicIds.get('orders')
+    const before = idOf()
+    await this.#insist(
+      'the restart',
+      async () => idOf() !== before || this.#client.admin.mirrors.restart('orders'),
+    )
+    await this.#until('the new copy', () => idOf() !== undefined && idOf() !== before)
+  }
+
+  async #judgePromoted(work: SourceWork, status: MirroredTopicStatus | undefined): Promise<void> {
+    const { name, topic } = work
+    const isWhole = work !== this.#switch || !this.#plan.isNow
+    const { partitions = [], areGroupsBehind = false } = status ?? {}
+    if (isWhole && (areGroupsBehind || partitions.length !== topic.logs.length))
+      this.#broken('M1', `${name} was promoted as ${JSON.stringify(status)}`)
+    await this.#replicated(name, partitions.length)
+    const producer = this.#client.producer()
+    for (const { partition, endOffset = 0, openTransactionCount } of partitions) {
+      const log = topic.logs[partition]
+      if (log === undefined) continue
+      if (openTransactionCount > 0) this.#place.count('aborted by promotions')
+      for (const hosted of replicasOf(this.#place.cluster, name, partition))
+        this.#violations.push(
+          ...judgeProducers(hosted),
+          ...(await judgeCopy(hosted, log, { endOffset, isWhole })),
+        )
+      if (!areGroupsBehind) await this.#judgeGroups(name, { partition, endOffset })
+      const sent = await this.#insist('a record', async () =>
+        producer.send(name, { partition, value: 'new' }),
+      )
+      if (sent.offset <= endOffset)
+        this.#broken('M5', `${name}-${partition}: a new record is at ${sent.offset}`)
+    }
+    await producer.close()
+  }
+
+  async #judgeGroups(
+    topic: string,
+    { partition, endOffset }: { readonly partition: number; readonly endOffset: number },
+  ): Promise<void> {
+    for (const [group, offsets] of this.#kafka.groups) {
+      const wanted = offsets.get(`${topic}-${partition}`)
+      if (typeof wanted !== 'number') continue
+      const { partitions } = await this.#insist(group, async () =>
+        this.#client.admin.groups.describe(group),
+      )
+      const found = partitions.find(
+        (one) => one.topic === topic && one.partition === partition,
+      )?.committed
+      if (found !== Math.min(wanted, endOffset))
+        this.#broken(
+          'M4',
+          `${group} is at ${String(found)} in ${topic}-${partition}, at the source at ${wanted}`,
+        )
+    }
+  }
+
+  /** Waits until all replicas of a topic run and end at the same offset. */
+  async #replicated(topic: string, partitionCount: number): Promise<void> {
+    const { cluster, watch } = this.#place
+    const isEven = (_: unknown, partition: number): boolean => {
+      const replicas = replicasOf(cluster, topic, partition)
+      const end = watch.highWatermarkOf(topic, partition)
+      const isDone = replicas.every(
+        ({ log, producers }) =>
+          log.endOffset() === end && producers.isCurrent() && log.damagedFrom() === undefined,
+      )
+      return isDone && replicas.length === replicas[0]?.state.registration()?.replicas.length
+    }
+    await this.#until(`the replicas of ${topic}`, () =>
+      Array.from({ length: partitionCount }).every(isEven),
+    )
+  }
+
+  /** Tries until a call succeeds. */
+  async #insist<T>(what: string, call: () => Promise<T>): Promise<T> {
+    this.#waitsFor = what
+    for (;;) {
+      try {
+        return await call()
+      } catch (cause) {
+        if (!(cause instanceof SluiceError)) throw cause
+        this.#waitsFor = `${what}: ${cause.message}`
+        await this.#sleep(retryMs)
+      }
+    }
+  }
+
+  async #until(what: string, holds: () => boolean): Promise<void> {
+    this.#waitsFor = what
+    while (!holds()) await this.#sleep(retryMs / 4)
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    await sleep(this.#place.cluster.clock, ms)
+  }
+
+  #broken(rule: string, message: string): void {
+    this.#violations.push({ rule, message })
+  }
+}

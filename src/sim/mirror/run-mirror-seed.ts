@@ -1,0 +1,38 @@
+/** One seed of mirrors: the faults of the cluster scenario while topics of a Kafka cluster that misbehaves are copied and promoted. */
+import { type Random } from '../../base/random.ts'
+import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
+import { clusterScenario } from '../cluster/run-cluster-seed.ts'
+import { type MirrorPlan, MirrorWork } from './mirror-work.ts'
+import { misdeeds } from './source-work.ts'
+
+interface MirrorShape extends ClusterShape {
+  readonly mirror: MirrorPlan
+}
+
+/** The mirror scenario. */
+export const runMirrorSeed = clusterScenario({
+  name: 'mirror',
+  shapeOf: mirrorShape,
+  guests: (place, shape) => new MirrorWork(place, shape.mirror),
+})
+
+function mirrorShape(random: Random): MirrorShape {
+  const shape = keepingShape(random)
+  const own = random.fork('mirror')
+  const isOld = own.chance(0.3)
+  return {
+    ...shape,
+    settings: { ...shape.settings, 'offsets.topic.num.partitions': '1' },
+    partitionCounts: [],
+    producerCount: 0,
+    mirror: {
+      isOld,
+      // Without ids, a topic that was made again can look like the old one.
+      misdeeds: misdeeds.filter((misdeed) => own.chance(0.4) && !(isOld && misdeed === 'recreate')),
+      pauseMsMax: 20 + own.below(150),
+      switchAfterMs: own.below(shape.faultsMs),
+      isNow: own.chance(0.5),
+      bytesPerSecondMax: own.chance(0.3) ? 10_000 + own.below(50_000) : undefined,
+    },
+  }
+}

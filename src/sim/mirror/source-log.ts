@@ -1,0 +1,139 @@
+/** One partition of a simulated Kafka cluster: what it has now, what it ever had, and what it did that a copy must notice. */
+import { concatBytes, utf8 } from '../../base/bytes.ts'
+import { epoch, offset } from '../../base/id.ts'
+import {
+  batchHeaderBytes,
+  nextOffset,
+  repackBatch,
+  stampBatch,
+} from '../../core/record/batch-header.ts'
+import { encodeBatch } from '../../core/record/batch-writer.ts'
+import { encodeMarker } from '../../core/record/transaction-marker.ts'
+
+export interface SourceBatch {
+  readonly base: number
+  readonly next: number
+  readonly bytes: Uint8Array
+  /** Compaction took it out: a copy may lack it. */
+  isCompacted: boolean
+}
+
+export interface SourceWrite {
+  readonly values: readonly string[]
+  readonly timestampMs: number
+  readonly producer?: { readonly id: number; readonly epoch: number }
+  readonly isTransactional?: boolean
+  /** Packs the records as gzip. */
+  readonly pack?: (plain: Uint8Array) => Uint8Array
+}
+
+export class SourceLog {
+  leaderId: number
+  leaderEpoch = 0
+  startOffset = 0
+  endOffset = 0
+  /** All batches of the present history, those that are deleted too. */
+  history: SourceBatch[] = []
+  /** The histories that ended when a tail was lost. */
+  readonly lostHistories: (readonly SourceBatch[])[] = []
+  /** No answer has had a record from this offset on. */
+  servedTo = 0
+  #epochs = [{ epoch: 0, startOffset: 0 }]
+  readonly #sequences = new Map<string, number>()
+  readonly #changed: () => void
+
+  constructor(leaderId: number, changed: () => void) {
+    this.leaderId = leaderId
+    this.#changed = changed
+  }
+
+  write({
+    values,
+    timestampMs,
+    producer,
+    isTransactional = false,
+    pack,
+  }: SourceWrite): SourceBatch {
+    const key = `${producer?.id ?? ''}/${producer?.epoch ?? ''}`
+    const baseSequence = this.#sequences.get(key) ?? 0
+    this.#sequences.set(key, baseSequence + values.length)
+    const plain = encodeBatch({
+      records: values.map((value) => ({ key: utf8(value), value: utf8(value), timestampMs })),
+      baseOffset: offset(0),
+      leaderEpoch: epoch(0),
+      isTransactional,
+      ...(producer && { producer: { ...producer, baseSequence } }),
+    })
+    const records = pack?.(plain.subarray(batchHeaderBytes))
+    return this.append(
+      records === undefined ? plain : repackBatch(plain, 0, { codec: 'gzip', records }),
+    )
+  }
+
+  mark(
+    producer: { readonly id: number; readonly epoch: number },
+    isCommit: boolean,
+    timestampMs: number,
+  ): void {
+    const marker = { producerId: producer.id, producerEpoch: producer.epoch, coordinatorEpoch: 0 }
+    this.append(encodeMarker({ ...marker, isCommit }, timestampMs))
+  }
+
+  append(bytes: Uint8Array): SourceBatch {
+    const base = this.endOffset
+    stampBatch(bytes, 0, { baseOffset: offset(base), leaderEpoch: epoch(this.leaderEpoch) })
+    this.endOffset = nextOffset(bytes, 0)
+    const batch = { base, next: this.endOffset, bytes, isCompacted: false }
+    this.history.push(batch)
+    this.#changed()
+    return batch
+  }
+
+  /** Another broker leads. With `lostCount` it lacks so many of the last batches: the election was unclean. */
+  elect(leaderId: number, lostCount = 0): void {
+    const lost = this.history.slice(Math.max(0, this.history.length - lostCount))
+    const [first] = lost.filter(({ base }) => base >= this.startOffset)
+    if (first !== undefined) {
+      this.lostHistories.push(this.history)
+      this.history = this.history.filter(({ base }) => base < first.base)
+      this.endOffset = first.base
+      this.servedTo = Math.min(this.servedTo, first.base)
+      const last = this.history.at(-1)
+      if (last !== undefined) last.isCompacted = false
+    }
+    this.leaderId = leaderId
+    this.leaderEpoch += 1
+    const earlier = this.#epochs.filter(({ startOffset }) => startOffset < this.endOffset)
+    this.#epochs = [...earlier, { epoch: this.leaderEpoch, startOffset: this.endOffset }]
+    this.#changed()
+  }
+
+  /** Retention, or a client, deletes the records before an offset. */
+  dropTo(startOffset: number): void {
+    this.startOffset = Math.max(this.startOffset, Math.min(startOffset, this.endOffset))
+    this.#changed()
+  }
+
+  /** As Kafka reads: from the batch that holds an offset on, with the last one cut off at `bytesMax` unless it is the first. */
+  read(from: number, bytesMax: number): Uint8Array {
+    const parts: Uint8Array[] = []
+    let left = bytesMax
+    for (const { next, bytes, isCompacted } of this.history) {
+      if (next <= from || isCompacted) continue
+      const isWhole = parts.length === 0 || bytes.length <= left
+      parts.push(isWhole ? bytes : bytes.subarray(0, left))
+      if (isWhole) this.servedTo = Math.max(this.servedTo, next)
+      left -= bytes.length
+      if (left <= 0) break
+    }
+    return concatBytes(parts)
+  }
+
+  /** As Kafka answers OffsetForLeaderEpoch. */
+  epochEnd(asked: number): { readonly leaderEpoch: number; readonly endOffset: number } {
+    if (asked > this.leaderEpoch) return { leaderEpoch: -1, endOffset: -1 }
+    const higher = this.#epochs.find((one) => one.epoch > asked)
+    const floor = this.#epochs.findLast((one) => one.epoch <= asked)
+    return { leaderEpoch: floor?.epoch ?? asked, endOffset: higher?.startOffset ?? this.endOffset }
+  }
+}

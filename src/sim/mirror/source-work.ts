@@ -1,0 +1,129 @@
+/** What happens at the simulated source while it is copied: it is written to and read, and it misbehaves as its plan allows. */
+import { type Random } from '../../base/random.ts'
+import { type SimTopic } from './kafka-answers.ts'
+import { type SimKafka } from './sim-kafka.ts'
+import { type SourceLog } from './source-log.ts'
+
+/** Misdeeds after which a copy may, or must, stop. */
+export const misdeeds = ['lose-tail', 'drop-early', 'recreate'] as const
+
+export interface SourcePlan {
+  readonly isOld: boolean
+  readonly misdeeds: readonly (typeof misdeeds)[number][]
+  readonly pauseMsMax: number
+}
+
+export interface SourcePlace {
+  readonly kafka: SimKafka
+  readonly random: Random
+  readonly wallMs: () => number
+  /** How far the copy of a partition is committed. */
+  readonly copiedTo: (topic: string, partition: number) => number
+  readonly count: (name: string) => void
+}
+
+/** The first ids that the brokers of the copy give out, too. */
+const idempotentIds = [0, 1, 1000, 2000]
+const transactionalId = 2
+
+/** The source's side of one topic. */
+export class SourceWork {
+  readonly name: string
+  /** Logs whose copy may have stopped, and those whose copy must have. */
+  readonly mayStop = new Set<SourceLog>()
+  readonly mustStop = new Set<SourceLog>()
+  /** The topic as the mirror met it, if it was made again since. */
+  replaced: SimTopic | undefined
+  topic: SimTopic
+  readonly #place: SourcePlace
+  readonly #plan: SourcePlan
+  readonly #open = new Set<SourceLog>()
+  #producerEpoch = 0
+  #valueCount = 0
+
+  constructor(place: SourcePlace, plan: SourcePlan, name: string) {
+    this.#place = place
+    this.#plan = plan
+    this.name = name
+    this.topic = place.kafka.create(name, 1 + place.random.below(2))
+    for (let count = place.random.below(40); count > 0; count--) this.#write(this.#pick().log)
+    for (const log of this.topic.logs)
+      if (place.random.chance(0.3)) log.dropTo(place.random.below(80))
+  }
+
+  /** One thing happens. */
+  step(): void {
+    const { kafka, random, copiedTo } = this.#place
+    const { log, partition } = this.#pick()
+    const draw = random.below(100)
+    if (draw < 70) this.#write(log)
+    else if (draw < 78) this.endTransaction(random.chance(0.7))
+    else if (draw < 86)
+      kafka.commit(`group-${random.below(2)}`, `${this.name}-${partition}`, log.endOffset)
+    else if (draw < 91) log.elect(1 + random.below(2))
+    else if (draw < 94)
+      log.dropTo(random.below(1 + Math.min(log.servedTo, copiedTo(this.name, partition))))
+    else if (draw < 95 && this.topic.logs.length < 3) kafka.grow(this.topic)
+    else if (draw >= 97) this.#misbehave(log)
+  }
+
+  /** Ends the transaction in all of its partitions. */
+  endTransaction(isCommit: boolean): void {
+    const producer = { id: transactionalId, epoch: ++this.#producerEpoch }
+    for (const log of this.#open) log.mark(producer, isCommit, this.#place.wallMs())
+    this.#open.clear()
+  }
+
+  /** Aborts whatever is open, also where a marker was lost with a tail. */
+  endAll(): void {
+    for (const log of this.topic.logs) this.#open.add(log)
+    this.endTransaction(false)
+  }
+
+  #pick(): { readonly log: SourceLog; readonly partition: number } {
+    const partition = this.#place.random.below(this.topic.logs.length)
+    const log = this.topic.logs[partition]
+    return log === undefined ? this.#pick() : { log, partition }
+  }
+
+  #write(log: SourceLog): void {
+    const { random, wallMs } = this.#place
+    const values = Array.from({ length: 1 + random.below(4) }, () => `v${this.#valueCount++}`)
+    const write = { values, timestampMs: wallMs() }
+    const draw = random.below(4)
+    if (draw === 0) {
+      this.#open.add(log)
+      log.write({
+        ...write,
+        producer: { id: transactionalId, epoch: this.#producerEpoch },
+        isTransactional: true,
+      })
+    } else if (draw === 1)
+      log.write({ ...write, producer: { id: idempotentIds[random.below(4)] ?? 0, epoch: 0 } })
+    else {
+      // Compaction leaves a gap, and never takes the last batch.
+      if (draw === 2) log.write(write).isCompacted = true
+      log.write(write)
+    }
+  }
+
+  #misbehave(log: SourceLog): void {
+    const { kafka, random, count } = this.#place
+    const misdeed = this.#plan.misdeeds[random.below(Math.max(1, this.#plan.misdeeds.length))]
+    if (misdeed === undefined) return
+    count(misdeed)
+    this.mayStop.add(log)
+    if (misdeed === 'lose-tail') log.elect(1 + random.below(2), 1 + random.below(6))
+    else if (misdeed === 'drop-early') {
+      this.#write(log)
+      if (log.servedTo > 0) this.mustStop.add(log)
+      log.dropTo(log.endOffset)
+    } else if (this.replaced === undefined) {
+      this.replaced = this.topic
+      this.topic = kafka.create(this.name, this.topic.logs.length)
+      this.#open.clear()
+      for (const offsets of kafka.groups.values())
+        for (const partition of this.topic.logs.keys()) offsets.delete(`${this.name}-${partition}`)
+    }
+  }
+}

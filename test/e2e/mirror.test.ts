@@ -1,0 +1,185 @@
+/** Topics move from one Sluice cluster to another and back, by the commands, over Kafka's protocol with TLS and every kind of login. */
+import { writeFileSync } from 'node:fs'
+import { createServer, type Server } from 'node:http'
+import { type AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
+import { Authority } from '../processes/certificates.ts'
+import { type Ended, sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+
+const password = 'MARKED secret'
+const authority = new Authority()
+const logged: unknown[] = []
+const printed: string[] = []
+let issuer: Server
+let tokenUrl: string
+let tokenCount = 0
+let old: TemporaryCluster
+let there: Client
+let here: TestCluster
+
+beforeAll(async () => {
+  const keys = await generateKeyPair('ES256')
+  const key = { ...(await exportJWK(keys.publicKey)), alg: 'ES256' }
+  issuer = createServer(({ url, headers }, response) => {
+    if (url === '/jwks') response.end(JSON.stringify({ keys: [key] }))
+    else if (headers.authorization !== `Basic ${btoa(`admin:${encodeURIComponent(password)}`)}`)
+      response.writeHead(401).end()
+    else {
+      tokenCount += 1
+      const token = new SignJWT({ sub: 'admin' }).setProtectedHeader({ alg: 'ES256' })
+      token
+        .setExpirationTime('5m')
+        .sign(keys.privateKey)
+        .then(
+          (signed) => response.end(JSON.stringify({ access_token: signed })),
+          () => response.destroy(),
+        )
+    }
+  })
+  await new Promise<void>((resolve) => issuer.listen(0, '127.0.0.1', resolve))
+  const origin = `http://127.0.0.1:${(issuer.address() as AddressInfo).port}`
+  tokenUrl = `${origin}/token`
+  old = await startTemporaryCluster({
+    nodeCount: 1,
+    set: [
+      'listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
+      `ssl.keystore.location=${authority.issue('node', { subject: '/CN=node' })}`,
+      `ssl.truststore.location=${authority.file}`,
+      'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
+      `sasl.jaas.config=ScramLoginModule required username="admin" password="${password}";`,
+      `sasl.oauthbearer.jwks.endpoint.url=${origin}/jwks`,
+      'connections.max.reauth.ms=2000',
+      'offsets.topic.num.partitions=1',
+    ],
+  })
+  const sasl = { username: 'admin', password }
+  there = new Client({ bootstrap: old.bootstrap, tls: { ca: authority.text }, sasl })
+  const log = (...line: readonly unknown[]): void => {
+    logged.push(line)
+  }
+  const logger = { debug: log, info: log, warn: log, error: log }
+  here = await TestCluster.start({ brokers: 1, ports: 'auto', logger })
+  await there.admin.createTopic('orders', {
+    config: { 'retention.ms': '123456789', 'compression.type': 'gzip' },
+  })
+  await there.admin.users.set('ann', 'hers')
+}, 240_000)
+
+afterAll(async () => {
+  await there.close()
+  await here.close()
+  await old[Symbol.asyncDispose]()
+  issuer.close()
+  authority[Symbol.dispose]()
+})
+
+async function run(...words: readonly string[]): Promise<Ended> {
+  const ended = await sluice([...words, '--bootstrap', here.bootstrap])
+  printed.push(ended.stdout, ended.stderr)
+  return ended
+}
+
+/** The options for a source, with a file as its clients have it. */
+function from(changes: Readonly<Record<string, string>> = {}): readonly string[] {
+  const properties = {
+    'bootstrap.servers': old.bootstrap,
+    'security.protocol': 'SASL_SSL',
+    'ssl.truststore.location': authority.file,
+    'sasl.mechanism': 'SCRAM-SHA-512',
+    'sasl.jaas.config': `ScramLoginModule required username="admin" password="${password}";`,
+    ...changes,
+  }
+  const file = join(authority.dir, 'client.properties')
+  writeFileSync(
+    file,
+    Object.entries(properties)
+      .map(([key, value]) => `${key}=${value}\n`)
+      .join(''),
+  )
+  return ['--from-config', file]
+}
+
+function byToken(secret: string): Readonly<Record<string, string>> {
+  return {
+    'sasl.mechanism': 'OAUTHBEARER',
+    'sasl.oauthbearer.token.endpoint.url': tokenUrl,
+    'sasl.jaas.config': `OAuthBearerLoginModule required clientId="admin" clientSecret="${secret}";`,
+  }
+}
+
+test('a source that cannot be reached as it is described is refused with what to change', async () => {
+  const wrong = [
+    [
+      { 'sasl.jaas.config': 'M required username="admin" password="MARKED not";' },
+      /refuses the login of admin by SCRAM-SHA-512/,
+    ],
+    [
+      { 'sasl.jaas.config': 'M required username="admin" password="MARKED' },
+      /sasl.jaas.config is malformed/,
+    ],
+    [byToken('MARKED not'), /token endpoint of the source refuses the client admin \(status 401\)/],
+    [{ 'sasl.mechanism': 'GSSAPI' }, /cannot log in by GSSAPI/],
+    [{ 'security.protocol': 'PLAINTEXT' }, /if it expects TLS, set security.protocol/],
+    [{ 'security.protocol': 'SSL' }, /if it expects a login, set security.protocol/],
+    [{ 'ssl.truststore.location': '' }, /authority that is not trusted here/],
+  ] as const
+  for (const [changes, why] of wrong) {
+    const { status, stderr } = await run('mirror', 'start', ...from(changes), '--topics', 'orders')
+    expect([status === 0, stderr]).toEqual([false, expect.stringMatching(why)])
+  }
+  const own = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
+  expect(own.stderr).toContain('is this cluster itself')
+  expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
+})
+
+test('a topic moves in with its group, under every kind of login, and moves back', async () => {
+  const doctor = await run('doctor', 'migrate', ...from())
+  expect(doctor.stdout).toMatch(/^ok +The source has 1 topics with 1 partitions/)
+  expect(doctor.stdout).toMatch(/BAD +Kafka tells no passwords. Users who need one here: ann/)
+  const producer = there.producer()
+  const logins = [{}, { 'sasl.mechanism': 'PLAIN' }, byToken(password)]
+  for (const [index, login] of logins.entries()) {
+    expect((await run('mirror', 'start', ...from(login), '--topics', 'ord.*')).stdout).toContain(
+      ': orders.',
+    )
+    await producer.send('orders', { value: `old ${index}` })
+    const caughtUp = new RegExp(`orders +caught-up +${index + 1} +0 +0`)
+    await expect
+      .poll(async () => (await run('mirror', 'status')).stdout, { timeout: 60_000 })
+      .toMatch(caughtUp)
+  }
+  const countBefore = tokenCount
+  await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
+  await there.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })
+  expect(
+    (await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'early\n' }))
+      .stderr,
+  ).toContain('read-only copy')
+  await run('metadata', 'tree')
+  await run('mirror', 'status', '--json')
+
+  const promoted = await run('mirror', 'promote')
+  expect([promoted.status, promoted.stdout]).toEqual([
+    0,
+    expect.stringMatching(/^Promoted: orders. Nothing was left behind/),
+  ])
+  await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'new\n' })
+  expect((await run('consume', 'orders', '--group', 'billing', '--max', '2')).stdout).toBe(
+    'old 2\nnew\n',
+  )
+  expect((await run('metadata', 'cat', '/configs/topic/orders')).stdout).toContain('123456789')
+  expect(JSON.stringify([printed, logged])).not.toContain('MARKED')
+
+  await there.admin.deleteTopic('orders')
+  await there.admin.mirrors.start({ from: here.bootstrap, topics: 'orders' })
+  const back = await there.admin.mirrors.promote()
+  expect(back.topics[0]?.partitions).toMatchObject([{ endOffset: 5, sourceEndOffset: 5 }])
+  expect(
+    (await there.admin.groups.describe('billing')).partitions[0]?.committed,
+  ).toBeGreaterThanOrEqual(5)
+})

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { epoch, offset } from '../../../../src/base/id.ts'
+import { type PartitionCopy } from '../../../../src/core/api/mirrors.ts'
+import { takesOffset } from '../../../../src/core/mirror/group-offsets.ts'
+import {
+  judgeHistory,
+  lastSourceEpoch,
+  withStretches,
+} from '../../../../src/core/mirror/history.ts'
+
+const begun: PartitionCopy = { version: 1, beginsAt: offset(0), stretches: [], isSealed: false }
+
+/** A leader is about to append these stretches: epoch at the source, start, end. */
+function noted(
+  copy: PartitionCopy,
+  leaderEpoch: number,
+  ...stretches: readonly (readonly [number, number, number])[]
+): PartitionCopy {
+  const fetched = stretches.map(([at, start, end]) => ({
+    epoch: at,
+    startOffset: offset(start),
+    endOffset: offset(end),
+  }))
+  return withStretches(copy, fetched, epoch(leaderEpoch))
+}
+
+function end(endOffset: number, leaderEpoch: number): Parameters<typeof lastSourceEpoch>[1] {
+  return { endOffset: offset(endOffset), leaderEpoch: epoch(leaderEpoch) }
+}
+
+const copy = noted(begun, 1, [4, 0, 100], [5, 100, 120])
+
+test('more records of the same epoch need no note, under a new leader neither', () => {
+  expect(noted(copy, 2, [5, 120, 200])).toBe(copy)
+})
+
+test('a note counts only for what its leader and later ones appended', () => {
+  const later = noted(copy, 2, [4, 90, 95], [6, 95, 130])
+  const epochs = [end(90, 1), end(120, 1), end(120, 2)].map((one) => lastSourceEpoch(later, one))
+  expect(epochs).toEqual([4, 5, 6])
+  expect(lastSourceEpoch(noted(copy, 2, [4, 90, 130]), end(130, 2))).toBe(4)
+})
+
+test('the notes stay few, however often the source changes its leader', () => {
+  let many = begun
+  for (let at = 0; at < 1000; at++) many = noted(many, 1, [at, at, at + 1])
+  expect(many.stretches.length).toBeLessThan(200)
+  expect(lastSourceEpoch(many, end(1000, 1))).toBe(999)
+})
+
+test.each([
+  ['has gone on', { startOffset: 120, epoch: 5, epochEndOffset: 120 }, undefined],
+  ['lost a tail', { startOffset: 0, epoch: 5, epochEndOffset: 119 }, /from offset 119 on/],
+  [
+    'has more of the epoch before instead',
+    { startOffset: 0, epoch: 4, epochEndOffset: 130 },
+    /from offset 100 on/,
+  ],
+  [
+    'dropped one record too many',
+    { startOffset: 121, epoch: 5, epochEndOffset: 130 },
+    /offsets 120 to 120/,
+  ],
+])('a source that %s', (_, source, why) => {
+  expect(judgeHistory(copy, end(120, 1), source)?.message).toEqual(
+    why && expect.stringMatching(why),
+  )
+})
+
+test.each([
+  ['a new group', { wanted: 5, local: undefined, before: undefined }, true],
+  ['a group that went on at the source', { wanted: 9, local: 5, before: undefined }, true],
+  ['a group that was set back at the source', { wanted: 2, local: 5, before: 5 }, true],
+  ['a group that went on here', { wanted: 6, local: 9, before: 5 }, false],
+  ['a group that was set back here', { wanted: 5, local: 2, before: 5 }, false],
+])('whether %s takes the source’s offset', (_, facts, takes) => {
+  expect(takesOffset(facts)).toBe(takes)
+})

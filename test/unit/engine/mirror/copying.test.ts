@@ -1,0 +1,393 @@
+import { expect, test } from 'vitest'
+import { describeImage, type MetadataNode } from '../../../../src/core/metadata/describe.ts'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
+import { besideKafka, type MirrorStage } from './stage.ts'
+
+test.each([
+  ['Kafka 4.3', false],
+  ['Kafka 2.4', true],
+])(
+  'every replica has the batches of %s at their offsets, with gaps, times, codec and transactions',
+  async (_, isOld) => {
+    await besideKafka(3, async (stage) => {
+      stage.kafka.isOld = isOld
+      stage.kafka.partitionBytesMax = 200
+      const log = stage.log()
+      stage.fill(log, 5)
+      log.write({ values: ['5', '6'], timestampMs: 1234 })
+      log.dropTo(6)
+      log.write({ values: ['gone'], timestampMs: 1 }).isCompacted = true
+      const producer = { id: 7, epoch: 0 }
+      for (const isCommit of [false, true]) {
+        log.write({ values: [String(isCommit)], timestampMs: 1, producer, isTransactional: true })
+        log.mark(producer, isCommit, 2)
+      }
+      expect(await stage.start()).toEqual({
+        sourceId: 'the-source',
+        topics: ['orders'],
+        problems: [],
+      })
+      await stage.reaches('caught-up')
+      await stage.eventually(async () =>
+        Promise.resolve(stage.brokers.replica(2, 'orders')?.log.startOffset() === 6),
+      )
+      expect(await stage.read()).toEqual(['6:6', '10:true'])
+      log.elect(2)
+      log.write({ values: ['packed'], timestampMs: 3, pack: (plain) => plain.toReversed() })
+      await stage.reaches('caught-up')
+      expect(replicasOf(stage.brokers.cluster, 'orders', 0)).toHaveLength(3)
+      expect(await stage.differences()).toEqual([])
+    })
+  },
+)
+
+test('a partition whose records are all gone goes on at the source’s end, and so does its group', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.fill(stage.log(), 9)
+    stage.log().dropTo(9)
+    stage.kafka.commit('billing', 'orders-0', 9)
+    await stage.start()
+    await stage.mirrors.promote()
+    expect(await stage.committed('billing')).toMatchObject({ offset: 9 })
+    expect(await stage.client.producer().send('orders', { value: 'new' })).toMatchObject({
+      offset: 10,
+    })
+    expect(await stage.read()).toEqual(['10:new'])
+  })
+})
+
+test('nothing but the mirror changes a copy: no record, no marker, no deletion, no new partition', async () => {
+  await besideKafka(1, async (stage) => {
+    const { client } = stage
+    stage.fill(stage.log(), 3)
+    await stage.start()
+    await stage.reaches('caught-up')
+    const record = { value: 'mine' }
+    const tries = [
+      async () => client.producer().send('orders', record),
+      async () =>
+        client
+          .producer({ transactionalId: 't' })
+          .transaction(async (open) => open.send('orders', record)),
+      async () => client.admin.deleteRecords('orders', [{ partition: 0, before: 1 }]),
+      async () => client.admin.createPartitions('orders', 2),
+    ]
+    for (const attempt of tries)
+      await expect(attempt()).rejects.toThrow(
+        /read-only copy.*sluice mirror promote --topics orders/,
+      )
+    await stage.brokers.sleep(1000)
+    stage.fill(stage.log(), 1)
+    await stage.reaches('caught-up')
+    expect(await stage.read()).toEqual(['0:0', '1:1', '2:2', '3:3'])
+  })
+})
+
+const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp])[] = [
+  [
+    'lost its tail and has grown beyond the copy',
+    (stage) => {
+      stage.log().elect(2, 3)
+      stage.fill(stage.log(), 9)
+    },
+    /differ from offset 7 on, and the copy ends at 10/,
+  ],
+  [
+    'lost a whole epoch',
+    (stage) => {
+      stage.log().elect(2, 7)
+    },
+    /differ from offset 3 on/,
+  ],
+  [
+    'dropped records before they were copied',
+    (stage) => {
+      stage.fill(stage.log(), 5)
+      stage.log().dropTo(13)
+    },
+    /dropped offsets 10 to 12 before/,
+  ],
+  [
+    'was deleted and made again',
+    (stage) => {
+      stage.kafka.create('orders', 1)
+      stage.fill(stage.log(), 5)
+      stage.log().elect(1)
+      stage.fill(stage.log(), 15)
+    },
+    /deleted and made again/,
+  ],
+]
+
+test.each(misdeeds)(
+  'a source that %s stops the partition by name, under a new leader too, until it begins anew',
+  async (_, misdeed, why) => {
+    await besideKafka(3, async (stage) => {
+      stage.fill(stage.log(), 5)
+      stage.log().elect(1)
+      stage.fill(stage.log(), 5)
+      stage.fill(stage.log('other'), 1)
+      await stage.start()
+      await stage.reaches('caught-up')
+      const leader = stage.brokers.node(await stage.brokers.leaderOf('orders'))
+      stage.brokers.cluster.stop(leader, 'power-loss')
+      misdeed(stage)
+      stage.brokers.cluster.start(leader)
+      const stopped = await stage.eventually(async () => {
+        const found = await stage.reaches('stopped')
+        return found.endOffset === 10 && found
+      })
+      expect(stopped.message).toMatch(why)
+      await expect(stage.mirrors.promote()).rejects.toThrow(/orders-0 has stopped/)
+      stage.fill(stage.log('other'), 1)
+      await stage.reaches('caught-up', 'other')
+      expect(await stage.mirrors.restart('orders')).toEqual(['orders'])
+      await stage.reaches('caught-up')
+      await stage.eventually(async () => (await stage.differences()).length === 0)
+    })
+  },
+)
+
+test('a source that is away, gone, damaged or another cluster is said, and the copy goes on afterwards', async () => {
+  await besideKafka(1, async (stage) => {
+    const { kafka } = stage
+    const topic = kafka.create('orders', 1)
+    await stage.start()
+    const spells: readonly (readonly [RegExp, () => unknown, () => unknown])[] = [
+      [/refuses connections/, () => kafka.away.set(1, 'down'), () => kafka.away.delete(1)],
+      [/does not answer/, () => kafka.away.set(1, 'silent'), () => kafka.away.delete(1)],
+      [
+        /no such topic any more/,
+        () => kafka.topics.delete('orders'),
+        () => kafka.topics.set('orders', topic),
+      ],
+      [/wrong CRC/, () => (kafka.chances.flip = 1), () => (kafka.chances.flip = 0)],
+      [
+        /not of the source the-source/,
+        () => (kafka.clusterId = 'other'),
+        () => (kafka.clusterId = 'the-source'),
+      ],
+    ]
+    for (const [said, begin, end] of spells) {
+      const log = stage.log()
+      begin()
+      stage.fill(log, 2)
+      await stage.eventually(async () => said.test(JSON.stringify(await stage.mirrors.list())))
+      end()
+      expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: log.endOffset })
+    }
+    expect(await stage.differences()).toEqual([])
+  })
+})
+
+test('new topics, partitions and settings come along; a setting changed here stays until the source changes it', async () => {
+  const settings = { 'log.retention.ms': '1000' }
+  await besideKafka(
+    1,
+    async (stage) => {
+      const { kafka, client } = stage
+      const own = {
+        'segment.ms': '60000',
+        'leader.replication.throttled.replicas': '0:1',
+        'confluent.tier': 'x',
+      }
+      const topic = kafka.create('orders', 1, own)
+      for (const name of ['__own', 'orders.secret', 'orders.left', 'others']) kafka.create(name, 1)
+      kafka.deniedTopics.add('orders.secret')
+      const { topics, problems } = await stage.start({ topics: 'orders.*,__own', except: '.*left' })
+      expect(topics).toEqual(['orders'])
+      expect(problems.join()).toMatch(
+        /confluent.tier=x of orders is not copied.*settings of orders.secret.*DescribeConfigs/,
+      )
+      const configs = async (): Promise<unknown> => {
+        const entries = await client.admin.describeConfig({ type: 'topic', name: 'orders' })
+        return Object.fromEntries(
+          entries.filter(({ source }) => source === 'topic').map(({ key, value }) => [key, value]),
+        )
+      }
+      expect(await configs()).toEqual({
+        'cleanup.policy': 'delete',
+        'retention.ms': '604800000',
+        'segment.ms': '60000',
+      })
+      await client.admin.alterConfig({ type: 'topic', name: 'orders' }, { 'retention.ms': '-1' })
+      topic.configs = { 'max.message.bytes': '5000000' }
+      kafka.grow(topic)
+      stage.fill(stage.log('orders', 1), 2)
+      stage.fill(stage.log('orders.eu'), 2)
+      await stage.reaches('caught-up', 'orders.eu')
+      expect(await configs()).toEqual({
+        'cleanup.policy': 'delete',
+        'retention.ms': '-1',
+        'max.message.bytes': '5000000',
+      })
+      await stage.eventually(
+        async () => (await stage.mirrors.describe()).topics[0]?.partitions[1]?.endOffset === 2,
+      )
+      expect((await stage.mirrors.describe()).missing).toEqual(['orders.secret'])
+    },
+    settings,
+  )
+})
+
+test('a start that cannot work is refused, and leaves nothing behind', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.log('orders')
+    stage.log('taken')
+    await stage.client.admin.createTopic('taken')
+    const wrong = [
+      [{ from: 'kafka-9:9092' }, /kafka-9:9092 refuses connections/],
+      [{ from: 'a b' }, /not an address/],
+      [
+        { topics: 'order' },
+        /No topic .* matches order, as a pattern of whole names. It has orders, taken/,
+      ],
+      [{ topics: '*' }, /Any text is written \.\*/],
+      [{}, /taken is a topic of this cluster/],
+      [{ syncMs: 0 }, /every 100 ms/],
+    ] as const
+    for (const [mirror, why] of wrong) await expect(stage.start(mirror)).rejects.toThrow(why)
+    expect(await stage.mirrors.list()).toEqual([])
+    const lower = async (): Promise<unknown> =>
+      stage.client.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
+    await lower()
+    await expect(stage.start({ topics: 'orders' })).rejects.toThrow(/needs metadata.version 4/)
+    await stage.client.admin.updateFeatures({ 'metadata.version': 4 })
+    await stage.eventually(async () => stage.start({ topics: 'orders' }).catch(() => undefined))
+    await expect(lower()).rejects.toThrow(/There is a mirror/)
+  })
+})
+
+test('all brokers together keep to the limit of bytes a second', async () => {
+  await besideKafka(3, async (stage) => {
+    for (const log of stage.kafka.create('orders', 3).logs)
+      for (let count = 0; count < 100; count++)
+        log.write({ values: ['x'.repeat(470)], timestampMs: stage.wallMs() })
+    const beganAtMs = stage.brokers.nowMs()
+    await stage.start({ bytesPerSecondMax: 60_000 })
+    await stage.eventually(async () =>
+      (await stage.mirrors.describe()).topics[0]?.partitions.every(
+        ({ state }) => state === 'caught-up',
+      ),
+    )
+    const seconds = (stage.brokers.nowMs() - beganAtMs) / 1000
+    expect(seconds).toBeGreaterThan(4.4)
+    expect(seconds).toBeLessThan(7)
+  })
+})
+
+test('access entries come and go with the source’s, but for those about the cluster; users come by name', async () => {
+  const settings = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  await besideKafka(
+    1,
+    async (stage) => {
+      const { kafka, client } = stage
+      const entry = (
+        resourceType: Acl['resourceType'],
+        name: string,
+        patternType: Acl['patternType'] = 'literal',
+      ): Acl => ({
+        resourceType,
+        name,
+        patternType,
+        principal: 'User:ann',
+        host: '*',
+        operation: 'all',
+        permission: 'allow',
+      })
+      const here = entry('group', 'billing')
+      await client.admin.acls.add([here])
+      stage.log()
+      kafka.users = ['ann']
+      kafka.acls = [
+        here,
+        entry('topic', 'ord', 'prefixed'),
+        entry('topic', 'others'),
+        entry('cluster', 'kafka-cluster'),
+        entry('transactional-id', 't'),
+      ]
+      await stage.start()
+      const names = async (): Promise<string> =>
+        (await client.admin.acls.list())
+          .map(({ name }) => name)
+          .toSorted()
+          .join()
+      expect(await names()).toBe('billing,ord,t')
+      expect((await stage.mirrors.describe()).usersWithoutPassword).toEqual(['ann'])
+      kafka.acls = []
+      await stage.eventually(async () => (await names()) === 'billing')
+    },
+    settings,
+  )
+})
+
+test('a key for the source is shown nowhere, and forgotten when the mirror stops; a new start goes on', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.fill(stage.log(), 2)
+    await stage.start({ tls: { key: 'MARKED', passphrase: 'MARKED' } })
+    await stage.reaches('caught-up')
+    const image = () => stage.brokers.cluster.partsOf(stage.brokers.node(1))?.metadata.current()
+    const stored = (): string => JSON.stringify([...(image()?.mirrors.sources.values() ?? [])])
+    const whole = (node: MetadataNode): unknown => [node.value, node.children().map(whole)]
+    const now = image()
+    const shown = [
+      await stage.mirrors.list(),
+      now && whole(describeImage(now)),
+      stage.brokers.cluster.telemetry.lines(),
+    ]
+    expect(stored()).toContain('MARKED')
+    expect(JSON.stringify(shown)).not.toContain('MARKED')
+    await stage.mirrors.stop()
+    stage.fill(stage.log(), 2)
+    await stage.brokers.sleep(2000)
+    expect(await stage.reaches('waiting')).toMatchObject({
+      endOffset: 2,
+      message: 'the mirror is stopped',
+    })
+    expect(stored()).not.toContain('MARKED')
+    await stage.start()
+    expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: 4 })
+  })
+})
+
+test('what the source has taken is copied, though a producer’s would be refused here for its size or its time', async () => {
+  await besideKafka(3, async (stage) => {
+    const limits = {
+      'max.message.bytes': '1000',
+      'message.timestamp.before.max.ms': '1000',
+      'retention.ms': '-1',
+    }
+    stage.kafka.create('orders', 1, limits)
+    for (const timestampMs of [-1, 1, 2 * stage.wallMs()])
+      stage.log().write({ values: ['v'], timestampMs })
+    stage.log().write({ values: ['x'.repeat(3_000_000)], timestampMs: 1 })
+    await stage.start()
+    await stage.reaches('caught-up')
+    expect(await stage.differences()).toEqual([])
+  })
+})
+
+test('hundreds of groups come along, and a broker of the source that is away holds up only its own', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.fill(stage.log(), 3)
+    const groups = Array.from({ length: 450 }, (_, index) => `group-${index}`)
+    for (const group of groups) {
+      stage.kafka.commit(group, 'orders-0', 2)
+      stage.kafka.commit(group, 'orders-7', 2)
+    }
+    stage.kafka.away.set(2, 'down')
+    await stage.start()
+    const count = async (): Promise<number> => (await stage.client.admin.groups.list()).length
+    await stage.eventually(async () => (await count()) === 225)
+    await expect(stage.mirrors.promote({ timeoutMs: 4000 })).rejects.toThrow(
+      /some groups are not copied: kafka-2:9092 refuses/,
+    )
+    stage.kafka.away.clear()
+    await stage.mirrors.promote()
+    expect(await count()).toBe(450)
+  })
+})

@@ -1,0 +1,211 @@
+import { expect, test } from 'vitest'
+import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { offset } from '../../../../src/base/id.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
+import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
+import { besideKafka } from './stage.ts'
+
+test('a new producer with an id that the source had used loses no record, whichever replica leads, after a restart too', async () => {
+  await besideKafka(3, async (stage) => {
+    const { brokers } = stage
+    const ids = [0, 1, 2]
+    for (const id of ids)
+      stage
+        .log()
+        .write({ values: ['a', 'b'], timestampMs: 1, producer: { id, epoch: id === 2 ? 3 : 0 } })
+    await stage.start()
+    await stage.mirrors.promote()
+    const baseOffsets: unknown[] = []
+    for (const id of ids) {
+      const leader = await stage.eventually(async () => {
+        const { leader: found, isr } = await brokers.describe('orders')
+        return isr.length === 3 && found
+      })
+      const hosted = brokers.replica(leader, 'orders')
+      if (hosted === undefined) throw new Error('no replica')
+      const producer = { id, epoch: 0, baseSequence: 0 }
+      const { leaderEpoch } = await brokers.describe('orders')
+      const bytes = encodeBatch({
+        records: [{ timestampMs: 1 }],
+        baseOffset: offset(0),
+        leaderEpoch,
+        producer,
+      })
+      const produced = await brokers.produce(leader, hosted.topicId, { bytes })
+      baseOffsets.push(
+        'baseOffset' in produced && produced.error === undefined
+          ? produced.baseOffset
+          : produced.error,
+      )
+      brokers.cluster.stop(brokers.node(leader), 'power-loss')
+      await brokers.sleep(4000)
+      brokers.cluster.start(brokers.node(leader))
+      await brokers.sleep(6000)
+    }
+    expect(baseOffsets).toEqual([7, 8, 9])
+  })
+})
+
+test('a promotion waits for open transactions, for writers, and for offsets that a transaction is about to change', async () => {
+  await besideKafka(1, async (stage) => {
+    const log = stage.log()
+    const producer = { id: 7, epoch: 0 }
+    log.write({ values: ['paid'], timestampMs: 1, producer, isTransactional: true })
+    stage.kafka.commit('billing', 'orders-0', 'unstable')
+    await stage.start()
+    await stage.reaches('caught-up')
+    await expect(stage.mirrors.promote({ timeoutMs: 3000 })).rejects.toThrow(
+      /transactions are open in orders-0/,
+    )
+    log.mark(producer, true, 2)
+    let waitCount = 0
+    const promoted = await stage.mirrors.promote({
+      onWaiting: (reason) => {
+        if (log.endOffset < 5) stage.fill(log, 1)
+        if (reason.includes('last offsets') && ++waitCount === 10)
+          stage.kafka.commit('billing', 'orders-0', 2)
+      },
+    })
+    expect(promotionLines(promoted).isWhole).toBe(true)
+    expect(promoted).toMatchObject({
+      phase: 'stopped',
+      topics: [{ partitions: [{ endOffset: 5, sourceEndOffset: 5 }] }],
+    })
+    expect(await stage.committed('billing')).toMatchObject({ offset: 2 })
+    expect(await stage.read()).toEqual(['0:paid', '2:2', '3:3', '4:4'])
+  })
+})
+
+test('a promotion that does not wait aborts what is open, lists what is torn, and says where keys may be missing', async () => {
+  await besideKafka(1, async (stage) => {
+    const { kafka } = stage
+    kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
+    kafka.create('audit', 1)
+    const [orders, audit] = [stage.log('orders'), stage.log('audit')]
+    const write = { timestampMs: 100, isTransactional: true }
+    const [torn, open, old] = [
+      { id: 7, epoch: 4 },
+      { id: 8, epoch: 1 },
+      { id: 9, epoch: 0 },
+    ]
+    audit.mark(open, true, 50)
+    for (const producer of [torn, open, old])
+      for (const log of [orders, audit])
+        log.write({ ...write, values: [`of ${producer.id}`], producer })
+    audit.mark({ ...torn, epoch: 5 }, true, 200)
+    audit.mark(old, true, 200)
+    await stage.start()
+    await stage.reaches('caught-up', 'audit')
+    await stage.reaches('caught-up')
+    kafka.away.set(1, 'down').set(2, 'down')
+    const { lines, isWhole } = promotionLines(await stage.mirrors.promote({ now: true }))
+    expect(isWhole).toBe(false)
+    expect(lines).toEqual([
+      'Promoted: audit, orders.',
+      'audit-0 ends at 6, and the source did not say where it ends.',
+      'audit-0: 1 open transaction was aborted.',
+      'Groups may be behind in audit: their offsets could not be copied a last time.',
+      'orders-0 ends at 3, and the source did not say where it ends. Keys may be missing: the source may have compacted away their older records.',
+      'orders-0: 3 open transactions were aborted.',
+      'Groups may be behind in orders: their offsets could not be copied a last time.',
+      'Torn: the transaction of producer 7 from offset 0 of orders-0 is aborted there, and committed in audit-0.',
+      'Perhaps torn: the transaction of producer 9 from offset 2 of orders-0 is aborted there, and committed in audit-0.',
+    ])
+    await stage.client.producer().send('orders', { key: 'k', value: 'new' })
+    expect(await stage.read()).toEqual(['7:new'])
+  })
+})
+
+test('a compacted topic that is behind is promoted only by force, which names the offsets that it lacks', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
+    stage.fill(stage.log(), 50)
+    stage.kafka.commit('billing', 'orders-0', 50)
+    await stage.start({ bytesPerSecondMax: 1 })
+    await stage.eventually(async () => (await stage.reaches('behind')).endOffset === 1)
+    await expect(stage.mirrors.promote({ timeoutMs: 5000 })).rejects.toThrow(
+      /not all records of orders-0/,
+    )
+    const { lines } = promotionLines(await stage.mirrors.promote({ now: true }))
+    expect(lines[1]).toMatch(/orders-0 lacks offsets 1 to 49 of the source. Keys may be missing/)
+    expect(await stage.committed('billing')).toEqual({ offset: 1, metadata: 'of billing' })
+  })
+})
+
+test('offsets follow the source’s without their epoch, back too, but not for a group that has moved here', async () => {
+  await besideKafka(1, async (stage) => {
+    const { kafka, client } = stage
+    const at = async (group: string, wanted: number): Promise<unknown> =>
+      stage.eventually(
+        async () =>
+          JSON.stringify(await stage.committed(group)) ===
+          `{"offset":${wanted},"metadata":"of ${group}"}`,
+      )
+    stage.fill(stage.log(), 10)
+    for (const group of ['billing', 'moved', 'left-out']) kafka.commit(group, 'orders-0', 6)
+    await stage.start({ groups: 'billing,moved' })
+    await at('moved', 6)
+    kafka.commit('billing', 'orders-0', 2)
+    await at('billing', 2)
+    const member = client.consumer({ group: 'moved' })
+    const seen: number[] = []
+    const running = member.run('orders', (record) => {
+      seen.push(record.offset)
+    })
+    await stage.brokers.until(() => seen.length === 4)
+    stage.fill(stage.log(), 2)
+    await stage.brokers.until(() => seen.length === 6)
+    kafka.commit('moved', 'orders-0', 11)
+    await stage.brokers.sleep(1000)
+    await member.close()
+    await running
+    kafka.commit('moved', 'orders-0', 7)
+    await stage.mirrors.promote()
+    expect(seen).toEqual([6, 7, 8, 9, 10, 11])
+    expect(await stage.committed('moved')).toMatchObject({ offset: 12 })
+    expect(await stage.committed('left-out')).toBeUndefined()
+  })
+})
+
+test('topics are promoted one by one, and one that is deleted afterwards does not come back', async () => {
+  await besideKafka(1, async (stage) => {
+    for (const name of ['orders', 'audit']) stage.fill(stage.log(name), 1)
+    await stage.start()
+    await stage.mirrors.promote({ topics: 'orders' })
+    await expect(stage.mirrors.restart('orders')).rejects.toThrow(
+      /orders is promoted, and no copy any more/,
+    )
+    await stage.client.admin.deleteTopic('orders')
+    stage.fill(stage.log('audit'), 1)
+    await stage.brokers.sleep(1000)
+    expect(await stage.mirrors.describe()).toMatchObject({
+      phase: 'running',
+      missing: [],
+      topics: [{ name: 'audit', partitions: [{ endOffset: 2 }] }],
+    })
+  })
+})
+
+test('a follower keeps nothing of the committed transactions that it has replayed', async () => {
+  await besideKafka(3, async (stage) => {
+    const producer = { id: 7, epoch: 0 }
+    const transact = async (count: number): Promise<void> => {
+      for (let left = count; left > 0; left--) {
+        stage.log().write({ values: ['v'], timestampMs: 1, producer, isTransactional: true })
+        stage.log().mark(producer, true, 1)
+      }
+      await stage.brokers.sleep(3000)
+    }
+    stage.log()
+    await stage.start()
+    await transact(100)
+    await transact(100)
+    const endedCounts = replicasOf(stage.brokers.cluster, 'orders', 0).map(({ log, producers }) => {
+      producers.save()
+      const { bytes = new Uint8Array(), endOffset = offset(0) } = log.producersSnapshot() ?? {}
+      return decodeProducers(bytes, { endOffset, nowMs: 0 })?.transactions.entries().ended.length
+    })
+    expect(endedCounts).toEqual([0, 0, 0])
+  })
+})

@@ -1,0 +1,118 @@
+/** Brokers in the simulator beside a simulated Kafka cluster, which tests tell what to do. */
+import { present } from '../../../../src/base/assert.ts'
+import { textOf } from '../../../../src/base/bytes.ts'
+import { type CopyStatus } from '../../../../src/core/api/mirrors.ts'
+import { ClusterClient } from '../../../../src/engine/client/client.ts'
+import { type NewMirror } from '../../../../src/engine/client/mirror-admin.ts'
+import { judgeCopy, replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
+import { SimKafka, simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
+import { type SourceLog } from '../../../../src/sim/mirror/source-log.ts'
+import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+
+export async function besideKafka(
+  brokerCount: number,
+  work: (stage: MirrorStage) => Promise<void>,
+  settings: Readonly<Record<string, string>> = {},
+): Promise<void> {
+  let kafka: SimKafka | undefined
+  const small = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
+  await onBrokers(
+    brokerCount,
+    async (brokers) => {
+      const stage = new MirrorStage(brokers, present(kafka, 'the source'))
+      await work(stage)
+      await stage.client.close()
+    },
+    { ...small, ...settings },
+    (_, process, ports) => {
+      kafka ??= new SimKafka(process.scheduler)
+      return { ...ports, kafka: kafka.linesOf(process) }
+    },
+  )
+}
+
+export class MirrorStage {
+  readonly brokers: BrokerStage
+  readonly kafka: SimKafka
+  readonly client: ClusterClient
+
+  constructor(brokers: BrokerStage, kafka: SimKafka) {
+    this.brokers = brokers
+    this.kafka = kafka
+    const bootstrap = brokers.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.client = new ClusterClient(brokers.cluster.clientPorts(), { bootstrap })
+  }
+
+  get mirrors(): ClusterClient['admin']['mirrors'] {
+    return this.client.admin.mirrors
+  }
+
+  /** A partition of the source; its topic is made with one partition if it is not there. */
+  log(topic = 'orders', partition = 0): SourceLog {
+    const { logs } = this.kafka.topics.get(topic) ?? this.kafka.create(topic, 1)
+    return present(logs[partition], 'the partition')
+  }
+
+  /** Writes batches of one record each, whose values are their offsets. */
+  fill(log: SourceLog, count: number): void {
+    for (let index = 0; index < count; index++)
+      log.write({ values: [String(log.endOffset)], timestampMs: this.wallMs() })
+  }
+
+  wallMs(): number {
+    return this.brokers.cluster.clock.wallMs()
+  }
+
+  async start(mirror: Partial<NewMirror> = {}): ReturnType<MirrorStage['mirrors']['start']> {
+    return this.mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 200, ...mirror })
+  }
+
+  /** Waits until the first partition of a topic is in a state. */
+  async reaches(state: CopyStatus['state'], topic = 'orders'): Promise<CopyStatus> {
+    return this.eventually(async () => {
+      const { topics } = await this.mirrors.describe()
+      const found = topics.find(({ name }) => name === topic)?.partitions[0]
+      return found?.state === state && found
+    })
+  }
+
+  /** Looks again until something is there; fails after a minute of virtual time. */
+  async eventually<T>(look: () => Promise<T | false | undefined>): Promise<T> {
+    for (let left = 300; left > 0; left--) {
+      const found = await look()
+      if (found !== false && found !== undefined) return found
+      await this.brokers.sleep(200)
+    }
+    throw new Error(`It never came about: ${JSON.stringify(await this.mirrors.list())}`)
+  }
+
+  /** How the replicas of a partition differ from the source's log. */
+  async differences(topic = 'orders', partition = 0): Promise<readonly unknown[]> {
+    const log = this.log(topic, partition)
+    const replicas = replicasOf(this.brokers.cluster, topic, partition)
+    const whole = { endOffset: log.endOffset, isWhole: true }
+    const ends = replicas.filter((hosted) => hosted.log.endOffset() < log.endOffset)
+    const judged = await Promise.all(replicas.map(async (hosted) => judgeCopy(hosted, log, whole)))
+    return [...judged.flat(), ...ends.map(({ log: own }) => `ends at ${own.endOffset()}`)]
+  }
+
+  /** The values that a reader of committed records gets from a topic of one partition, by offset. */
+  async read(topic = 'orders'): Promise<readonly string[]> {
+    const consumer = this.client.consumer({ isolation: 'committed' })
+    const values: string[] = []
+    for await (const record of consumer.subscribe(topic, { from: 'earliest', until: 'end' }))
+      values.push(`${record.offset}:${textOf(record.value ?? new Uint8Array())}`)
+    await consumer.close()
+    return values
+  }
+
+  async committed(group: string, topic = 'orders'): Promise<unknown> {
+    const image = this.brokers.node(1).node?.parts().metadata.current()
+    const topicId = present(image?.topicIds.get(topic), topic)
+    const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
+    const answer = await this.brokers.ask(1, 'fetch-offsets', request)
+    return answer.ok
+      ? answer.value.partitions.find((one) => one.topicId === topicId)?.committed
+      : undefined
+  }
+}
