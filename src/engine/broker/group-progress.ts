@@ -3,13 +3,17 @@
  * committed offsets, the leaders of the partitions know their ends. Nothing is counted between scrapes.
  */
 import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
+import { shareStateTopic } from '../../core/api/internal-topics.ts'
+import { ownNode } from '../../core/api/request-context.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { mapBounded } from '../runtime/gate.ts'
 import { type BrokerParts } from './broker-parts.ts'
 
 /** One broker tells the lag of at most 5000 partitions of groups, so that a scrape stays small. */
 const partitionCountMax = 5000
 const timeoutMs = 2000
+const groupsAtOnce = 16
 
 /** The position of a group in one partition. */
 export interface GroupPosition {
@@ -19,25 +23,65 @@ export interface GroupPosition {
   readonly committed: number
   /** Absent when the partition's leader did not say. */
   readonly end?: number
+  /** Of a share group, which may be done with records behind `committed`: those that are not done. */
+  readonly lag?: number
 }
 
 /** The positions of all groups that this broker coordinates. */
 export async function groupProgress(
-  parts: Pick<BrokerParts, 'metadata' | 'peerLinks'>,
+  parts: Pick<BrokerParts, 'metadata' | 'peerLinks' | 'ports'>,
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
   const positions = await groups.positions(partitionCountMax, timeoutMs)
   const ends = await endsOf(parts, positions)
-  return positions.map(({ topicId, ...position }) => {
+  const ofConsumers = positions.map(({ topicId, ...position }) => {
     const end = ends.get(partitionKey({ topicId, partition: position.partition }))
     return { ...position, ...(end !== undefined && { end }) }
   })
+  return [...ofConsumers, ...(await sharePositions(parts, groups))].slice(0, partitionCountMax)
 }
 
-/** The ends of partitions by `partitionKey`, without those whose leaders do not say. */
+/** The positions of the share groups that answer in time. */
+async function sharePositions(
+  { metadata, ports }: Pick<BrokerParts, 'metadata' | 'ports'>,
+  groups: GroupCoordinator,
+): Promise<readonly GroupPosition[]> {
+  if (!metadata.current().topicIds.has(shareStateTopic)) return []
+  const deadlineAtMs = ports.clock.nowMs() + timeoutMs
+  const context = { principal: ownNode, listener: '', clientId: '', peer: '', deadlineAtMs }
+  const listed = await groups.handle(
+    'list-groups',
+    { types: ['share'], knowsShareGroups: true },
+    context,
+  )
+  const found = await mapBounded(
+    groupsAtOnce,
+    listed.ok ? listed.value.groups : [],
+    async ({ groupId: group }) => {
+      if (ports.clock.nowMs() >= deadlineAtMs) return []
+      const described = await groups.handle('describe-share-offsets', { groupId: group }, context)
+      return (described.ok ? described.value.partitions : []).map(
+        ({ topicId, partition, startOffset, lag }) => {
+          const topic = metadata.current().topics.get(topicId)?.name ?? topicId
+          return {
+            group,
+            topic,
+            partition,
+            committed: startOffset,
+            ...(lag !== undefined && { lag }),
+          }
+        },
+      )
+    },
+  )
+  return found.flat()
+}
+
+/** The ends of partitions, or their starts, by `partitionKey`; without those whose leaders do not say. */
 export async function endsOf(
   parts: Pick<BrokerParts, 'metadata' | 'peerLinks'>,
   positions: readonly PartitionId[],
+  type: 'earliest' | 'latest' = 'latest',
 ): Promise<ReadonlyMap<string, Offset>> {
   const image = parts.metadata.current()
   const asked = new Map<NodeId, Map<string, PartitionId>>()
@@ -51,7 +95,7 @@ export async function endsOf(
   const asking = Array.from(asked, async ([leader, places]) => {
     const partitions = Array.from(places.values(), (place) => ({
       ...place,
-      question: { type: 'latest' } as const,
+      question: { type },
     }))
     const call = { api: 'list-offsets', request: { partitions } } as const
     const outcome = await parts.peerLinks.request(leader, call, { timeoutMs })

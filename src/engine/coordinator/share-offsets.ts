@@ -22,7 +22,7 @@ import { type Topics } from '../../core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decideShareGroupIsEmpty } from '../../core/coordinator/share/share-decisions.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
-import { countIn, decodeShare, startOf } from '../../core/replica/share/saved-share.ts'
+import { decodeShare } from '../../core/replica/share/saved-share.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type GroupHistory } from './group-history.ts'
 
@@ -35,7 +35,10 @@ export interface ShareStorage {
     context: RequestContext,
   ) => Promise<Outcome<ResetShareStateResponse>>
   /** By `partitionKey`. */
-  readonly endsOf: (places: readonly PartitionId[]) => Promise<ReadonlyMap<string, Offset>>
+  readonly endsOf: (
+    places: readonly PartitionId[],
+    type: 'earliest' | 'latest',
+  ) => Promise<ReadonlyMap<string, Offset>>
 }
 
 interface ShareOffsetsParts {
@@ -86,8 +89,14 @@ export class ShareOffsets {
     const read = await storage.reset({ groupId, partitions: [] }, context)
     if (!read.ok) return read
     const states = read.value.partitions.filter(({ topicId }) => topics().byId(topicId))
-    const ends = await storage.endsOf(states)
-    const partitions = states.map((state) => progressOf(state, ends.get(partitionKey(state))))
+    const [starts, ends] = await Promise.all([
+      storage.endsOf(states, 'earliest'),
+      storage.endsOf(states, 'latest'),
+    ])
+    const partitions = states.map((state) => {
+      const key = partitionKey(state)
+      return progressOf(state, { start: starts.get(key) ?? 0, end: ends.get(key) })
+    })
     return { ok: true, value: { partitions } }
   }
 
@@ -185,20 +194,25 @@ export class ShareOffsets {
   }
 }
 
-function progressOf({ state, ...place }: ShareState, endOffset: Offset | undefined): ShareProgress {
+/** Records that retention has deleted wait for nobody, so they are not counted. */
+function progressOf(
+  { state, ...place }: ShareState,
+  log: { readonly start: number; readonly end: Offset | undefined },
+): ShareProgress {
   const saved = decodeShare(state)
-  const [inFlightCount, freeCount] = [countIn(saved, 'held'), countIn(saved, 'free')]
-  const retryCount = countIn(
-    { ...saved, open: saved.open.filter(({ deliveryCount }) => deliveryCount > 0) },
-    'free',
-  )
-  const lag = Math.max(0, (endOffset ?? 0) - saved.endOffset) + inFlightCount + freeCount
+  const counts = { inFlightCount: 0, retryCount: 0 }
+  let lag = Math.max(0, (log.end ?? 0) - Math.max(log.start, saved.endOffset))
+  for (const { first, last, phase, deliveryCount } of saved.open) {
+    const count = Math.max(0, last + 1 - Math.max(first, log.start))
+    if (phase === 'held') counts.inFlightCount += count
+    if (phase === 'free' && deliveryCount > 0) counts.retryCount += count
+    if (phase === 'held' || phase === 'free') lag += count
+  }
   return {
     ...place,
-    startOffset: offset(startOf(saved)),
-    ...(endOffset !== undefined && { endOffset, lag }),
-    inFlightCount,
-    retryCount,
+    startOffset: offset(saved.open[0]?.first ?? saved.endOffset),
+    ...(log.end !== undefined && { endOffset: log.end, lag }),
+    ...counts,
     deadCount: saved.deadCount,
   }
 }

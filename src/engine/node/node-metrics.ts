@@ -177,9 +177,7 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
     gauge(
       'kafka_consumergroup_lag',
       'Records that wait for a group in a partition, of groups that this broker coordinates.',
-      ofEach(({ committed, end }) =>
-        end === undefined ? undefined : Math.max(0, end - committed),
-      ),
+      ofEach(({ committed, end, lag }) => (end === undefined ? lag : Math.max(0, end - committed))),
     ),
     gauge(
       'kafka_consumergroup_current_offset',

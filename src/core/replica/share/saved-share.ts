@@ -8,7 +8,7 @@ import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes
  * `free`: to be delivered again. `held`: a member has it. `rejected`, `exhausted`: never to be delivered again, and its
  * dead letter is not written yet.
  */
-export const phases = ['free', 'held', 'rejected', 'exhausted'] as const
+const phases = ['free', 'held', 'rejected', 'exhausted'] as const
 export type Phase = (typeof phases)[number]
 
 /** Neighbouring offsets that were handed out and are not done, all in the same state. */
@@ -39,16 +39,6 @@ const stretchBytesMin = 6
 /** The state of a group that begins at an offset. */
 export function shareFrom(startOffset: number): SavedShare {
   return { endOffset: startOffset, deadCount: 0, savedAtMs: 0, open: [] }
-}
-
-/** The offset before which all is done. */
-export function startOf({ open, endOffset }: SavedShare): number {
-  return open[0]?.first ?? endOffset
-}
-
-/** How many offsets are in a phase. */
-export function countIn({ open }: SavedShare, phase: Phase): number {
-  return open.reduce((sum, one) => (one.phase === phase ? sum + one.last - one.first + 1 : sum), 0)
 }
 
 export function encodeShare({ endOffset, deadCount, savedAtMs, open }: SavedShare): Uint8Array {

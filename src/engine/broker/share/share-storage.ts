@@ -22,10 +22,11 @@ export async function askKeeper<A extends KeeperApi>(
   parts: BrokerParts,
   api: A,
   request: () => Apis[A]['request'],
+  untilMs = Infinity,
 ): Promise<Outcome<Apis[A]['response']>> {
   const { ports, peerLinks, background } = parts
   const { signal } = background
-  const deadlineAtMs = ports.clock.nowMs() + patienceMs
+  const deadlineAtMs = Math.min(untilMs, ports.clock.nowMs() + patienceMs)
   const message = `The leader of the group's partition of ${shareStateTopic} does not answer.`
   let last = refuse('COORDINATOR_NOT_AVAILABLE', message)
   while (!signal.aborted && ports.clock.nowMs() < deadlineAtMs) {
@@ -58,7 +59,8 @@ export function shareStorage(parts: BrokerParts): ShareStorage {
         (await createCoordinatorTopic(parts, 'share group', context))
       return 'id' in made ? undefined : made
     },
-    reset: async (request) => askKeeper(parts, 'reset-share-state', () => request),
-    endsOf: async (places) => endsOf(parts, places),
+    reset: async (request, { deadlineAtMs }) =>
+      askKeeper(parts, 'reset-share-state', () => request, deadlineAtMs),
+    endsOf: async (places, type) => endsOf(parts, places, type),
   }
 }

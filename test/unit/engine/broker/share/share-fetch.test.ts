@@ -73,6 +73,20 @@ test('a lock ends on time, the next member gets the record, and the first is tol
   expect((await fetch('bob', word('accept', 0))).lost).toEqual([])
 })
 
+test('a fetch that waits for a place is answered as soon as another member frees one', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const config = { 'share.partition.max.record.locks': '2' }
+  const fetch = await prepare(cluster, client, { values: ['0', '1', '2'], config })
+  expect((await fetch('ann')).got).toEqual(['0-1/1'])
+  const waiting = fetch('bob', { waitMsMax: 20_000 })
+  await cluster.advance(100)
+  const sinceMs = cluster.nowMs()
+  await fetch('ann', word('accept', 1))
+  expect((await waiting).got).toEqual(['2-2/1'])
+  expect(cluster.nowMs() - sinceMs).toBeLessThan(100)
+})
+
 test('a member that gets a small part of a batch is sent that part alone', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
@@ -133,13 +147,18 @@ test('released records wait as the group says, and those that run out of deliver
   expect(partitions).toMatchObject([{ committed: 2, lag: 0, shared: { dead: 2 } }])
 })
 
-test('records that were deleted while they were open are passed over', async () => {
+test('records that were deleted while they were open are passed over, and are no lag', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const fetch = await prepare(cluster, client, { values: ['0', '1', '2', '3'] })
   await fetch('ann', { recordCountMax: 2 })
   await fetch('ann', word('release', 0, 1))
   await client.admin.deleteRecords('jobs', [{ partition: 0, before: 3 }])
+  const { partitions } = await client.admin.groups.describe('g')
+  expect(partitions).toMatchObject([{ lag: 1, shared: { retrying: 0 } }])
+  const { cluster: nodes } = cluster.parts()
+  const broker = nodes.nodes.flatMap((node) => nodes.partsOf(node)?.broker() ?? [])[0]
+  expect(await broker?.groupProgress()).toMatchObject([{ group: 'g', topic: 'jobs', lag: 1 }])
   expect((await fetch('ann')).got).toEqual(['3-3/1'])
 })
 
