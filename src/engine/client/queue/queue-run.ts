@@ -191,6 +191,8 @@ export class QueueRun<K, V> {
       // Those that rested together begin one after the other: each looks whether the one before it took long.
       while (this.#resting !== undefined || this.#turns.isPauseDue())
         await (this.#resting ??= this.#rest())
+      // After a handler that blocked the event loop, the locks of those that waited may have ended unnoticed.
+      this.#handBackUntil(this.#clock.nowMs() - unbegunMsMax)
       const job = this.#parts.ending.signal.aborted ? undefined : this.#waiting[this.#head]
       if (job === undefined) return
       this.#head += 1
@@ -238,6 +240,7 @@ export class QueueRun<K, V> {
       if (job.takenAtMs > takenAtMs) return
       if (!job.isLost) this.#fetcher.settle(job, handBack)
     }
+    if (this.#head === 0) return
     this.#waiting = []
     this.#head = 0
   }

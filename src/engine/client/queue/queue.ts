@@ -1,4 +1,5 @@
 /** A topic as a queue of jobs, as users see it. */
+import { keepAlive } from '../../runtime/background.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { requireRights } from '../group/rights-of-run.ts'
@@ -68,9 +69,12 @@ export class Queue<K, V> {
     signal?.addEventListener('abort', end, { once: true })
     const running = this.#run(handler, options, ending)
     this.#runs.set(ending, running)
+    // Requests over a stream keep no program alive, and the last words of a worker are such.
+    const staying = keepAlive(this.#cluster.ports.clock)
     try {
       await running
     } finally {
+      staying?.cancel()
       signal?.removeEventListener('abort', end)
       this.#runs.delete(ending)
     }

@@ -259,8 +259,10 @@ export class ShareFetcher<K, V> {
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ShareFetchResponse>> {
     const { cluster, member } = this.#parts
+    // The broker sets so much memory aside for the answer.
+    const request = { ...member, ...wish, bytesMax: wish.recordCountMax > 0 ? bytesMax : 0 }
     try {
-      return await cluster.request(leader, 'share-fetch', { ...member, ...wish, bytesMax }, options)
+      return await cluster.request(leader, 'share-fetch', request, options)
     } catch (cause) {
       if (cause instanceof TransportFault) return refuse('BROKER_NOT_AVAILABLE', cause.message)
       throw cause

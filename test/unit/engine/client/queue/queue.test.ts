@@ -5,27 +5,10 @@ import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { refuse } from '../../../../../src/core/api/error-code.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
-import { serde } from '../../../../../src/engine/client/serde.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { fill, group, jobs, numbers } from './jobs.ts'
 
-const jobs = { name: 'jobs', key: serde.string, value: serde.string }
-const group = { group: 'g' }
 const quickly = { initialMs: 10, maxMs: 10 }
-
-function numbers(count: number): readonly string[] {
-  return Array.from({ length: count }, (_, index) => String(index))
-}
-
-/** Makes `jobs` with these values in it, and `dead`. */
-async function fill(client: Client, values: readonly string[], partitions = 1): Promise<void> {
-  await client.admin.createTopic('jobs', { partitions })
-  await client.admin.createTopic('dead', { partitions: 1 })
-  await using producer = client.producer()
-  await producer.sendMany(
-    jobs,
-    values.map((value) => ({ key: value, value })),
-  )
-}
 
 async function countsOf(client: Client): Promise<Record<string, number>> {
   const sums = { lag: 0, inFlight: 0, retrying: 0, dead: 0 }
@@ -304,6 +287,88 @@ test('records that a busy worker has taken ahead go to an idle one', async () =>
   await Promise.all([first, second])
 })
 
+test('a handler that outlasts the end of its run keeps its lock, and one that is told to stop was no try', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await fill(client, ['slow', 'endless'])
+  const seen: string[] = []
+  const leaving = client.queue(jobs, { ...group, lockMs: 1000, stopTimeoutMs: 8000 })
+  const first = leaving.run(
+    async ({ value }, { signal }) => {
+      seen.push(value)
+      await (value === 'slow' ? cluster.advance(5000) : once(signal, 'abort'))
+      signal.throwIfAborted()
+    },
+    { concurrency: 2 },
+  )
+  await cluster.waitUntil(() => seen.length === 2)
+  const next = client.queue(jobs, group)
+  const second = next.run(async ({ value }, { attempt }) => {
+    seen.push(`${value}/${attempt}`)
+    await next.close()
+  })
+  await Promise.all([leaving.close(), first, second])
+  expect(seen).toEqual(['slow', 'endless', 'endless/1'])
+})
+
+test('a worker that was silent for longer than its lock is told so, and what it finishes all the same is done', async () => {
+  await using cluster = await startCluster(1)
+  const warnings: string[] = []
+  let isCutOff = false
+  await using client = clientBehind(
+    cluster,
+    async (api, ask) =>
+      isCutOff && api === 'share-fetch' ? refuse('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
+    { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
+  )
+  await fill(client, ['one'])
+  const queue = client.queue(jobs, { ...group, lockMs: 1000 })
+  await queue.run(async (_, { signal }) => {
+    isCutOff = true
+    await cluster.advance(1500)
+    isCutOff = false
+    await once(signal, 'abort')
+    await queue.close()
+  })
+  expect(warnings.join()).toContain('more than lockMs (1000)')
+  expect(await countsOf(client)).toMatchObject({ lag: 0 })
+})
+
+test('a run ends within seconds while its cluster is gone, and says that records will come again', async () => {
+  await using cluster = await startCluster(1)
+  const warnings: string[] = []
+  await using client = cluster.client({
+    logger: warningsTo((...line) => warnings.push(JSON.stringify(line))),
+  })
+  await fill(client, ['one'])
+  const queue = client.queue(jobs, group)
+  let sinceMs = 0
+  await queue.run(async () => {
+    await cluster.kill(1)
+    sinceMs = cluster.nowMs()
+    await queue.close()
+  })
+  expect(cluster.nowMs() - sinceMs).toBeLessThan(16_000)
+  expect(warnings.join()).toContain('will come again')
+})
+
+test('a worker goes on with a topic that was made anew, whose records have other ids', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client({ logger: warningsTo(() => undefined) })
+  await fill(client, ['old'])
+  const ids = new Set<string>()
+  const running = client.queue(jobs, group).run(({ id }) => ids.add(id))
+  await cluster.waitUntil(() => ids.size === 1)
+  await client.admin.deleteTopic('jobs')
+  await cluster.advance(7000)
+  await client.admin.createTopic('jobs', { partitions: 1 })
+  await client.producer().send(jobs, { value: 'new' })
+  await cluster.waitUntil(() => ids.size === 2)
+  expect((await client.admin.groups.describe('g')).partitions).toHaveLength(1)
+  await client.close()
+  await running
+})
+
 test('errors of the cluster are no tries, and one of the program stops the run without blaming the record', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
@@ -342,93 +407,6 @@ test('workers get no record of an aborted transaction, nor of a marker, and are 
   await running
   expect(seen).toEqual(['kept'])
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
-})
-
-test('the offsets of a share group are set and forgotten only while it is empty, and count at once', async () => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  await fill(client, numbers(3))
-  const { groups } = client.admin
-  const readAll = async (meanwhile?: () => Promise<void>): Promise<readonly string[]> => {
-    const seen: string[] = []
-    const queue = client.queue(jobs, group)
-    await queue.run(async ({ value }, { attempt }) => {
-      seen.push(`${value}/${attempt}`)
-      if (value !== '2') return
-      await meanwhile?.()
-      await queue.close()
-    })
-    return seen
-  }
-  await readAll(async () => {
-    await expect(groups.resetOffsets('g', 'earliest')).rejects.toMatchObject({
-      code: 'NON_EMPTY_GROUP',
-    })
-    await expect(groups.delete('g')).rejects.toMatchObject({ code: 'NON_EMPTY_GROUP' })
-  })
-  expect(await groups.resetOffsets('g', { shift: -2 })).toMatchObject([{ from: 3, to: 1 }])
-  expect(await readAll()).toEqual(['1/1', '2/1'])
-  await groups.deleteOffsets('g', 'jobs')
-  expect(await readAll()).toHaveLength(3)
-  await groups.delete('g')
-  expect(await groups.list()).toEqual([])
-  expect(await readAll()).toHaveLength(3)
-  const events = await client.admin.explain({ type: 'group', name: 'g' })
-  expect(events.map(({ what }) => what)).toContain('offsets were set by sluice')
-})
-
-test('a group that began at the end reads a partition that is added later from its start', async () => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  await fill(client, ['old'])
-  const seen: string[] = []
-  const queue = client.queue(jobs, { ...group, from: 'latest' })
-  const running = queue.run(({ value }) => seen.push(value))
-  await cluster.advance(2000)
-  await queue.close()
-  await running
-  await client.admin.createPartitions('jobs', 2)
-  await client.producer().send(jobs, { value: 'new', partition: 1 })
-  const again = client.queue(jobs, { ...group, from: 'latest' })
-  await again.run(async ({ value }) => {
-    seen.push(value)
-    await again.close()
-  })
-  expect(seen).toEqual(['new'])
-})
-
-test('a name is a share group’s or a consumer group’s, and the other kind hears so', async () => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  await fill(client, ['one'])
-  await client.admin.groups.resetOffsets('readers', 'earliest', { topic: 'jobs' })
-  await expect(client.queue(jobs, { group: 'readers' }).run(() => 0)).rejects.toThrow(
-    'not a share group',
-  )
-  const queue = client.queue(jobs, group)
-  await queue.run(async () => queue.close())
-  await expect(client.consumer(group).run(jobs, () => 0)).rejects.toThrow('is a share group')
-})
-
-test('share groups and their settings wait for metadata.version 4, which stays once they are used', async () => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  await fill(client, ['one'])
-  const setLevel = async (level: number): Promise<unknown> =>
-    client.admin.updateFeatures({ 'metadata.version': level }, { mayLower: true })
-  await setLevel(3)
-  await cluster.advance(100)
-  const queue = client.queue(jobs, group)
-  const tooEarly = { code: 'UNSUPPORTED_VERSION' }
-  await expect(queue.run(() => 0)).rejects.toMatchObject(tooEarly)
-  const change = { 'share.delivery.count.limit': '3' }
-  await expect(
-    client.admin.alterConfig({ type: 'group', name: 'g' }, change),
-  ).rejects.toMatchObject(tooEarly)
-  await setLevel(4)
-  await cluster.advance(100)
-  await queue.run(async () => queue.close())
-  await expect(setLevel(3)).rejects.toThrow('Share groups')
 })
 
 test.each([
