@@ -1,0 +1,42 @@
+/** The program of the page on queues, and the commands for share groups, against a broker on a real port. */
+import { format } from 'node:util'
+import { expect, test, vi } from 'vitest'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { asFiles, snippetsOf } from '../snippets.ts'
+
+test('a queue is worked off by the page’s program and by the command, and shown, reset and deleted', async () => {
+  await using running = await startTemporaryCluster({ nodeCount: 1 })
+  const { bootstrap } = running
+  const on = async (...args: string[]): ReturnType<typeof sluice> =>
+    sluice([...args, '--bootstrap', bootstrap], { input: 'a\nb\nc\n' })
+
+  const printed: string[] = []
+  vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
+  const signals = process.listeners('SIGTERM')
+  const page = snippetsOf('src/app/sdk/QUEUES.md').join('\n').replace('127.0.0.1:7092', bootstrap)
+  const program = asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
+  await vi.waitFor(() => {
+    expect(printed).toEqual(['resized cat.png at try 2'])
+  }, 60_000)
+  process.listeners('SIGTERM').find((listener) => !signals.includes(listener))?.('SIGTERM')
+  await program
+
+  await on('produce', 'jobs', '--partition', '0')
+  const share = ['consume', 'jobs', '--share', '--group', 'resize']
+  expect(await on(...share, '--max', '2')).toMatchObject({ status: 0, stdout: 'a\nb\n' })
+  const { stdout: table } = await on('group', 'describe', 'resize')
+  expect(table).toMatch(/LAG +IN FLIGHT +RETRYING +DEAD\njobs +0 +\d +\d +1 +0 +0 +0\n/)
+  expect((await on('why', 'group', 'resize')).stdout).toContain('because it left')
+  expect(await on('group', 'reset-offsets', 'resize', '--to', 'earliest')).toMatchObject({
+    status: 0,
+  })
+  expect((await on(...share, '--max', '4')).stdout.split('\n').sort()).toEqual([
+    '',
+    'a',
+    'b',
+    'c',
+    '{"image":"cat.png"}',
+  ])
+  expect(await on('group', 'delete', 'resize')).toMatchObject({ status: 0 })
+})
