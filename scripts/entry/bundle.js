@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-const programs = ['cli/main', 'server/main']
+const programs = ['cli/main', 'server/main', 'server/schema-thread']
 
 export async function bundle() {
   const folder = `${root}dist/app`

@@ -38,6 +38,47 @@ export function formatOf(serde: object): string | undefined {
   return formats.get(serde)
 }
 
+/** The serdes that others are made of, and how to make each anew around another one. */
+const wrappers = new WeakMap<object, Wrapper>()
+
+interface Wrapper {
+  readonly inner: Serde<unknown>
+  readonly wrap: (inner: Serde<unknown>) => Serde<unknown>
+}
+
+/** Notes that `wrap` has made a serde of `inner`, so that a serde with a schema is found within it. */
+export function around<T, I>(
+  serde: Serde<T>,
+  inner: Serde<I>,
+  wrap: (inner: Serde<I>) => Serde<T>,
+): Serde<T> {
+  wrappers.set(serde, { inner, wrap } as unknown as Wrapper) // `rebuilt` keeps the types
+  return serde
+}
+
+/** The innermost serde: itself, unless it was made of another. */
+export function leafOf(serde: object): object {
+  const inner = wrappers.get(serde)?.inner
+  return inner === undefined ? serde : leafOf(inner)
+}
+
+/** The same serde around another innermost one, which has the same type. */
+export function rebuilt<T>(serde: Serde<T>, leaf: Serde<unknown>): Serde<T> {
+  const wrapper = wrappers.get(serde)
+  return (wrapper === undefined ? leaf : wrapper.wrap(rebuilt(wrapper.inner, leaf))) as Serde<T>
+}
+
+const rehearsed = new WeakSet<object>()
+
+/** Lets the serdes of a topic or store work without a cluster, although they have schemas: for tests. */
+export function rehearse({ key, value }: { readonly key?: object; readonly value?: object }): void {
+  for (const serde of [key, value]) if (serde !== undefined) rehearsed.add(leafOf(serde))
+}
+
+export function isRehearsed(serde: object): boolean {
+  return rehearsed.has(serde)
+}
+
 /**
  * A key within a window of time. The end of a session or a sliding window belongs to the window, the end of
  * any other does not.
@@ -94,6 +135,7 @@ export function windowedSerde<K>(key: Serde<K>, sizeMs?: number): Serde<Windowed
       }
     },
   }
+  around(serde, key, (other) => windowedSerde(other, sizeMs))
   return isReader(key) ? readsOnly(serde) : serde
 }
 

@@ -26,6 +26,7 @@ import { simClock, SimProcess } from './sim-process.ts'
 import { type SimScheduler } from './sim-scheduler.ts'
 import { type SimLogLine, SimTelemetry } from './sim-telemetry.ts'
 import { type Timeline } from './timeline.ts'
+import { judge } from '../core/schema/judge.ts'
 
 /** One node of the cluster and its machine. */
 export interface ClusterNode {
@@ -237,6 +238,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       ...ports,
       ...this.network.portsOf(machine.name, process),
       compressor: simCompressor(),
+      schemaJudge: async (question) => Promise.resolve(judge(question)),
       openObjectStore: async () => Promise.resolve(this.objectStore.portOf(process)),
     }
   }

@@ -29,6 +29,7 @@ import { kafkaTools } from './suites/kafka-tools.ts'
 import { startup } from './suites/startup.ts'
 import { streams } from './suites/streams.ts'
 import { transactions } from './suites/transactions.ts'
+import { schemas } from './suites/schemas.ts'
 
 const { values, positionals } = orExplain(() =>
   parseArgs({
@@ -65,6 +66,7 @@ const suites: Readonly<Record<string, Suite>> = {
   floor,
   append,
   codec: codecs,
+  schemas,
   compact,
   produce: aloneSuite(ofProduce(1)),
   consume: aloneSuite(ofSuite('consume')),

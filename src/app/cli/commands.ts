@@ -48,6 +48,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'records that wait for their time, and dead letters',
     load: async () => import('./queue.ts'),
   },
+  schema: {
+    summary: 'the schema registry: add, check and show schemas',
+    load: async () => import('./schema.ts'),
+  },
   user: { summary: 'users who can log in', load: async () => import('./user.ts') },
   acl: { summary: 'who may do what', load: async () => import('./acl.ts') },
   cert: {

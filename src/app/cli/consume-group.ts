@@ -4,10 +4,11 @@ import { type Isolation } from '../../core/api/fetch.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { positionOf, remarkOnPosition } from './positions.ts'
-import { type RecordPrinter, recordPrinter } from './record-format.ts'
+import { type RecordPrinter, recordPrinter, schemaLines } from './record-format.ts'
 import { type Shell, wholeNumber } from './shell.ts'
 import { requireTopic } from './topic-rules.ts'
 import { visibleBytes } from './visible.ts'
+import { type SchemaLinesParts } from './schema-lines.ts'
 
 /** The options that a member of a group can have; others are refused by name. */
 export interface MemberOptions {
@@ -18,6 +19,7 @@ export interface MemberOptions {
   readonly partition?: string
   readonly format?: string
   readonly raw?: boolean
+  readonly schemas: boolean
   readonly isolation: string
 }
 
@@ -38,9 +40,10 @@ export async function consumeAsMember(
       '--from takes earliest, latest, an offset or a time with --group.',
     )
   }
-  const { isolation, countMax, write, signal } = printingOf(options, shell)
+  const { isolation, countMax, writerFor, signal } = printingOf(options, shell)
   await withClient(shell, async (client) => {
     await requireTopic(client, topic)
+    const write = await writerFor({ client, topic })
     const consumer = client.consumer({
       group: options.group,
       from: position,
@@ -73,7 +76,9 @@ export async function consumeAsMember(
 interface Printing {
   readonly isolation: Isolation
   readonly countMax: number
-  readonly write: (record: Parameters<RecordPrinter>[0]) => Promise<void>
+  readonly writerFor: (
+    of: Omit<SchemaLinesParts, 'shell'>,
+  ) => Promise<(record: Parameters<RecordPrinter>[0]) => Promise<void>>
   /** Aborted by Ctrl-C, and when the time of --timeout is over. */
   readonly signal: AbortSignal
 }
@@ -92,7 +97,8 @@ export function printingOf(options: MemberOptions, shell: Shell): Printing {
       `--isolation takes committed or uncommitted, not '${isolation}'.`,
     )
   }
-  const print = recordPrinter(options.format ?? (shell.options.json ? 'json' : 'value'))
+  const format = options.format ?? (shell.options.json ? 'json' : 'value')
+  const print = recordPrinter(format)
   const isQuoted = process.stdout.isTTY && options.raw !== true
   const countMax =
     options.max === undefined ? Infinity : wholeNumber(options.max, { what: '--max' })
@@ -101,11 +107,16 @@ export function printingOf(options: MemberOptions, shell: Shell): Printing {
   const { timeoutMs } = shell.options
   const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
   const signal = late === undefined ? shell.signal : AbortSignal.any([shell.signal, late])
-  const write: Printing['write'] = async (record) => {
-    const bytes = isQuoted ? visibleBytes(print(record)) : print(record)
-    if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
-      await once(process.stdout, 'drain')
+  const writerFor: Printing['writerFor'] = async (of) => {
+    const schemas = options.schemas ? await schemaLines(format, { ...of, shell }) : undefined
+    return async (record) => {
+      if (schemas?.lacks(record) === true) await schemas.learn(record)
+      const printed = schemas?.print(record) ?? print(record)
+      const bytes = isQuoted ? visibleBytes(printed) : printed
+      if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
+        await once(process.stdout, 'drain')
+      }
     }
   }
-  return { isolation, countMax, write, signal }
+  return { isolation, countMax, writerFor, signal }
 }

@@ -17,9 +17,10 @@ export async function consumeAsWorker(
     const message = `--from takes earliest or latest with --share. For another place: sluice group reset-offsets ${options.group} --topic ${topic} --to 0`
     throw new CommandError('USAGE', message)
   }
-  const { isolation, countMax, write, signal } = printingOf(options, shell)
+  const { isolation, countMax, writerFor, signal } = printingOf(options, shell)
   await withClient(shell, async (client) => {
     await requireTopic(client, topic)
+    const write = await writerFor({ client, topic })
     if (countMax === 0) return
     const queue = client.queue(topic, { group: options.group, from, isolation })
     let count = 0

@@ -15,15 +15,17 @@ import {
 } from './consume-plan.ts'
 import { consumeAsWorker } from './consume-share.ts'
 import { CommandError } from './failure.ts'
-import { type RecordPrinter, recordPrinter } from './record-format.ts'
+import { type RecordPrinter, recordPrinter, schemaLines } from './record-format.ts'
 import { leaderlessError, watchLeaders } from './leaders.ts'
 import { Shell, wholeNumber } from './shell.ts'
 import { requireTopic } from './topic-rules.ts'
 import { visibleBytes } from './visible.ts'
+import { type SchemaLines } from './schema-lines.ts'
 
 interface ConsumeOptions extends RangeOptions {
   readonly format?: string
   readonly raw?: boolean
+  readonly schemas: boolean
   readonly group?: string
   readonly share?: boolean
 }
@@ -33,6 +35,7 @@ interface Reading extends ConsumePlan, Pick<WantedRange, 'isolation' | 'isFollow
   readonly topic: string
   readonly countMax: number
   readonly print: RecordPrinter
+  readonly schemas?: SchemaLines | undefined
   /** Aborted by Ctrl-C, and when the time of --timeout is over. */
   readonly signal: AbortSignal
 }
@@ -81,6 +84,7 @@ export function addCommand(program: Command): void {
       '--format <value|json|TEMPLATE>',
       'how a record is printed; default: value, with --json json',
     )
+    .option('--no-schemas', 'with --format json, print records of registered schemas as bytes too')
     .option('--raw', 'print control characters of records as they are on a terminal too')
     .option(
       '--isolation <committed|uncommitted>',
@@ -102,7 +106,10 @@ export function addCommand(program: Command): void {
 const lookMs = 50
 
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
-  const plain = recordPrinter(options.format ?? (shell.options.json ? 'json' : 'value'))
+  const format = options.format ?? (shell.options.json ? 'json' : 'value')
+  const printer = recordPrinter(format)
+  let schemas: SchemaLines | undefined
+  const plain: RecordPrinter = (record) => schemas?.print(record) ?? printer(record)
   const isQuoted = process.stdout.isTTY && options.raw !== true
   const print: RecordPrinter = isQuoted ? (record) => visibleBytes(plain(record)) : plain
   const countMax =
@@ -122,7 +129,9 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
     await withClient(shell, async (client) => {
       await requireTopic(client, topic)
       const plan = await planConsume(client, shell, { ...range, topic, signal })
-      await read(client, shell, { ...range, ...plan, topic, countMax, print: counted, signal })
+      if (options.schemas) schemas = await schemaLines(format, { client, shell, topic })
+      const printing = { countMax, print: counted, schemas }
+      await read(client, shell, { ...range, ...plan, ...printing, topic, signal })
       if (plan.missing.length > 0)
         throw leaderlessError(topic, plan.missing, 'so its records are missing here')
     })
@@ -204,6 +213,7 @@ async function printBatch(batch: BytesBatch, reading: Reading, countMax: number)
   let count = 0
   for (const record of batch) {
     if (record.offset >= end || count >= countMax || reading.signal.aborted) break
+    if (reading.schemas?.lacks(record) === true) await reading.schemas.learn(record)
     const printed = reading.print(record)
     pieces.push(printed, lineFeed)
     count += 1

@@ -21,6 +21,9 @@ export interface PrintableRecord {
   readonly headers: readonly Header[]
 }
 
+/** The bytes of a line's key and value, where a schema has made them (`schema-lines.ts`). */
+export type EncodedSides = Readonly<Partial<Record<'key' | 'value', Uint8Array>>>
+
 /** A record to send. */
 export type RecordToSend = ProducerRecord<Uint8Array | undefined, Uint8Array | undefined>
 
@@ -43,6 +46,7 @@ const fields = [
   'value',
   'headers',
   'headerOrder',
+  ...['keySchemaId', 'keyMessage', 'valueSchemaId', 'valueMessage'],
 ]
 
 /** The record for `JSON.stringify`. */
@@ -78,7 +82,7 @@ export function jsonOf(record: PrintableRecord): object {
  * The record in a line. Throws `INVALID_RECORD` with what is wrong. `topic` and `offset` say from where a
  * record was read and are ignored.
  */
-export function recordOfJson(line: Uint8Array): RecordToSend {
+export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): RecordToSend {
   const json = parse(line)
   const stranger = Object.keys(json).find((name) => !fields.includes(name))
   if (stranger !== undefined) {
@@ -93,8 +97,8 @@ export function recordOfJson(line: Uint8Array): RecordToSend {
   const time = wholeNumber(timestampMs, 'timestampMs')
   const place = wholeNumber(partition, 'partition')
   return {
-    key: bytesOf(json['key'] ?? null, 'key'),
-    value: bytesOf(json['value'], 'value'),
+    key: encoded.key ?? bytesOf(json['key'] ?? null, 'key'),
+    value: encoded.value ?? bytesOf(json['value'], 'value'),
     headers: headersOf(json['headers'] ?? {}, json['headerOrder']),
     ...(time !== undefined && time >= 0 && { timestampMs: time }), // -1 stands for none
     ...(place !== undefined && { partition: place }),

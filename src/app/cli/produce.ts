@@ -22,6 +22,7 @@ import { checkInputs } from './record-lines.ts'
 import { requireTopic, rulesOf, type TopicRules } from './topic-rules.ts'
 import { collect, durationMs, Shell, wholeNumber } from './shell.ts'
 import { instantOf } from './times.ts'
+import { schemaLines } from './record-format.ts'
 
 interface ProduceOptions extends RecordOptions {
   readonly acks: string
@@ -73,6 +74,7 @@ Examples:
   sluice produce orders a.txt b.txt --compression zstd --rate 1000
   sluice consume orders --format json > dump; sluice produce copy --format json dump
   echo 'call ann' | sluice produce reminders --delay 10m     until then: sluice queue list reminders
+  echo '{"value":{"item":"tea"}}' | sluice produce orders --format json     by the latest schema of orders-value
   sluice produce pictures --format file a.png b.png
   sluice produce orders orders.txt --transactional-id import-7     all of the file, or nothing
   seq 100000 | sluice produce numbers --acked-log acked.txt     lines: partition offset line-number`
@@ -165,8 +167,9 @@ async function produce(
       rules,
       stop,
     }
+    const schemas = await schemaLines(options.format, { client, shell, topic: name })
     const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> =>
-      sendAndSettle({ ...run, producer: writer }, input.read(files, stop), perSecond)
+      sendAndSettle({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
     const failure = await (transactionalId === undefined
       ? sendTo(producer)
       : inTransaction(producer, run, sendTo))

@@ -6,6 +6,7 @@ import { utf8 } from '../../base/bytes.ts'
 import { CommandError } from './failure.ts'
 import { jsonOf, type PrintableRecord } from './json-record.ts'
 import { unescaped } from './shell.ts'
+import { type SchemaLines, type SchemaLinesParts } from './schema-lines.ts'
 
 /** Makes the text of one record, without the line end. */
 export type RecordPrinter = (record: PrintableRecord) => Uint8Array
@@ -17,6 +18,16 @@ export function recordPrinter(format: string): RecordPrinter {
   if (format === 'value') return ({ value }) => value ?? nothing
   if (format === 'json') return (record) => utf8(JSON.stringify(jsonOf(record)))
   return templatePrinter(format)
+}
+
+/** For the format `json`, what reads and writes records of registered schemas. It is loaded only then. */
+export async function schemaLines(
+  format: string,
+  parts: SchemaLinesParts,
+): Promise<SchemaLines | undefined> {
+  if (format !== 'json') return undefined
+  const { SchemaLines: Lines } = await import('./schema-lines.ts')
+  return new Lines(parts)
 }
 
 const fields: Readonly<Record<string, RecordPrinter>> = {

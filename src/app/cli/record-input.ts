@@ -8,10 +8,11 @@ import { type RecordHeader } from '../../core/record/batch-writer.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { pairOf } from '../config/read-config.ts'
 import { CommandError } from './failure.ts'
-import { type RecordToSend, recordOfJson } from './json-record.ts'
+import { type EncodedSides, type RecordToSend, recordOfJson } from './json-record.ts'
 import { LineLook } from './line-look.ts'
 import { plainText, readInputs, splitLines } from './record-lines.ts'
 import { unescaped, wholeNumber } from './shell.ts'
+import { type SchemaLines } from './schema-lines.ts'
 
 /** The options that say how the input becomes records. */
 export interface RecordOptions {
@@ -74,14 +75,20 @@ export class RecordInput {
   }
 
   /** The records of the files, in order. `-`, or no file, stands for stdin. */
-  async *read(files: readonly string[], signal: AbortSignal): AsyncGenerator<InputRecord> {
+  async *read(
+    files: readonly string[],
+    signal: AbortSignal,
+    schemas?: SchemaLines,
+  ): AsyncGenerator<InputRecord> {
     let number = 0
     const pieces = readInputs(files, signal, (chunks, name) =>
       this.#format === 'file' ? wholeFile(chunks) : this.#linesOf(chunks, name),
     )
     for await (const piece of pieces) {
       number += 1
-      const record = this.#recordOf(piece)
+      const encoded =
+        piece !== undefined && schemas?.mayEncode(piece) === true ? await schemas.encode(piece) : {}
+      const record = encoded instanceof SluiceError ? encoded : this.#recordOf(piece, encoded)
       if (record !== undefined) yield { number, record }
     }
   }
@@ -107,7 +114,10 @@ export class RecordInput {
   }
 
   /** Undefined for a blank line between lines of JSON. */
-  #recordOf(bytes: Uint8Array | undefined): RecordToSend | SluiceError | undefined {
+  #recordOf(
+    bytes: Uint8Array | undefined,
+    encoded: EncodedSides,
+  ): RecordToSend | SluiceError | undefined {
     if (bytes === undefined)
       return new SluiceError(
         'MESSAGE_TOO_LARGE',
@@ -115,7 +125,7 @@ export class RecordInput {
       )
     if (this.#format === 'json' && isBlank(bytes)) return undefined
     try {
-      const record = this.#format === 'json' ? recordOfJson(bytes) : this.#plain(bytes)
+      const record = this.#format === 'json' ? recordOfJson(bytes, encoded) : this.#plain(bytes)
       const { timestampMs } = record
       if (timestampMs !== undefined)
         this.#oldestMs = Math.min(timestampMs, this.#oldestMs ?? Infinity)

@@ -13,6 +13,8 @@ import { withClient } from './connect.ts'
 import { CommandError, describeFailure } from './failure.ts'
 import { targetOf } from './group.ts'
 import { Shell } from './shell.ts'
+import { topicOfSubject } from '../../core/access/guards/schemas.ts'
+import { extensionsLevel, metadataVersionFeature } from '../../core/metadata/features.ts'
 
 const help = `
 Examples:
@@ -140,7 +142,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
   const target = targetOf(options)
   const folder = stateDir === undefined ? undefined : join(stateDir, id)
   const hasFolder = folder !== undefined && (await isState(folder))
-  const { topics, offsets } = await withClient(shell, async (client) => {
+  const { topics, offsets, subjects } = await withClient(shell, async (client) => {
     const found = await find(client, id)
     refuseRunning(id, found.group)
     const read = new Set(found.group.partitions.map(({ topic }) => topic))
@@ -149,7 +151,8 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
       inputs.map(async (topic) => client.admin.groups.resetOffsets(id, target, { topic, dryRun })),
     )
     if (!dryRun) for (const topic of found.topics) await client.admin.deleteTopic(topic)
-    return { topics: found.topics, offsets: resets.flat() }
+    const subjects = await resetSubjects(client, found.topics, dryRun)
+    return { topics: found.topics, offsets: resets.flat(), subjects }
   })
   if (hasFolder && !dryRun) await rm(folder, { recursive: true })
   const rows = [
@@ -158,6 +161,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
       `reads on at ${to}, was at ${from ?? 'its beginning'}`,
     ]),
     ...topics.map((topic) => [topic, 'is deleted']),
+    ...subjects.map((subject) => [`subject ${subject}`, 'is deleted']),
     ...(hasFolder ? [[folder, 'is deleted']] : []),
   ]
   const json = {
@@ -165,11 +169,35 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     dryRun,
     offsets,
     deletedTopics: topics,
+    ...(subjects.length > 0 && { deletedSubjects: subjects }),
     deletedFolder: hasFolder ? folder : null,
   }
   await shell.answerTable(json, { head: ['WHAT', 'BECOMES'], rows })
   if (dryRun) shell.note('Nothing was changed: leave --dry-run out to do it.')
   else shell.note('Topics that it has written to are as they were: its results come again.')
+}
+
+/** Deletes the subjects of the application's own topics softly: a changed program would be held against them. */
+async function resetSubjects(
+  { admin }: Client,
+  topics: readonly string[],
+  dryRun: boolean,
+): Promise<readonly string[]> {
+  // Below that level there is no registry, and brokers may not know its requests.
+  const features = await admin.describeFeatures()
+  if (
+    !features.some(({ name, level }) => name === metadataVersionFeature && level >= extensionsLevel)
+  )
+    return []
+  const all = await admin.schemas.list().catch((cause: unknown) => {
+    if (describeFailure(cause).code === 'SCHEMA_REGISTRY_OFF') return []
+    throw cause
+  })
+  const subjects = all
+    .map(({ subject }) => subject)
+    .filter((subject) => topics.includes(topicOfSubject(subject) ?? ''))
+  if (!dryRun) for (const subject of subjects) await admin.schemas.delete(subject)
+  return subjects
 }
 
 function refuseRunning(id: string, { members }: GroupDetail): void {

@@ -110,6 +110,21 @@ export {
 export { type Transaction } from '../../engine/client/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'
-export { serde, type StandardSchema } from '../../engine/client/serde.ts'
+export { type StandardSchema } from '../../engine/client/serde.ts'
+export { type AvroOptions, type ProtobufOptions, type SchemaOptions, serde } from './serde.ts'
+export { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
+export { type RegistryOptions } from '../../engine/client/schemas/schema-serde.ts'
+export {
+  type NewSchema,
+  type SchemaAdmin,
+  type SchemaRegistryDescription,
+} from '../../engine/client/schemas/schema-admin.ts'
+export {
+  type CompatibilityLevel,
+  type SchemaReference,
+  type SchemaSettings,
+  type SchemaText,
+  type SubjectVersion,
+} from '../../core/api/schemas.ts'
 export { topic, type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 export { type HandleMessage, type SendMessage } from '../../engine/ports/diagnostics.ts'

@@ -20,12 +20,17 @@ import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
+import { threadJudge } from '../../edge/system/schema-thread.ts'
 
 /** A listener that a node has opened, with its encryption. */
 export interface OpenedListener {
   readonly listen: ListenOptions
   readonly tls: EntranceTls | undefined
 }
+
+/** The build puts it as deep below `dist` as this file lies. */
+const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+const schemaProgram = new URL(`../server/schema-thread.${extension}`, import.meta.url)
 
 /** Throws `CertificateProblem` when an encrypted listener cannot work. `opened` is told of each listener. */
 export function systemPorts(
@@ -78,6 +83,7 @@ export function systemPorts(
     kafka: kafkaLines(clock),
     passwords: systemPasswords,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
+    schemaJudge: threadJudge(schemaProgram),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
     tokens: new AccessTokens(own, { clock, telemetry }),
   }

@@ -8,6 +8,7 @@ import { type ProducerRecord } from '../../engine/client/records.ts'
 import { handleOf, type TopicHandle } from '../../engine/client/topic-handle.ts'
 import { refused } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
+import { rehearse } from '../../base/serde.ts'
 
 /** A record as a producer sends it, with its offset and partition. Default: the first record of partition 0. */
 export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
@@ -26,6 +27,7 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   record: RecordToRead<K, V>,
 ): ConsumedRecord<K, V> {
   const handle = handleOf(topic)
+  rehearse(handle)
   const { key, value, headers, timestampMs } = encodeRecord(handle, record, host.wallMs())
   const from = record.offset ?? 0
   const partition = record.partition ?? 0

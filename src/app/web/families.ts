@@ -10,6 +10,19 @@ interface FamilyRow {
 
 const families: readonly FamilyRow[] = [
   { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
+  {
+    roots: [
+      'subjects',
+      'schemas',
+      'config',
+      'mode',
+      'compatibility',
+      'contexts',
+      'exporters',
+      'dek-registry',
+    ],
+    load: async () => (await import('./registry/routes.ts')).registry,
+  },
 ]
 
 /** A path that no family has gets the API's 404. */

@@ -9,6 +9,7 @@ import { scheduledTopic } from '../api/internal-topics.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Acl, type AskedOperation, clusterName, type Resource } from '../security/acl.ts'
 import { type Authorizer } from './authorizer.ts'
+import { topicOfSubject } from './guards/schemas.ts'
 
 /** One change, or one refusal. */
 export interface AuditEvent {
@@ -53,6 +54,11 @@ function onTopic(operation: AskedOperation, name: string, detail?: string): Deed
 
 function onCluster(operation: AskedOperation, detail: string): Deed {
   return { operation, resource: cluster, detail }
+}
+
+function onSubject(operation: AskedOperation, subject: string | undefined, what: string): Deed {
+  const [topic, detail] = [topicOfSubject(subject ?? ''), `${subject ?? 'all subjects'}: ${what}`]
+  return topic === undefined ? onCluster('alter', detail) : onTopic(operation, topic, detail)
 }
 
 /** The changes that each request asks for, in the order of its answer. */
@@ -126,6 +132,24 @@ const deeds: { readonly [A in ApiName]?: DeedsOf<A> } = {
   ],
   'alter-mirror': ({ sourceId, action, topics }) => [
     onCluster('alter', `mirror of ${sourceId}: ${[action, ...topics].join(' ')}`),
+  ],
+  'register-schema': ({ subject }) => [onSubject('write', subject, 'schema registered')],
+  'delete-schemas': ({ subject, version = 'all', isPermanent }) => [
+    onSubject(
+      'delete',
+      subject,
+      `versions deleted${isPermanent ? ' permanently' : ''}: ${version}`,
+    ),
+  ],
+  'configure-schemas': ({ subject, settings, unset }) => [
+    onSubject(
+      'alter-configs',
+      subject,
+      unset === undefined ? JSON.stringify(settings) : `${unset} removed`,
+    ),
+  ],
+  'take-over-schemas': ({ isUndone }) => [
+    onCluster('alter', `schema registry ${isUndone ? 'off' : 'on'}`),
   ],
   'add-voter': ({ nodeId }) => [onCluster('alter', `voter ${nodeId} added`)],
   'remove-voter': ({ nodeId }) => [onCluster('alter', `voter ${nodeId} removed`)],

@@ -83,6 +83,7 @@ import {
   writeTransactionMarkers,
 } from './transactions.ts'
 import { type Kind, type Value } from './shape.ts'
+import { schemaApis } from './schemas.ts'
 
 /** By operation. */
 export const apis = {
@@ -152,6 +153,7 @@ export const apis = {
   'report-mirror': reportMirror,
   'sync-mirror': syncMirror,
   'note-copies': noteCopies,
+  ...schemaApis,
   'register-broker': registerBroker,
   'broker-heartbeat': brokerHeartbeat,
   'alter-partition': alterPartition,

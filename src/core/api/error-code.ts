@@ -3,6 +3,7 @@
  * request was refused (nothing happened) or its outcome is unknown (it may have happened, now or
  * later), and whether the same request may succeed if sent again, after fresh metadata.
  */
+import { forSchemaErrors } from './schema-errors.ts'
 
 interface CodeFacts {
   readonly outcome: 'refused' | 'unknown'
@@ -16,6 +17,7 @@ const unknownRetriable: CodeFacts = { outcome: 'unknown', isRetriable: true }
 
 const facts = {
   UNKNOWN_SERVER_ERROR: unknown,
+  ...forSchemaErrors(refused),
   OFFSET_OUT_OF_RANGE: refused,
   CORRUPT_MESSAGE: refusedRetriable,
   UNKNOWN_TOPIC_OR_PARTITION: refusedRetriable,

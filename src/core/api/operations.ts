@@ -5,6 +5,7 @@
  * `apis.ts`, its handler, its mapping; the compiler asks for what is missing.
  */
 import { type ApiName, type Apis } from './apis.ts'
+import { schemaOperations } from './schemas.ts'
 
 /**
  * The node that answers an operation: the one for a partition, a group or the whole cluster, or the one that
@@ -29,6 +30,7 @@ export type ServiceName =
   | 'Queues'
   | 'Transactions'
   | 'Scheduled'
+  | 'Schemas'
   | 'Replication'
   | 'Cluster'
   | 'Mirrors'
@@ -109,6 +111,7 @@ const operations = {
 
   'list-scheduled': { service: 'Scheduled', answeredBy: 'partition-leader', isRead: true },
   'change-scheduled': { service: 'Scheduled', answeredBy: 'partition-leader' },
+  ...schemaOperations,
 
   'replica-fetch': { service: 'Replication', answeredBy: 'partition-leader' },
 

@@ -12,6 +12,7 @@ import { scheduleSettings } from './schedule-settings.ts'
 import { shareSettings } from './share-settings.ts'
 import { throttleSettings } from './throttle-settings.ts'
 import { type SettingValue } from './value.ts'
+import { schemaSettings } from './schema-settings.ts'
 
 const kib = 1024
 const mib = 1024 * kib
@@ -270,18 +271,16 @@ export const settings = {
   ...throttleSettings,
   ...scheduleSettings,
   ...remoteSettings,
+  ...schemaSettings,
   'log.dir.ballast.bytes': int(
     'static',
     16 * mib,
     'Size of a file in each log directory that is removed when the disk is full, so that records can be deleted; 0: none.',
     { min: 0, max: gib },
   ),
-  'log.retention.ms': int(
-    'topic',
-    7 * day,
-    'Age from which segments are deleted, in ms; -1: none.',
-    { min: -1 },
-  ),
+  'log.retention.ms': int('topic', 7 * day, 'Segments are deleted at this age, in ms; -1: never.', {
+    min: -1,
+  }),
   'log.retention.bytes': int(
     'topic',
     -1,

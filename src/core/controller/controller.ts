@@ -31,6 +31,7 @@ import { type SoftFacts } from './soft-facts.ts'
 import { decideCreatePartitions, decideDeleteTopics } from './topics/change.ts'
 import { decideMoreReplicas } from './topics/more-replicas.ts'
 import { decideCreateTopics } from './topics/create.ts'
+import { decideTakeOverSchemas } from './topics/take-over-schemas.ts'
 
 /** The operations that the active controller serves. */
 export type ControllerApi = AnsweredBy<'active-controller'>
@@ -52,6 +53,7 @@ const deciders: Deciders = {
   'create-topics': decideCreateTopics,
   'delete-topics': decideDeleteTopics,
   'create-partitions': decideCreatePartitions,
+  'take-over-schemas': decideTakeOverSchemas,
   'alter-configs': decideAlterConfigs,
   'elect-leaders': decideElectLeaders,
   'alter-reassignments': decideAlterReassignments,

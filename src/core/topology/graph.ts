@@ -4,7 +4,7 @@
  */
 import { type Operator } from './operator.ts'
 import { type BytesRecord } from './record.ts'
-import { type StoreSpec } from './stores/store.ts'
+import { type SerdePair, type StoreSpec } from './stores/store.ts'
 import { checkFunctions, TopologyError } from './topology-error.ts'
 
 export type AnyOperator = Operator<unknown, unknown, unknown, unknown>
@@ -15,12 +15,17 @@ export type TopicUse =
       readonly type: 'source'
       readonly topic: string
       readonly isGlobal: boolean
+      readonly serdes: SerdePair
       /** Absent where the time of an event is that of its record. */
       readonly timeOf?: ((record: BytesRecord) => number) | undefined
     }
   | { readonly type: 'operator' }
   /** Without a topic, one is chosen for each record. */
-  | { readonly type: 'sink'; readonly topic: string | undefined }
+  | {
+      readonly type: 'sink'
+      readonly topic: string | undefined
+      readonly serdes: SerdePair | undefined
+    }
 
 export interface GraphNode {
   readonly name: string

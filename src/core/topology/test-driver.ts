@@ -4,7 +4,7 @@
  * between operators too.
  */
 import { Heap } from '../../base/heap.ts'
-import { type Serde } from '../../base/serde.ts'
+import { rehearse, type Serde } from '../../base/serde.ts'
 import { type KTable } from './builder/faces.ts'
 import { type Topic } from './operators/topics.ts'
 import { noHeaders, type BytesRecord, type OutputRecord, type RecordHeader } from './record.ts'
@@ -104,6 +104,7 @@ export class TopologyTestDriver {
       isCaching: options.isCaching ?? false,
     }
     const { globals, subtopologies } = topology
+    for (const serdes of topology.serdes()) rehearse(serdes)
     this.#globals = globals && new Task({ ...common, part: globals }, this.#nowMs)
     const nodes = subtopologies.flatMap((part) => part.nodes)
     const order = new Map(topology.nodes.map((node, at) => [node, at]))
@@ -122,6 +123,7 @@ export class TopologyTestDriver {
    */
   pipe<K, V>(topic: Topic<K, V>, record: PipedRecord<K, V>): void {
     const { key, value, timestampMs = this.#nowMs, headers = noHeaders } = record
+    rehearse(topic)
     this.#begin()
     this.#send(topic.name, {
       key: key === undefined ? undefined : topic.key.serialize(key),
@@ -282,6 +284,7 @@ function decoded(
 ): ReadRecord {
   const { topic, key, value, timestampMs, headers } = record
   const serdes = given ?? (record.serdes as Partial<Topic<unknown, unknown>>) // a sink may lack the reading half
+  rehearse(serdes)
   const read = (serde: Partial<Serde<unknown>> | undefined, bytes: Uint8Array | undefined) =>
     bytes === undefined ? undefined : (serde?.deserialize?.(bytes) ?? bytes)
   return {

@@ -5,7 +5,7 @@
 import { describeParts, drawParts } from './describe.ts'
 import { type CoPartition, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
 import { explicitCounts, refuseMismatch } from './partitions.ts'
-import { type StoreSpec } from './stores/store.ts'
+import { type SerdePair, type StoreSpec } from './stores/store.ts'
 import { TopologyError } from './topology-error.ts'
 
 /** Operators that are connected without a topic between them. */
@@ -50,6 +50,14 @@ export class Topology {
     this.subtopologies = connectedParts(rest, globalStores).map((nodes, id) =>
       subtopologyOf(id, nodes, globalStores),
     )
+  }
+
+  /** @internal The serdes of all its topics and stores. */
+  serdes(): readonly SerdePair[] {
+    return this.nodes.flatMap(({ role, stores }) => [
+      ...(role.type === 'operator' || role.serdes === undefined ? [] : [role.serdes]),
+      ...stores().flatMap((store) => store.written ?? store.serdes ?? []),
+    ])
   }
 
   /** The topology for people: `text`, or `mermaid` for a picture (https://mermaid.live, GitHub). */

@@ -1,5 +1,6 @@
 /** Kafka's number for each error code of Sluice. */
 import { type ErrorCode } from '../api/error-code.ts'
+import { forSchemaErrors } from '../api/schema-errors.ts'
 
 /** The numbers that Kafka clients get. */
 export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
@@ -99,4 +100,6 @@ export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
   STORAGE_FULL: 7,
   FENCED_REPLICA: 107,
   UNKNOWN_SERVER_ERROR: -1,
+  // No request of Kafka's protocol is answered with these.
+  ...forSchemaErrors(-1),
 }

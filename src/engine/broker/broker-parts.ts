@@ -41,6 +41,8 @@ import { ReplicaLinks } from './replica-links.ts'
 import { ReplicaSessions } from './replica-sessions.ts'
 import { Replicas } from './replicas.ts'
 import { Standing } from './standing.ts'
+import { type SchemaRegistry } from '../schemas/schema-registry.ts'
+import { makeSchemaRegistry } from './schema-parts.ts'
 
 /** The options with which a broker is made. */
 export interface OpenBroker {
@@ -65,6 +67,7 @@ export interface BrokerParts extends Ground, Leading, FollowingParts {
   readonly enlist: Enlist
   readonly entrance: TransactionEntrance
   readonly repacker: Repacker
+  readonly schemas: SchemaRegistry
   readonly times: TimeLookup
   readonly producerIds: ProducerIds
   readonly schedules: Schedules
@@ -130,6 +133,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
   const ground = makeGround(options)
   const leading = makeLeading(options, ground)
   const { adminLink, standing } = ground
+  const schemas = makeSchemaRegistry({ ...ground, ...leading })
   const controllerMoved = quorum.leadershipChanged
   const enlistHere: Enlist = async (request, deadlineAtMs) =>
     enlist({ clock: ports.clock, ...ground }, request, deadlineAtMs)
@@ -139,6 +143,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
     ...makeFollowing(options, ground, leading),
     enlist: enlistHere,
     entrance: new TransactionEntrance(enlistHere, { isGuarded: options.authorizer !== undefined }),
+    schemas,
     repacker: new Repacker({ ...ports, time: ground.time }),
     times: new TimeLookup(ports),
     producerIds: new ProducerIds({

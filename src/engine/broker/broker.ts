@@ -134,6 +134,7 @@ export class Broker {
     background.spawn('transactions', async (signal) => transactions.run(signal))
     background.spawn('share-states', async (signal) => this.#parts.shares.keeper.run(signal))
     background.spawn('mirrors', async (signal) => this.#parts.mirrors.run(signal))
+    background.spawn('schemas', async (signal) => this.#parts.schemas.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
     this.#parts.tiers?.start(tierChores(groups, this.#parts.adminLink))
     if (!this.#options.settings['controller.crash.evidence.enable']) return

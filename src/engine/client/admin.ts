@@ -49,6 +49,7 @@ import { awaitTopic } from './topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { voterRequest } from './voter-request.ts'
 import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
+import { SchemaAdmin } from './schemas/schema-admin.ts'
 
 const attemptMs = 10_000
 /** A leader may wait for its replicas in this share of the time-out; the rest is for its answer to come back. */
@@ -80,6 +81,8 @@ export class Admin {
   readonly scheduled: ScheduledAdmin
   /** Records that were set aside, with a way back. */
   readonly deadLetters: DeadLetterAdmin
+  /** The schema registry. */
+  readonly schemas: SchemaAdmin
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
 
@@ -90,6 +93,7 @@ export class Admin {
     this.mirrors = new MirrorAdmin(cluster, timeoutMs)
     this.acls = new AclAdmin(cluster, timeoutMs)
     this.users = new UserAdmin(cluster, timeoutMs)
+    this.schemas = new SchemaAdmin(cluster, timeoutMs)
     this.quotas = new QuotaAdmin(cluster, timeoutMs)
     const scheduled = new ScheduledCalls(cluster, timeoutMs)
     this.scheduled = new ScheduledAdmin(scheduled)
@@ -99,10 +103,7 @@ export class Admin {
     this.groups = new GroupAdmin({ cluster, timeoutMs, listOffsets })
   }
 
-  /**
-   * Creates a topic. `TOPIC_ALREADY_EXISTS`, `INVALID_PARTITIONS`, `INVALID_REPLICATION_FACTOR`,
-   * `INVALID_CONFIG`, …
-   */
+  /** Creates a topic. `TOPIC_ALREADY_EXISTS`, `INVALID_PARTITIONS`, `INVALID_REPLICATION_FACTOR`, `INVALID_CONFIG`, … */
   async createTopic(given: NamedTopic, options: NewTopicOptions = {}): Promise<CreatedTopic> {
     refuseForeign(options)
     const name = nameOf(given)
@@ -387,10 +388,7 @@ export class Admin {
     })
   }
 
-  /**
-   * Checks all ends before anything is deleted: each leader checks only its own partitions, and would delete
-   * from them while another refuses.
-   */
+  /** Checks all ends first: each leader checks only its own partitions, and would delete from them while another refuses. */
   async #checkEnds(
     name: string,
     deletions: readonly RecordDeletion[],

@@ -30,6 +30,7 @@ import { TopicLines, type TopicLine } from './topic-lines.ts'
 import { Transactions, type Transaction } from './transaction.ts'
 import { WaitingCalls, type Progress, type WaitingCall } from './waiting-calls.ts'
 import { before, cancelled, deadlineOf } from './waiting.ts'
+import { afterIds, type AwaitedIds } from './schemas/writing.ts'
 
 /** Bytes handed over in one turn of the event loop, so that the socket gets its turn too. */
 const turnBytesMax = 1_048_576
@@ -191,10 +192,10 @@ export class Producer {
     const loss = this.#sender.takeLoss()
     if (loss !== undefined) throw loss
     this.#checkWritable()
-    const handle = handleOf<K, V>(topic)
+    const handle = this.#lines.schemas.bound(handleOf<K, V>(topic))
     const line = this.#lines.of(handle.name)
     const taken: TakenCount = { count: 0, refusedCount: 0, refusal: undefined }
-    const proceed = this.#putter(handle, iteratorOf(records), taken)
+    const proceed = afterIds(handle.awaited, this.#putter(handle, iteratorOf(records), taken))
     try {
       await this.#handOver(line, proceed, options)
     } catch (cause) {
@@ -335,16 +336,17 @@ export class Producer {
     delivery: Delivery,
   ): void {
     this.#checkWritable()
-    const handle = handleOf<K, V>(topic)
+    const handle = this.#lines.schemas.bound(handleOf<K, V>(topic))
     const wallMs = this.#wallMs()
     const added = this.#cluster.ports.diagnostics?.sending(handle.name, record)
     const input = encodeRecord(handle, record, wallMs, added)
     this.#old.saw(handle.name, input.timestampMs, wallMs)
     const line = this.#lines.of(handle.name)
-    if (line.queues !== undefined && line.waiting.size === 0) {
+    const { awaited } = handle
+    if (line.queues !== undefined && line.waiting.size === 0 && awaited === undefined) {
       if (this.#append(line.queues, input, record.partition, delivery)) return
     }
-    this.#enterLater(line, input, record.partition, delivery)
+    this.#enterLater(line, input, { partition: record.partition, awaited }, delivery)
   }
 
   /** The time, looked at once for all records of one turn: that is a twentieth of what a record costs. */
@@ -366,12 +368,13 @@ export class Producer {
   #enterLater(
     line: TopicLine,
     input: RecordInput,
-    partition: number | undefined,
+    how: { readonly partition: number | undefined; readonly awaited: AwaitedIds | undefined },
     delivery: Delivery,
   ): void {
     const own = copyOf(input)
-    const proceed = (queues: TopicQueues<Delivery>): Progress =>
-      this.#append(queues, own, partition, delivery) ? 'done' : 'no-memory'
+    const append = (queues: TopicQueues<Delivery>): Progress =>
+      this.#append(queues, own, how.partition, delivery) ? 'done' : 'no-memory'
+    const proceed = afterIds(how.awaited, append, own)
     const movedAtMs = this.#cluster.ports.clock.nowMs()
     const { bytesMax: bytes } = own
     this.#wait(line, { proceed, done: () => undefined, fail: delivery.reject, bytes, movedAtMs })

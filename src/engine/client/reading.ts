@@ -21,6 +21,8 @@ import { SluiceError } from './errors.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { type Handles } from './topic-handle.ts'
 import { cancelled, handlerSliceMs } from './waiting.ts'
+import { ReadingSchemas } from './schemas/reading.ts'
+import { hasSchemas } from './schemas/schema-serde.ts'
 
 /** How batches are cut. */
 export interface BatchCut {
@@ -37,6 +39,7 @@ export type Ends = ReadonlyMap<PartitionReader, Offset>
 /** Reads on behalf of one consumer. */
 export class Reading {
   readonly fetcher: Fetcher
+  readonly schemas: ReadingSchemas
   /** Lets the event loop go on while the program works on records that were fetched before. */
   readonly turns: Turns
   readonly #cluster: ClusterView
@@ -65,6 +68,7 @@ export class Reading {
     this.#isOver = host.isOver
     this.#confirmed = host.confirmed
     this.ownerOf = host.ownerOf ?? (() => undefined)
+    this.schemas = new ReadingSchemas(cluster)
     this.fetcher = new Fetcher(cluster, options)
     this.turns = new Turns(cluster.ports.clock, handlerSliceMs)
   }
@@ -174,10 +178,11 @@ export class Reading {
       const { generation, position } = reader
       const batches = reader.ahead(countMax)
       const last = batches.at(-1)
-      const topic = handles.get(reader.topic)
-      if (position === undefined || last === undefined || topic === undefined) continue
+      const given = handles.get(reader.topic)
+      if (position === undefined || last === undefined || given === undefined) continue
       const parts = await this.#openAll(batches)
-      if (reader.generation !== generation || reader.isPaused) continue
+      const topic = hasSchemas(given) ? await this.schemas.topicFor(given, parts) : given
+      if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
       const owner = this.ownerOf(reader)
       const source = { topic, partition: reader.partition, owner }
       const whole = { from: position, to: last.nextOffset }

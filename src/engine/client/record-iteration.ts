@@ -9,6 +9,7 @@ import { BatchIterator, type ConsumedRecord, type RecordOwner } from './consumed
 import { sluiceErrorOf } from './errors.ts'
 import { type Reading } from './reading.ts'
 import { type Handles } from './topic-handle.ts'
+import { hasSchemas } from './schemas/schema-serde.ts'
 
 /** The functions of a consumer that an iteration needs. */
 export interface IterationHost {
@@ -133,11 +134,14 @@ export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedReco
   async #openNext(reader: PartitionReader): Promise<void> {
     const { generation } = reader
     const stored = reader.peek()
-    const topic = this.#handles.get(reader.topic)
-    if (stored === undefined || topic === undefined) return
+    const given = this.#handles.get(reader.topic)
+    if (stored === undefined || given === undefined) return
     const part = await this.#host.reading.open(stored)
+    const topic = hasSchemas(given)
+      ? await this.#host.reading.schemas.topicFor(given, [part])
+      : given
     const { position, partition } = reader
-    if (reader.generation !== generation || position === undefined) return
+    if (topic === undefined || reader.generation !== generation || position === undefined) return
     const range = { from: position, to: stored.nextOffset }
     const owner = this.#host.reading.ownerOf(reader)
     const records = new BatchIterator({ topic, partition, owner }, [part], range)

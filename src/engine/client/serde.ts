@@ -5,6 +5,7 @@
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import {
+  around,
   int64Serde,
   isReader,
   named,
@@ -49,11 +50,7 @@ const stringSerde = named('text', readsOnly(textOnly))
 
 function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
   const made = named<T>('JSON', {
-    serialize: (value) => {
-      const text = encodeJson(value)
-      if (schema !== undefined) checkWritten(schema, value, text)
-      return utf8(text)
-    },
+    serialize: (value) => utf8(checkedJsonText(value, schema)),
     deserialize: (bytes) => {
       const value = decoding(() => parseJson(present(bytes)), 'not JSON')
       // Without a schema the caller vouches for the type, as with JSON.parse itself.
@@ -61,6 +58,13 @@ function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
     },
   })
   return schema === undefined ? readsOnly(made) : made // a schema may change what it looks at
+}
+
+/** A value as JSON. Throws `SERIALIZATION_FAILED` when JSON cannot hold it, or the validator refuses it. */
+export function checkedJsonText<T>(value: T, schema: StandardSchema<T> | undefined): string {
+  const text = encodeJson(value)
+  if (schema !== undefined) checkWritten(schema, value, text)
+  return text
 }
 
 function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
@@ -71,35 +75,18 @@ function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
     },
     deserialize: (bytes) => (bytes === undefined ? undefined : inner.deserialize(bytes)),
   }
+  around(made, inner, nullableSerde)
   return isReader(inner) ? readsOnly(made) : made
 }
 
-/**
- * The serdes that come with the SDK.
- *
- * @example
- * const orders = client.topic('orders', { key: serde.string, value: serde.json<Order>() })
- */
+/** The serdes that need no schema registry. `app/sdk/serde.ts` adds the others, and describes each for users. */
 export const serde = {
-  /** Bytes as they are; they must not change until the send is done. */
   bytes: bytesSerde,
-  /** UTF-8 text. */
   string: stringSerde,
-  /**
-   * JSON, checked by a Standard Schema validator when one is given. What JSON cannot hold, such as a `Set`, is refused
-   * with its place. Dates are written as text, and whole numbers beyond 2^53 are read rounded: give those as text. Keys
-   * go to one partition only if their fields come in one order.
-   */
   json: jsonSerde,
-  /** Whole numbers up to 2^53 as 8 bytes, Kafka's long: what counts are. */
   int64: int64Serde,
-  /**
-   * Keys in windows of one length, as streams make them: `serde.windowed(serde.string, { sizeMs: 60_000 })`;
-   * without a size, in sessions.
-   */
   windowed: <K>(key: Serde<K>, window: { readonly sizeMs?: number } = {}): Serde<Windowed<K>> =>
     windowedSerde(key, window.sizeMs),
-  /** Writes `undefined` and `null` as a null, the tombstone of a compacted topic, and reads that as `undefined`. */
   nullable: nullableSerde,
 } as const
 

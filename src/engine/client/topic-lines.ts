@@ -7,6 +7,7 @@ import { SluiceError, sluiceErrorOf } from './errors.ts'
 import { type ProduceSender } from './produce-sender.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { type Progress, type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
+import { WritingSchemas } from './schemas/writing.ts'
 
 /** A topic that a producer writes to. */
 export interface TopicLine {
@@ -31,6 +32,8 @@ interface TopicLinesParts {
 
 /** The lines of one producer. */
 export class TopicLines {
+  /** Calls also wait in their line for the ids of their schemas. */
+  readonly schemas: WritingSchemas
   readonly #cluster: ClusterView
   readonly #parts: TopicLinesParts
   readonly #lines = new Map<string, TopicLine>()
@@ -38,6 +41,7 @@ export class TopicLines {
   constructor(cluster: ClusterView, parts: TopicLinesParts) {
     this.#cluster = cluster
     this.#parts = parts
+    this.schemas = new WritingSchemas(cluster, parts)
     parts.lifecycle.spawn('follow-metadata', async (signal) => this.#followMetadata(signal))
   }
 

@@ -2,7 +2,7 @@
  * Stores the batches of a topic with the codec that its `compression.type` names. Batches that have it pass
  * through; the others are inflated, looked at record by record, and packed anew, off the event loop. Where a
  * topic has a rule for each record, its batches are opened whatever their codec: compacted topics take no record
- * without a key, and `message.timestamp.before.max.ms` none that is too old. A batch that may inflate to more
+ * without a key, `sluice.schema.validation` none of another schema, and `message.timestamp.before.max.ms` none that is too old. A batch that may inflate to more
  * than readers take is inflated once, to see. Called by the produce handler.
  *
  * Invariants:
@@ -38,10 +38,15 @@ import { StorageFault } from '../ports/fault.ts'
 import { Gate } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
+import { type BatchToValidate, type SchemaRefusal } from '../schemas/schema-validation.ts'
 
 /** Where packed batches go: the key of their partition, and its topic's settings when their turn comes. */
 export interface RepackFor {
   readonly key: string
+  /** Checks the ids of schemas in a batch, for a topic that asks for it. */
+  readonly validate?: (
+    batch: Omit<BatchToValidate, 'topic' | 'deadlineAtMs'>,
+  ) => Promise<SchemaRefusal | undefined>
   readonly config: () => TopicConfig
   /** On the monotonic clock: after it nobody waits. */
   readonly deadlineAtMs: number
@@ -99,11 +104,11 @@ export class Repacker {
   async run<T>(
     partition: RepackFor,
     records: Uint8Array,
-    place: (records: Uint8Array | ClaimRefusal) => T,
+    place: (records: Uint8Array | SchemaRefusal) => T,
   ): Promise<T | undefined> {
     const { key } = partition
-    const turn = this.#takeTurn(this.#turns.get(key), partition, async (config) =>
-      place(await this.#repack(config, records)),
+    const turn = this.#takeTurn(this.#turns.get(key), partition, async () =>
+      place(await this.#repack(partition, records)),
     )
     this.#turns.set(key, turn)
     try {
@@ -116,14 +121,15 @@ export class Repacker {
   async #takeTurn<T>(
     before: Promise<unknown> | undefined,
     partition: RepackFor,
-    work: (config: TopicConfig) => Promise<T>,
+    work: () => Promise<T>,
   ): Promise<T | undefined> {
     await before?.catch(() => undefined) // it was its own caller's to hear of
     if (partition.hasRoom !== undefined) await partition.hasRoom()
-    return this.#clock.nowMs() < partition.deadlineAtMs ? work(partition.config()) : undefined
+    return this.#clock.nowMs() < partition.deadlineAtMs ? work() : undefined
   }
 
-  async #repack(config: TopicConfig, records: Uint8Array): Promise<Uint8Array | ClaimRefusal> {
+  async #repack(partition: RepackFor, records: Uint8Array): Promise<Uint8Array | SchemaRefusal> {
+    const config = partition.config()
     const codec = codecOf(config)
     const batchBytesMax = config['max.message.bytes']
     const isEach = looksInside(config)
@@ -153,7 +159,13 @@ export class Repacker {
       )
       if ('ok' in done) return { ...done, message: `${batch.name} ${done.message}` }
       if (done.bytes.length > batchBytesMax) return tooLarge(batch, done.bytes.length, config)
-      leftBytes -= done.plainBytes
+      // Outside of the gate: the registry may take a while, and other partitions go on meanwhile.
+      const stranger = validates(config)
+        ? await partition.validate?.({ ...batch, config, plain: done.plain })
+        : undefined
+      if (stranger !== undefined)
+        return { ...stranger, message: `${batch.name} ${stranger.message}` }
+      leftBytes -= done.plain.length
       packed.push(done.bytes)
     }
     return concatBytes(packed)
@@ -193,7 +205,7 @@ export class Repacker {
     batch: OneBatch,
     codec: CompressionName,
     how: RecordRules & { readonly plainBytesMax: number },
-  ): Promise<{ readonly bytes: Uint8Array; readonly plainBytes: number } | ClaimRefusal> {
+  ): Promise<{ readonly bytes: Uint8Array; readonly plain: Uint8Array } | ClaimRefusal> {
     const { bytes, at, length } = batch
     const plain = await this.#inflated(batch, how.plainBytesMax)
     if ('ok' in plain) return plain
@@ -204,11 +216,10 @@ export class Repacker {
       verdict = check.step(recordsPerTurn)
     }
     if (verdict !== 'sound') return verdict
-    if (compression(bytes, at) === codec)
-      return { bytes: bytes.subarray(at, at + length), plainBytes: plain.length }
+    if (compression(bytes, at) === codec) return { bytes: bytes.subarray(at, at + length), plain }
     const packed = await this.#compressor.compress(codec, plain)
     const repacked = repackBatch(bytes.subarray(at, at + length), 0, { codec, records: packed })
-    return { bytes: repacked, plainBytes: plain.length }
+    return { bytes: repacked, plain }
   }
 
   async #inflated(batch: OneBatch, plainBytesMax: number): Promise<Uint8Array | ClaimRefusal> {
@@ -240,7 +251,12 @@ function codecOf(config: TopicConfig): CompressionName | 'producer' {
 /** Whether the topic has a rule that each single record must keep. */
 function looksInside(config: TopicConfig): boolean {
   const isBrokerTime = config['message.timestamp.type'] === 'LogAppendTime'
-  return isCompacted(config) || (!isBrokerTime && config['message.timestamp.before.max.ms'] !== -1)
+  const hasOldest = !isBrokerTime && config['message.timestamp.before.max.ms'] !== -1
+  return isCompacted(config) || hasOldest || validates(config)
+}
+
+function validates(config: TopicConfig): boolean {
+  return config['sluice.schema.validation'] || config['sluice.schema.key.validation']
 }
 
 /** The limits of a topic's batches now. A clock that jumps for a while has no records refused. */

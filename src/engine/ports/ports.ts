@@ -13,6 +13,7 @@ import { type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type Tokens } from './tokens.ts'
 import { type Listeners, type Transport } from './transport.ts'
+import { type SchemaJudge } from './schema-judge.ts'
 
 export interface Ports {
   readonly clock: Clock
@@ -27,6 +28,8 @@ export interface Ports {
   readonly kafka?: KafkaLines
   /** Absent: everything runs in one thread. */
   readonly threads?: Threads
+  /** Absent: the node cannot lead the schema registry. */
+  readonly schemaJudge?: SchemaJudge
   /** Absent: nobody can log in. */
   readonly passwords?: Passwords
   /** Absent: nobody keeps what was changed and refused. */

@@ -12,6 +12,7 @@ import { type ProcessStreamsOptions, type StreamsClient } from './streams-option
 import { StreamsWorker } from './streams-worker.ts'
 import { type TaskMetrics } from './task-host.ts'
 import { planTasks, type TaskPlan } from './task-plan.ts'
+import { holdSchemas, usesSchemas } from './app-schemas.ts'
 
 /** How long checking and making topics may take. */
 const prepareMsMax = 60_000
@@ -100,7 +101,10 @@ export class AppTasks implements AppRunner {
       const { applicationId, onError } = options
       const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
       const parts = { cluster, admin: client.admin, applicationId, deadline, deadLetter }
-      this.#plan = await planTasks(topology, parts)
+      const plan = await planTasks(topology, parts)
+      this.#plan = usesSchemas(topology)
+        ? { ...plan, schemas: await holdSchemas(topology, { ...parts, ...plan }) }
+        : plan
     } catch (cause) {
       await folder?.close()
       throw cause
@@ -116,7 +120,10 @@ export class AppTasks implements AppRunner {
         failed(cause)
         worker.changed.ring()
       })
-      .finally(async () => folder?.close())
+      .finally(async () => {
+        this.#plan?.schemas?.release()
+        return folder?.close()
+      })
     await worker.changed.until(() => ending !== undefined || worker.isSettled(), { signal })
     if (ending !== undefined) throw ending.cause
   }

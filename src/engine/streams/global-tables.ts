@@ -56,6 +56,7 @@ export class GlobalTables {
       places.map(async ({ name, fullName: topic, partition }) => ({
         topic,
         partition,
+        schemas: host.plan.schemas?.ofSource(topic),
         endOffset: await host.endOf(topic, partition, signal),
         take: (record: FailedRecord) => {
           tables.#take(name, record)

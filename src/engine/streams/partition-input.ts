@@ -8,6 +8,7 @@ import { type BytesRecord } from '../../core/topology/record.ts'
 import { BatchIterator, type ConsumedRecord } from '../client/consumed-record.ts'
 import { type Reading } from '../client/reading.ts'
 import { type BytesTopic, topic } from '../client/topic-handle.ts'
+import { type SchemaSides } from '../client/schemas/reading.ts'
 
 type ConsumedBytes = ConsumedRecord<Uint8Array, Uint8Array | undefined>
 
@@ -22,10 +23,13 @@ export class PartitionInput {
   readonly reader: PartitionReader
   readonly #reading: Reading
   readonly #topic: BytesTopic
+  readonly #schemas: SchemaSides | undefined
   #open: OpenBatch | undefined
   #next: ConsumedBytes | undefined
 
-  constructor(reading: Reading, reader: PartitionReader) {
+  /** With `schemas` a batch is opened only when the schemas of its records are known. */
+  constructor(reading: Reading, reader: PartitionReader, schemas?: SchemaSides) {
+    this.#schemas = schemas
     this.reader = reader
     this.#reading = reading
     this.#topic = topic(reader.topic)
@@ -74,6 +78,8 @@ export class PartitionInput {
     const { generation, position } = reader
     if (this.#open !== undefined || stored === undefined || position === undefined) return
     const part = await this.#reading.open(stored)
+    if (this.#schemas !== undefined && !(await this.#reading.schemas.learn(this.#schemas, [part])))
+      return
     if (reader.generation !== generation) return
     const source = { topic: this.#topic, partition: reader.partition }
     const range = { from: position, to: stored.nextOffset }

@@ -7,6 +7,7 @@ import { type Clock } from '../ports/clock.ts'
 import { Turns } from '../runtime/turns.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type FailedRecord } from './task-host.ts'
+import { type SchemaSides } from '../client/schemas/reading.ts'
 
 const earliest = { type: 'earliest' } as const
 
@@ -15,6 +16,7 @@ export interface WholePartition {
   readonly topic: string
   readonly partition: number
   readonly endOffset: number
+  readonly schemas?: SchemaSides | undefined
   readonly take: (record: FailedRecord) => void
 }
 
@@ -27,7 +29,7 @@ export async function readWhole(
   const inputs = partitions.map((whole) => {
     const reader = new PartitionReader(whole.topic, partitionIndex(whole.partition))
     reading.fetcher.add(reader, earliest)
-    return { whole, input: new PartitionInput(reading, reader) }
+    return { whole, input: new PartitionInput(reading, reader, whole.schemas) }
   })
   const turns = new Turns(clock)
   let open = inputs

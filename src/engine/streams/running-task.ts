@@ -94,7 +94,7 @@ export class RunningTask {
       const reader = new PartitionReader(topic.fullName, partitionIndex(partition))
       return {
         topic,
-        input: new PartitionInput(host.reading, reader),
+        input: new PartitionInput(host.reading, reader, plan.schemas?.ofSource(topic.fullName)),
         partition: new GroupPartition(reader, topic.id, {
           commit: async () => Promise.resolve(false), // the whole task is committed at once
           marked: () => undefined,

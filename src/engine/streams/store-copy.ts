@@ -91,6 +91,9 @@ export class StoreCopy {
         if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
       }
       this.#stopReading()
+      // A newer process may have written rows by a schema that this one has not met.
+      const { schemas } = this.#host.plan
+      if (schemas !== undefined) await schemas.learnOwn(signal)
       await this.#state.prepare()
       return this.#state
     } catch (cause) {

@@ -11,7 +11,7 @@ import { type TaskPlan } from './task-plan.ts'
 /** The parts that all tasks of a process share. */
 export interface TaskHost {
   readonly applicationId: string
-  readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits'>
+  readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas'>
   /** Reads what tasks work on. */
   readonly reading: Reading
   /** Reads changelogs, and no more than them. */

@@ -14,6 +14,7 @@ import { awaitTopic } from '../client/topic-lookup.ts'
 import { type Deadline } from '../client/waiting.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { limitsOf, type TopicLimits } from './topic-limits.ts'
+import { type AppSchemas } from './app-schemas.ts'
 
 /** A topic, with the name that operators use and the one that it has in the cluster. */
 export interface TaskTopic {
@@ -48,6 +49,8 @@ export interface TaskPlan {
   readonly limits: ReadonlyMap<string, TopicLimits>
   /** The name in the cluster of a topic that operators name. */
   readonly fullNameOf: (topic: string) => string
+  /** Absent when no serde of the topology has a schema. */
+  readonly schemas?: AppSchemas
 }
 
 export interface PlanParts {

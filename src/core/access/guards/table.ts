@@ -10,6 +10,7 @@ import * as log from './log.ts'
 import * as scheduled from './scheduled.ts'
 import * as shareGroups from './share-groups.ts'
 import * as transactions from './transactions.ts'
+import { schemaGuards } from './schemas.ts'
 
 const describesCluster = needsCluster('describe')
 const altersCluster = needsCluster('alter')
@@ -57,6 +58,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
 
   'list-scheduled': scheduled.list,
   'change-scheduled': scheduled.change,
+  ...schemaGuards,
 
   'replica-fetch': isNode,
 

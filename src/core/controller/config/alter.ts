@@ -29,6 +29,7 @@ import { decided } from '../../term/machine.ts'
 import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
 import { refuseGroup, refuseGroupChanges } from './group.ts'
 import { refuseRemote } from './remote.ts'
+import { refuseSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Altered = AlterConfigsResponse['resources'][number]
@@ -89,6 +90,12 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
   if (refusal !== undefined) return refusal
   const ofGroup = resource.type === 'group' ? refuseGroupChanges(image, records) : undefined
   if (ofGroup !== undefined) return ofGroup
+  const ofSchemas = refuseSchemaConfigs(
+    image,
+    resource.type === 'topic' ? resource.name : '',
+    after,
+  )
+  if (ofSchemas !== undefined) return ofSchemas
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined

@@ -7,6 +7,7 @@ import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isMoving } from '../../metadata/image/move.ts'
 import { usesObjectStore } from '../config/remote.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
+import { usesSchemas } from '../topics/schema-rules.ts'
 
 interface Use {
   /** The lowest level that knows it. */
@@ -34,6 +35,12 @@ const uses: readonly Use[] = [
     isIn: ({ mirrors }) => mirrors.sources.size > 0,
     message:
       'There is a mirror, which older nodes do not know: delete its topics, promoted ones too, and stop it first.',
+  },
+  {
+    level: extensionsLevel,
+    isIn: usesSchemas,
+    message:
+      'The schema registry is in use, which older nodes do not know: turn sluice.schema.validation off, and run: sluice schema takeover --undo',
   },
   {
     level: movesLevel,

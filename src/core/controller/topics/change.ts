@@ -16,6 +16,7 @@ import { decided } from '../../term/machine.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { refusePartitionCount, refuseRequestSize } from './limits.ts'
+import { refuseSchemasTopic } from './schema-rules.ts'
 
 type Growth = CreatePartitionsRequest['topics'][number]
 type Grown = CreatePartitionsResponse['topics'][number]
@@ -36,7 +37,7 @@ export function decideDeleteTopics(
     if (!mayDelete) return { name, error: deletionDisabled }
     const topic = isInternalTopic(name)
       ? refuseInternal(name, 'it cannot be deleted')
-      : topicNamed(draft, name)
+      : (refuseSchemasTopic(view.image, name, 'be deleted') ?? topicNamed(draft, name))
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
     draft.add(deletedTopicRecords(view.image, topic))
     draft.add([{ type: 'remove-topic', topicId: topic.id }])
@@ -61,7 +62,8 @@ export function decideCreatePartitions(
           growth.name,
           'with more partitions, what it keeps would not be found any more',
         )
-      : topicNamed(draft, growth.name)
+      : (refuseSchemasTopic(view.image, growth.name, 'have more than one partition') ??
+        topicNamed(draft, growth.name))
     const outcome =
       'code' in topic
         ? topic

@@ -16,6 +16,7 @@ import { type SoftFacts } from '../soft-facts.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { refuseName, refusePartitionCount, refuseRequestSize } from './limits.ts'
+import { refuseSchemaConfigs } from './schema-rules.ts'
 
 type Created = CreateTopicsResponse['topics'][number]
 
@@ -51,6 +52,7 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
     refuseExisting(view, topic.name) ??
     refuseMixture(topic) ??
     refuseLosing(topic.name, topic.configs) ??
+    refuseSchemaConfigs(view.image, topic.name, topic.configs) ??
     refusePartitionCount(partitionCount) ??
     refuseRequestSize(facts.addedCount + partitionCount)
   if (refusal !== undefined) return refusal

@@ -25,11 +25,14 @@ import { DirectoryPlacement } from '../placement/directories.ts'
 import { isActive } from '../replication/eligibility.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 import { brokersToPlaceOn } from './assignment.ts'
+import { schemasTopic } from '../../api/schemas.ts'
+import { takeoverOf } from '../../metadata/schemas-topic.ts'
 
 const factorKeys = {
   [offsetsTopic]: 'offsets.topic.replication.factor',
   [shareStateTopic]: 'share.coordinator.state.topic.replication.factor',
   [transactionsTopic]: 'transaction.state.log.replication.factor',
+  [schemasTopic]: 'offsets.topic.replication.factor',
 } as const satisfies Readonly<Record<string, keyof Settings>>
 
 /** Adds replicas where some are missing. `isWaiting`: a broker that came just now may get some soon. */
@@ -46,7 +49,7 @@ export function decideMoreReplicas(
   const records = Object.entries(factorKeys).flatMap(([name, key]) => {
     const id = image.topicIds.get(name)
     const topic = id === undefined ? undefined : image.topics.get(id)
-    if (topic === undefined) return []
+    if (topic === undefined || (name === schemasTopic && takeoverOf(image) === undefined)) return []
     const replicationFactor = viewer.settings[key]
     return grow(topic, {
       image,

@@ -112,7 +112,11 @@ export function throughTopic<K, V>(
   const sink = { name, key, value } as never // the same serdes write and read
   graph.add<K, V, never, never>(
     writeTopic(`${name}-sink`, () => sink, { needsKey: topic.needsKey }),
-    { name: `${name}-sink`, role: { type: 'sink', topic: name }, parents: [plan.node] },
+    {
+      name: `${name}-sink`,
+      role: { type: 'sink', topic: name, serdes: { key, value } },
+      parents: [plan.node],
+    },
   )
   const node = readInternal(graph, { name, key, value })
   return { ...plan, node, key, value, isRekeyed: false, topics: [name] }
@@ -127,6 +131,6 @@ export function readInternal<K, V>(
   // A missing value was written for `undefined`, so the serde never gets it.
   return graph.add(readTopic(name, topic, { isTable: true }), {
     name,
-    role: { type: 'source', topic: topic.name, isGlobal: false },
+    role: { type: 'source', topic: topic.name, isGlobal: false, serdes: topic },
   })
 }

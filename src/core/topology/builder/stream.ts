@@ -186,7 +186,11 @@ export class Stream<K, V> implements KStream<K, V> {
     }
     graph.add(writeTopic(name, topicOf), {
       name,
-      role: { type: 'sink', topic: isChosen ? undefined : topic.name },
+      role: {
+        type: 'sink',
+        topic: isChosen ? undefined : topic.name,
+        serdes: isChosen ? undefined : topic,
+      },
       parents: [node],
       functions: isChosen ? [topic] : [],
     })

@@ -179,7 +179,7 @@ export class StreamsBuilder {
   /** Adds a node that writes a topic. */
   addSink<K, V>(name: string, topic: TopicSink<Present<K>, Present<V>>, options: From): this {
     const operator = writeTopic<K, V>(checkName(name, 'a sink'), () => topic)
-    const role = { type: 'sink', topic: topic.name } as const
+    const role = { type: 'sink', topic: topic.name, serdes: topic } as const
     return this.#link(this.#graph.add(operator, { name, role }), options)
   }
 
@@ -219,7 +219,7 @@ export class StreamsBuilder {
     const { isGlobal = false } = options
     checkTopic(topic, name)
     const timeOf = timesOf(topic, options)
-    const role = { type: 'source', topic: topic.name, isGlobal, timeOf } as const
+    const role = { type: 'source', topic: topic.name, isGlobal, timeOf, serdes: topic } as const
     const functions = options.timestamp === undefined ? [] : [options.timestamp]
     return this.#graph.add(readTopic(name, topic, options), { name, role, functions })
   }

@@ -193,6 +193,6 @@ function writeInternal(
   const partitionOf = isAnswer ? (answer: PartnerAnswer<unknown>) => answer.partition : undefined
   graph.add(
     writeTopic<unknown, never>(name, () => topic, { partitionOf }),
-    { name, role: { type: 'sink', topic: topic.name }, parents },
+    { name, role: { type: 'sink', topic: topic.name, serdes: topic }, parents },
   )
 }

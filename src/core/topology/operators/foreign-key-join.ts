@@ -8,7 +8,7 @@
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { copyOf, keeping } from '../../../base/copy-of.ts'
 import { crc32c } from '../../../base/crc32c.ts'
-import { type Serde } from '../../../base/serde.ts'
+import { around, type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change } from '../record.ts'
 import { textFromBytes } from '../stores/order-text.ts'
@@ -129,7 +129,14 @@ export function subscriptions<K, KO>(
   foreignKey: Serde<KO>,
 ): StoreSpec<Subscriptions<K, KO>> {
   const open = (rows: OpenRows): Subscriptions<K, KO> => new Subscriptions(rows, key, foreignKey)
-  return { name, isOrdered: true, holds: 'subscriptions', retentionMs: undefined, open }
+  return {
+    name,
+    isOrdered: true,
+    holds: 'subscriptions',
+    retentionMs: undefined,
+    open,
+    written: { key, value: foreignKey },
+  }
 }
 
 /** Keeps the subscriptions to the partners of this partition, and answers those that want an answer. */
@@ -204,7 +211,7 @@ function versionOf<V>(serde: Serde<V>, value: V | undefined): number | undefined
 }
 
 export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
-  return {
+  const serde: Serde<Subscription<K>> = {
     serialize: (subscription) => {
       const writer = new ByteWriter(32).uint8(wishes.indexOf(subscription.wish))
       writer.int32(subscription.partition).varint(subscription.version ?? -1)
@@ -223,10 +230,11 @@ export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
       }
     },
   }
+  return around(serde, key, subscriptionSerde)
 }
 
 export function answerSerde<V>(value: Serde<V>): Serde<PartnerAnswer<V>> {
-  return {
+  const serde: Serde<PartnerAnswer<V>> = {
     serialize: (answer) => {
       const writer = new ByteWriter(32).int32(answer.partition).varint(answer.version ?? -1)
       writeOptional(writer, answer.value === undefined ? undefined : value.serialize(answer.value))
@@ -244,6 +252,7 @@ export function answerSerde<V>(value: Serde<V>): Serde<PartnerAnswer<V>> {
       }
     },
   }
+  return around(serde, value, answerSerde)
 }
 
 /** Turns a key into a value that is equal for equal keys, for `===` and `Map`. */

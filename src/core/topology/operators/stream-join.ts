@@ -95,7 +95,7 @@ export function joinStore<K, V>(
     new JoinStore(rows, { ...shape, bucketMs: spanMs + 1 })
   const holds = heldData(`records of a join within ${spanMs} ms`, shape.value)
   const retentionMs = spanMs + window.graceMs + 1
-  return { name, isOrdered: shape.keepsLonely, holds, retentionMs, open }
+  return { name, isOrdered: shape.keepsLonely, holds, retentionMs, open, written: shape }
 }
 
 export interface StreamJoinSide<K, V, VO, V2> {

@@ -116,5 +116,5 @@ export function recordBuffer<K, V>(
 ): StoreSpec<RecordBuffer<K, V>> {
   const open = (rows: OpenRows): RecordBuffer<K, V> => new RecordBuffer(rows, key, value)
   const holds = heldData('records that wait', value)
-  return { name, isOrdered: true, holds, retentionMs: undefined, open }
+  return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
 }

@@ -88,7 +88,7 @@ export function changeBuffer<K, V>(
 ): StoreSpec<ChangeBuffer<K, V>> {
   const open = (rows: OpenRows): ChangeBuffer<K, V> => new ChangeBuffer(rows, key, value)
   const holds = heldData('changes that wait', value)
-  return { name, isOrdered: true, holds, retentionMs: undefined, open }
+  return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
 }
 
 export function suppress<K, V>(options: {

@@ -3,7 +3,7 @@
  * one added.
  */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
-import { type Serde } from '../../../base/serde.ts'
+import { around, type Serde } from '../../../base/serde.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { type Operator } from '../operator.ts'
 import { type Change } from '../record.ts'
@@ -98,7 +98,7 @@ export function changeSerde<V>(value: Serde<V>): Serde<Change<V>> {
     const length = reader.varint()
     return length < 0 ? undefined : value.deserialize(reader.bytes(length))
   }
-  return {
+  const serde: Serde<Change<V>> = {
     serialize: (change) => {
       const writer = new ByteWriter(32)
       write(writer, change.value)
@@ -110,4 +110,5 @@ export function changeSerde<V>(value: Serde<V>): Serde<Change<V>> {
       return { value: read(reader), old: read(reader), isLatest: true }
     },
   }
+  return around(serde, value, changeSerde)
 }

@@ -34,6 +34,12 @@ export interface StoreSerdes {
   readonly value: Serde<unknown>
 }
 
+/** The serdes of a topic or store, for whoever looks for their schemas. */
+export interface SerdePair {
+  readonly key: object
+  readonly value: object
+}
+
 /** The declaration of a store in a topology. */
 export interface StoreSpec<S extends Store = Store> {
   readonly name: string
@@ -46,6 +52,8 @@ export interface StoreSpec<S extends Store = Store> {
   readonly open: (rows: OpenRows) => S
   /** Absent in stores that only their operator reads. */
   readonly serdes?: StoreSerdes
+  /** The serdes by which a store without `serdes` writes its rows. */
+  readonly written?: SerdePair
 }
 
 /** The serdes of a store, whose types whoever asks for a row has forgotten. */

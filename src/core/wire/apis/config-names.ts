@@ -65,6 +65,17 @@ export function toKafka(
   return { name, value: isUnlimited || value === greatest ? never : value }
 }
 
+/** Settings that only Sluice has are shown once they are set: tools copy what they see to Kafka, which would refuse them. */
+export function isShown({
+  key,
+  source,
+}: {
+  readonly key: string
+  readonly source: string
+}): boolean {
+  return !key.startsWith('sluice.') || source !== 'default'
+}
+
 /** Kafka's numbers for the types of settings. */
 const types = { boolean: 1, text: 2, choice: 2, int: 3, long: 5, number: 6, list: 7, secret: 9 }
 

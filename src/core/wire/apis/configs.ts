@@ -15,7 +15,7 @@ import {
 } from '../schemas/configs.ts'
 import { hidden } from '../../config/value.ts'
 import { byItem } from './by-item.ts'
-import { fromKafka, isList, toKafka, typeOf } from './config-names.ts'
+import { fromKafka, isList, isShown, toKafka, typeOf } from './config-names.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './step.ts'
 
 interface NamedResource {
@@ -78,6 +78,7 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
               resourceType,
               resourceName,
               configs: (described?.entries ?? [])
+                .filter(isShown)
                 .map((entry) => entryFields(described?.resource.type ?? 'broker', entry))
                 .filter(({ name }) => isAsked(configurationKeys, name))
                 .toSorted(byName)

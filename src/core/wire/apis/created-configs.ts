@@ -15,6 +15,7 @@ import { type Written } from '../schema.ts'
 import { type createTopicsApi } from '../schemas/topics.ts'
 import { byName, entryFields } from './configs.ts'
 import { errorNumber } from './step.ts'
+import { isShown } from './config-names.ts'
 
 type CreatedTopic = CreateTopicsResponse['topics'][number]
 type ConfigFields = Pick<
@@ -38,6 +39,7 @@ export function createdConfigs(
     const value = own[key]
     const entry: ConfigEntry =
       value === undefined ? { ...ofNode, key } : { ...ofNode, key, value, source: 'topic' }
+    if (!isShown(entry)) return []
     if (key !== 'min.insync.replicas') return entryFields('topic', entry)
     const ofCluster = ofNode.source === 'cluster' && { [key]: ofNode.value }
     const layers = new Map([

@@ -18,10 +18,12 @@ import {
   type WireMessage,
   type ProtobufReader,
 } from './wire-bytes.ts'
+import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
 
 /** Number of each code on the wire: Kafka's where Kafka has the code, from 1000 on ours. */
 export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
   ...kafkaNumbers,
+  ...schemaErrorNumbers,
   UNKNOWN_SERVER_ERROR: 1000,
   STORAGE_FULL: 1001,
   UNKNOWN_OUTCOME: 1002,

@@ -27,6 +27,7 @@ import { produce } from './produce.ts'
 import { replicaFetch } from './replica-fetch.ts'
 import { restoreRecords } from './restore-records.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
+import { type RegistryApi } from '../../../core/api/schemas.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
 
@@ -84,6 +85,14 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-transactions': ofTransactions('describe-transactions'),
   'list-transactions': ofTransactions('list-transactions'),
   'abort-transaction': ofTransactions('abort-transaction'),
+  'register-schema': ofSchemas('register-schema'),
+  'look-up-schema': ofSchemas('look-up-schema'),
+  'check-schema': ofSchemas('check-schema'),
+  'get-schema': ofSchemas('get-schema'),
+  'list-schemas': ofSchemas('list-schemas'),
+  'delete-schemas': ofSchemas('delete-schemas'),
+  'describe-schema-registry': ofSchemas('describe-schema-registry'),
+  'configure-schemas': ofSchemas('configure-schemas'),
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
   'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
@@ -108,6 +117,10 @@ function ofGroups<A extends GroupApi>(api: A): Handler<A> {
 
 function ofTransactions<A extends TransactionApi>(api: A): Handler<A> {
   return async ({ transactions }, request, context) => transactions.handle(api, request, context)
+}
+
+function ofSchemas<A extends RegistryApi>(api: A): Handler<A> {
+  return async ({ schemas }, request, context) => schemas.handle(api, request, context)
 }
 
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = handlers

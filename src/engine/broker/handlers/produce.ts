@@ -34,6 +34,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type AppendEnd } from '../../partitions/purgatory.ts'
 import { claimLimitsOf, type RepackFor } from '../../partitions/repacker.ts'
 import { notHosted } from './not-hosted.ts'
+import { keepsSchemas } from '../../../core/metadata/schemas-topic.ts'
 
 interface Appended {
   readonly hosted: HostedPartition
@@ -118,8 +119,10 @@ async function placeInTransaction(
 }
 
 function repackFor({ parts, deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
-  const { key } = hosted
-  if (!isScheduled(hosted)) return { key, config: () => hosted.config(), deadlineAtMs }
+  const { key, topicName: topic } = hosted
+  const validate: RepackFor['validate'] = async (batch) =>
+    parts.schemas.validation.refusal({ ...batch, topic, deadlineAtMs })
+  if (!isScheduled(hosted)) return { key, validate, config: () => hosted.config(), deadlineAtMs }
   // Records for later are read one by one, and get their keys only then (`core/schedule/admit.ts`).
   const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
   const hasRoom = async (): Promise<void> => parts.schedules.hasRoom(hosted.partition, deadlineAtMs)
@@ -201,6 +204,11 @@ function appendEntry(
   if (hosted === undefined) return notHosted(parts, entry)
   if (hosted.isInternal && !isScheduled(hosted))
     return refusal('INVALID_TOPIC_EXCEPTION', `${nameOf(hosted)} is written by coordinators only`)
+  if (keepsSchemas(parts.metadata.current(), hosted.topicName))
+    return refusal(
+      'INVALID_TOPIC_EXCEPTION',
+      `${nameOf(hosted)} is written by the cluster's schema registry only`,
+    )
   const refused = parts.appender.refusal(hosted)
   if (refused !== undefined) return refusal(refused.code, refused.message)
   const leader = present(hosted.state.leader(), 'the leader of a partition that takes records')

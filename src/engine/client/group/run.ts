@@ -19,6 +19,7 @@ import { type GroupSession } from './group-session.ts'
 import { Lanes } from './lanes.ts'
 import { type RecordWork, type WorkHost, type WorkSignals } from './record-work.ts'
 import { type RunOptions } from './run-options.ts'
+import { hasSchemas } from '../schemas/schema-serde.ts'
 
 const handlerCountMax = 64
 /** Records that wait for others of their key may hold so much of a partition's memory, whatever the consumer has in all. */
@@ -133,13 +134,14 @@ export class HandlerRun<K, V> {
     const { generation } = reader
     const { reading } = this.#session
     const stored = reader.peek()
-    const topic = this.#parts.handles.get(reader.topic)
-    if (stored === undefined || topic === undefined) return
+    const given = this.#parts.handles.get(reader.topic)
+    if (stored === undefined || given === undefined) return
     const opened = await reading.open(stored)
+    const topic = hasSchemas(given) ? await reading.schemas.topicFor(given, [opened]) : given
     const isCurrent = (): boolean =>
       !this.#isOver(partition) && !reader.isPaused && reader.generation === generation
     const { position } = reader
-    if (position === undefined || !isCurrent()) return
+    if (topic === undefined || position === undefined || !isCurrent()) return
     const owner = partition.owner()
     const source = { topic, partition: reader.partition, owner }
     const range = { from: position, to: stored.nextOffset }

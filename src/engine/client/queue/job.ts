@@ -2,7 +2,7 @@
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { type AcquiredRange } from '../../../core/api/share-groups.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
-import { type ClientPorts } from '../cluster-view.ts'
+import { type ClusterView } from '../cluster-view.ts'
 import {
   BatchIterator,
   type ConsumedRecord,
@@ -12,6 +12,8 @@ import {
 } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { openBatch } from '../reading.ts'
+import { ReadingSchemas } from '../schemas/reading.ts'
+import { hasSchemas } from '../schemas/schema-serde.ts'
 
 /** The partition that a record was read from. */
 export interface JobSource<K, V> extends RecordSource<K, V> {
@@ -78,10 +80,12 @@ export interface Delivery<K, V> {
 
 /** Finds the acquired records in their batches. Rejects when those cannot be read. */
 export async function openDelivery<K, V>(
-  ports: ClientPorts,
+  cluster: ClusterView,
   source: JobSource<K, V>,
   answer: { readonly acquired: readonly AcquiredRange[]; readonly records: readonly Uint8Array[] },
+  signal: AbortSignal,
 ): Promise<Delivery<K, V>> {
+  const { ports } = cluster
   const { acquired } = answer
   const reader = new PartitionReader(source.topic.name, source.partition)
   reader.seek(offset(0))
@@ -95,6 +99,11 @@ export async function openDelivery<K, V>(
   for (const stored of reader.ahead(Infinity)) {
     const opened =
       stored.compression === 'none' ? { stored, plain: undefined } : await openBatch(ports, stored)
+    while (
+      hasSchemas(source.topic) &&
+      !(await new ReadingSchemas(cluster).learn(source.topic, [opened]))
+    )
+      if (signal.aborted) return { jobs: [], gaps: [] }
     const spare = copyOfBatch(opened)
     const records = new BatchIterator(source, [opened], { from: 0, to: Infinity })
     for (let record = records.nextRecord(); record !== undefined; record = records.nextRecord()) {

@@ -18,6 +18,7 @@ import { QueueRun } from './queue-run.ts'
 import { prepareRetryTopic } from './retry-topic.ts'
 import { type SharedTopic } from './share-fetcher.ts'
 import { ShareMember } from './share-member.ts'
+import { ReadingSchemas } from '../schemas/reading.ts'
 
 /**
  * Works on the records of a topic as one of any number of workers (a share group, KIP-932). Each record goes to one worker
@@ -41,7 +42,7 @@ export class Queue<K, V> {
     newProducer: () => Producer,
   ) {
     this.#cluster = cluster
-    this.#topic = options.topic
+    this.#topic = new ReadingSchemas(cluster).bound(options.topic)
     this.#options = options
     this.#newProducer = newProducer
   }

@@ -182,7 +182,7 @@ export class ShareFetcher<K, V> {
     asked: readonly SharedPartition<K, V>[],
     { recordCountMax, signal }: { readonly recordCountMax: number; readonly signal: AbortSignal },
   ): Promise<void> {
-    const { ports } = this.#parts.cluster
+    const { cluster } = this.#parts
     this.#fetching.add(leader)
     try {
       const wish = { partitions: asked.map((one) => entryOf(one, [])), recordCountMax, waitMsMax }
@@ -195,7 +195,7 @@ export class ShareFetcher<K, V> {
         if (error === undefined) partition.reached()
         else this.#failed(partition, [], error)
         if (answer === undefined || answer.acquired.length === 0) continue
-        const { jobs, gaps } = await openDelivery(ports, partition.source, answer)
+        const { jobs, gaps } = await openDelivery(cluster, partition.source, answer, signal)
         for (const gap of gaps) partition.say({ ...gap, type: 'accept' })
         this.#parts.arrived(this.#hold(partition, jobs))
       }

@@ -54,7 +54,10 @@ test.each(programs.map((program) => [/[^\n]*await[^\n]*/.exec(program)?.[0].trim
 )
 
 test('the programs in both guides and in the testkit’s README have the types that they say', async () => {
-  const pages = [...programs.map((program) => stage + program), ...testPages.flatMap(snippetsOf)]
+  const pages = [
+    ...programs.map((program) => stage + program),
+    ...[...testPages, 'src/app/sdk/SCHEMAS.md'].flatMap(snippetsOf),
+  ]
   await asFiles(pages, async ([path = '']) => {
     const folder = dirname(path)
     const config = { extends: '../../tsconfig.json', include: ['*.ts'], exclude: [] }

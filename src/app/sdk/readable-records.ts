@@ -1,0 +1,107 @@
+/** Shows keys and values that were written by a registered schema as JSON, and writes JSON as such: for the command line and the console. */
+import { RecentMap } from '../../base/recent-map.ts'
+import { schemaIdAt } from '../../core/schema/framing.ts'
+import { recordJson, type RecordJson } from '../../edge/schema/record-json.ts'
+import { type ClusterView } from '../../engine/client/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
+import { knownSchemas } from '../../engine/client/schemas/known-schemas.ts'
+
+/** A key or value as JSON. */
+export interface ReadableValue {
+  readonly schemaId: number
+  /** JSON on one line. A long keeps all its digits, which `JSON.parse` would round. */
+  readonly json: string
+  /** For Protobuf, unless it is the first message of its file. */
+  readonly message?: string
+}
+
+const askMs = 5000
+/** Ids without a schema after which no more are asked for: the topic has other bytes that begin with 0, such as counts. */
+const missCountMax = 20
+
+export class ReadableRecords {
+  readonly #cluster: ClusterView
+  /** By id, the translation or why there is none. */
+  readonly #known = new RecentMap<number, RecordJson | string>(1000)
+  #missCount = 0
+  #failure: SluiceError | undefined
+
+  constructor(client: { readonly connection: () => ClusterView }) {
+    this.#cluster = client.connection()
+  }
+
+  /** Why the registry gave no answer; from then on nothing more is asked. */
+  get failure(): SluiceError | undefined {
+    return this.#failure
+  }
+
+  /** Undefined for bytes that no schema of the registry reads. Never rejects. */
+  async read(bytes: Uint8Array | undefined): Promise<ReadableValue | undefined> {
+    const id = this.#lacking(bytes)
+    try {
+      if (id !== undefined) await this.#translation(id)
+    } catch (cause) {
+      this.#failure = sluiceErrorOf(cause, 'asking the schema registry')
+    }
+    return this.readKnown(bytes)
+  }
+
+  /** Whether `read` would ask the registry. */
+  lacks(bytes: Uint8Array | undefined): boolean {
+    return this.#lacking(bytes) !== undefined
+  }
+
+  /** As `read`, without asking. */
+  readKnown(bytes: Uint8Array | undefined): ReadableValue | undefined {
+    const schemaId = bytes && schemaIdAt(bytes)
+    if (bytes === undefined || schemaId === undefined) return undefined
+    const translation = this.#known.get(schemaId)
+    try {
+      return typeof translation === 'object' ? { schemaId, ...translation.read(bytes) } : undefined
+    } catch {
+      return undefined // the bytes only begin like a record of that schema
+    }
+  }
+
+  /** The bytes of a value. Rejects with `INVALID_RECORD`, which names the field, or with the registry's error. */
+  async write({ schemaId, json, message }: ReadableValue): Promise<Uint8Array> {
+    const translation = this.#known.get(schemaId) ?? (await this.#translation(schemaId))
+    if (typeof translation === 'string') throw new SluiceError('INVALID_RECORD', translation)
+    try {
+      return translation.write(json, message)
+    } catch (cause) {
+      throw new SluiceError(
+        'INVALID_RECORD',
+        `it does not fit the schema ${schemaId}: ${messageOf(cause)}`,
+        { cause },
+      )
+    }
+  }
+
+  #lacking(bytes: Uint8Array | undefined): number | undefined {
+    const id = bytes && schemaIdAt(bytes)
+    const mayAsk = this.#failure === undefined && this.#missCount < missCountMax
+    return mayAsk && id !== undefined && id > 0 && this.#known.get(id) === undefined
+      ? id
+      : undefined
+  }
+
+  async #translation(id: number): Promise<RecordJson | string> {
+    const known = knownSchemas(this.#cluster)
+    await known.learn(id, { atMs: this.#cluster.ports.clock.nowMs() + askMs })
+    const writer = known.get(id) ?? ''
+    let translation: RecordJson | string
+    try {
+      translation = typeof writer === 'string' ? writer : recordJson(id, writer)
+    } catch (cause) {
+      translation = `the schema ${id} cannot be used here: ${messageOf(cause)}`
+    }
+    if (typeof writer === 'string') this.#missCount += 1
+    this.#known.set(id, translation)
+    return translation
+  }
+}
+
+function messageOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause)
+}

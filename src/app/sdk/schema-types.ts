@@ -1,0 +1,136 @@
+/** The TypeScript type of the values of a schema that is written as a literal, or `as const`. Any other schema gives `unknown`. */
+
+/** The values of an Avro schema. `Long` is the type of its longs. */
+export type AvroValue<S, Long = number> = unknown extends S
+  ? unknown
+  : Avro<S, Definitions<S>, Long>
+
+/** The values of a JSON Schema. */
+export type JsonSchemaValue<S> = S extends { readonly const: infer Only }
+  ? Only
+  : S extends { readonly enum: readonly (infer One)[] }
+    ? One
+    : S extends
+          | { readonly oneOf: readonly (infer One)[] }
+          | { readonly anyOf: readonly (infer One)[] }
+      ? JsonSchemaValue<One>
+      : S extends { readonly type: infer Name }
+        ? JsonOfType<Name extends readonly (infer One)[] ? One : Name, S>
+        : unknown
+
+interface JsonScalars {
+  null: null
+  boolean: boolean
+  integer: number
+  number: number
+  string: string
+}
+
+type JsonOfType<Name, S> = Name extends keyof JsonScalars
+  ? JsonScalars[Name]
+  : Name extends 'array'
+    ? (S extends { readonly items: infer Item } ? JsonSchemaValue<Item> : unknown)[]
+    : Name extends 'object'
+      ? JsonObject<S, S extends { readonly required: readonly (infer Key)[] } ? Key : never>
+      : unknown
+
+type JsonObject<S, Required> = S extends { readonly properties: infer P }
+  ? Flat<
+      { -readonly [K in keyof P as K extends Required ? K : never]: JsonSchemaValue<P[K]> } & {
+        -readonly [K in keyof P as K extends Required ? never : K]?: JsonSchemaValue<P[K]>
+      }
+    >
+  : Record<string, unknown>
+
+type Flat<T> = { [K in keyof T]: T[K] }
+
+interface AvroScalars<Long> {
+  null: null
+  boolean: boolean
+  int: number
+  long: Long
+  float: number
+  double: number
+  string: string
+  bytes: Uint8Array
+  fixed: Uint8Array
+}
+
+/** All types with a name within a schema. */
+type Definitions<S> = S extends readonly (infer Branch)[]
+  ? Definitions<Branch>
+  : S extends { readonly fields: readonly { readonly type: infer Field }[] }
+    ? S | Definitions<Field>
+    : S extends { readonly items: infer Inner } | { readonly values: infer Inner }
+      ? Definitions<Inner>
+      : S extends { readonly name: string }
+        ? S
+        : never
+
+type Short<Name> = Name extends `${string}.${infer Rest}` ? Short<Rest> : Name
+
+type Defined<Name, All> = All extends { readonly name: infer Own }
+  ? Short<Own> extends Short<Name>
+    ? All
+    : never
+  : never
+
+type Avro<S, All, Long> = S extends keyof AvroScalars<Long>
+  ? AvroScalars<Long>[S]
+  : S extends string
+    ? [Defined<S, All>] extends [never]
+      ? unknown
+      : Avro<Defined<S, All>, All, Long>
+    : S extends readonly unknown[]
+      ? Union<S, All, Long>
+      : S extends {
+            readonly type: 'record' | 'error'
+            readonly fields: readonly (infer F extends Field)[]
+          }
+        ? { [One in F as One['name']]: Avro<One['type'], All, Long> }
+        : S extends { readonly type: 'enum'; readonly symbols: readonly (infer One)[] }
+          ? One
+          : S extends { readonly type: 'array'; readonly items: infer Item }
+            ? Avro<Item, All, Long>[]
+            : S extends { readonly type: 'map'; readonly values: infer Item }
+              ? { [key: string]: Avro<Item, All, Long> }
+              : S extends { readonly type: infer Name }
+                ? Avro<Name, All, Long>
+                : unknown
+
+interface Field {
+  readonly name: string
+  readonly type: unknown
+}
+
+/** Where two branches have values of one kind, each value is wrapped in an object with its branch's name: `{ int: 5 }`. */
+type Union<S extends readonly unknown[], All, Long> =
+  IsAmbiguous<S, All, never> extends true
+    ? | { [branch: string]: Avro<Exclude<S[number], 'null'>, All, Long> }
+      | ('null' extends S[number] ? null : never)
+    : Avro<S[number], All, Long>
+
+type IsAmbiguous<S, All, Seen> = S extends readonly [infer First, ...infer Rest]
+  ? Kind<First, All> extends Seen
+    ? true
+    : IsAmbiguous<Rest, All, Seen | Kind<First, All>>
+  : false
+
+interface Kinds {
+  int: 'number'
+  long: 'number'
+  float: 'number'
+  double: 'number'
+  fixed: 'bytes'
+  enum: 'string'
+  map: 'record'
+  error: 'record'
+}
+
+type Kind<S, All> = S extends { readonly type: infer Name }
+  ? Kind<Name, All>
+  : S extends keyof Kinds
+    ? Kinds[S]
+    : [Defined<S, All>] extends [never]
+      ? S
+      : Kind<Defined<S, All>, never>

@@ -1,0 +1,14 @@
+/** The program of the thread in which a node checks schemas; `edge/system/schema-thread.ts` starts it and asks. */
+import { parentPort } from 'node:worker_threads'
+import { judge } from '../../core/schema/judge.ts'
+import { type Question } from '../../core/schema/question.ts'
+import { type JudgeMessage } from '../../edge/system/schema-thread.ts'
+
+function say(message: JudgeMessage): void {
+  parentPort?.postMessage(message)
+}
+
+parentPort?.on('message', (question: Question) => {
+  say(judge(question))
+})
+say('ready')

@@ -1,0 +1,154 @@
+/** Reads the paths, queries and bodies of the schema registry's REST protocol, and refuses by name the parts that are not supported. */
+import {
+  compatibilityLevels,
+  latestVersion,
+  schemaModes,
+  schemaNumberMax,
+  type SchemaReference,
+  type SchemaSettings,
+  type SchemaText,
+  schemaTypes,
+} from '../../../core/api/schemas.ts'
+import { HttpRefusal, type WebRequest } from '../../../edge/http/routes.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** The first three digits of a code are its status. */
+export function refusal(code: number, message: string): HttpRefusal {
+  return new HttpRefusal(Number(String(code).slice(0, 3)), String(code), message)
+}
+
+export function unsupported(what: string): HttpRefusal {
+  return refusal(42205, `This registry does not support ${what}.`)
+}
+
+/** Fields of bodies that ask for what is not supported, with its name. */
+const unsupportedFields = {
+  ruleSet: 'rules and encryption',
+  defaultRuleSet: 'rules and encryption',
+  overrideRuleSet: 'rules and encryption',
+  metadata: 'metadata of schemas, which belongs to rules',
+  defaultMetadata: 'metadata of schemas, which belongs to rules',
+  overrideMetadata: 'metadata of schemas, which belongs to rules',
+  compatibilityGroup: 'compatibility groups, which belong to rules',
+  schemaTagsToAdd: 'tags, which belong to rules',
+  alias: 'aliases of subjects',
+}
+
+/** Clients send `null`, `{}` or `{"tags":[]}` for what they do not use. */
+function isEmpty(value: unknown): boolean {
+  if (value === undefined || value === null || value === '') return true
+  return typeof value === 'object' && Object.values(value).every(isEmpty)
+}
+
+function bodyOf(request: WebRequest): Fields {
+  const body = request.json()
+  if (typeof body !== 'object' || body === null || Array.isArray(body))
+    throw refusal(422, 'The body has to be a JSON object.')
+  const fields = body as Fields // decoder
+  for (const [name, what] of Object.entries(unsupportedFields))
+    if (!isEmpty(fields[name])) throw unsupported(`${what} (${name})`)
+  return fields
+}
+
+export function isSet({ query }: WebRequest, name: string): boolean {
+  return query.get(name)?.toLowerCase() === 'true'
+}
+
+/** `:.:orders` is `orders` in the default context, and `:*:` stands for all contexts. */
+export function plainSubject(subject: string): string {
+  const plain = subject.replace(/^:[.*]:/, '')
+  if (plain.startsWith(':.')) throw unsupported(`contexts (${plain.slice(0, 100)})`)
+  return plain
+}
+
+export function subjectIn({ params }: WebRequest): string {
+  return plainSubject(params['subject'] ?? '')
+}
+
+/** The subject in the query, as a field of a request. */
+export function subjectInQuery({ query }: WebRequest): { readonly subject?: string } {
+  const subject = plainSubject(query.get('subject') ?? '')
+  return subject === '' ? {} : { subject }
+}
+
+export function versionIn({ params }: WebRequest): number {
+  const text = params['version'] ?? ''
+  if (text === 'latest' || text === '-1') return latestVersion
+  if (isNumber(Number(text), 1) && /^\d+$/.test(text)) return Number(text)
+  throw refusal(
+    42202,
+    `${JSON.stringify(text)} is no version: it is 1 to ${schemaNumberMax}, or "latest".`,
+  )
+}
+
+export function idIn({ params }: WebRequest): number {
+  const text = params['id'] ?? ''
+  if (isNumber(Number(text), 0) && /^\d+$/.test(text)) return Number(text)
+  throw refusal(40403, `There is no schema with the id ${JSON.stringify(text)}.`)
+}
+
+function isNumber(value: unknown, min: number): value is number {
+  return (
+    typeof value === 'number' && Number.isInteger(value) && value >= min && value <= schemaNumberMax
+  )
+}
+
+/** The schema in a body. Clients send 0 or -1 for an id and a version that they do not choose. */
+export function schemaIn(request: WebRequest): {
+  readonly schema: SchemaText
+  readonly id?: number
+  readonly version?: number
+} {
+  const { schema: text, schemaType, references, id, version } = bodyOf(request)
+  const type = schemaTypes.find((one) => one === (isEmpty(schemaType) ? 'AVRO' : schemaType))
+  if (type === undefined) throw refusal(42201, `schemaType is one of ${schemaTypes.join(', ')}.`)
+  if (typeof text !== 'string')
+    throw refusal(
+      42201,
+      'The field "schema" has to be a text: {"schema":"{\\"type\\":\\"string\\"}"}.',
+    )
+  const given: unknown = references ?? []
+  if (!Array.isArray(given)) throw refusal(42201, 'The field "references" has to be a list.')
+  return {
+    schema: { type, text, references: given.map(referenceOf) },
+    ...(isNumber(id, 1) && { id }),
+    ...(isNumber(version, 1) && { version }),
+  }
+}
+
+function referenceOf(given: unknown): SchemaReference {
+  const { name, subject, version } = (given ?? {}) as Fields // decoder
+  if (typeof name === 'string' && typeof subject === 'string' && isNumber(version, latestVersion))
+    return { name, subject: plainSubject(subject), version }
+  throw refusal(42201, 'A reference is {"name":"…","subject":"…","version":1}.')
+}
+
+export function configIn(request: WebRequest): SchemaSettings {
+  const body = bodyOf(request)
+  const { normalize } = body
+  const given = body['compatibility'] ?? body['compatibilityLevel']
+  const compatibility = compatibilityLevels.find(
+    (one) => typeof given === 'string' && one === given.toUpperCase(),
+  )
+  if (compatibility === undefined && !(isEmpty(given) && typeof normalize === 'boolean'))
+    throw refusal(42203, `The compatibility is one of ${compatibilityLevels.join(', ')}.`)
+  return {
+    ...(compatibility !== undefined && { compatibility }),
+    ...(typeof normalize === 'boolean' && { normalize }),
+  }
+}
+
+export function modeIn(request: WebRequest): SchemaSettings {
+  const given = bodyOf(request)['mode']
+  const mode = schemaModes.find((one) => typeof given === 'string' && one === given.toUpperCase())
+  if (mode === undefined) throw refusal(42204, `The mode is one of ${schemaModes.join(', ')}.`)
+  return { mode }
+}
+
+/** The part of a list that `offset` and `limit` ask for. */
+export function pageOf<T>({ query }: WebRequest, items: readonly T[]): readonly T[] {
+  const [offset, limit] = [Number(query.get('offset') ?? 0), Number(query.get('limit') ?? -1)]
+  const from = offset > 0 ? offset : 0
+  return items.slice(from, limit > 0 ? from + limit : undefined)
+}

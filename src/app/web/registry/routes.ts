@@ -1,0 +1,298 @@
+/** The REST protocol of Confluent's Schema Registry: each route is one or two operations of `core/api/schemas.ts`, asked with the caller's rights. */
+import { type Apis } from '../../../core/api/apis.ts'
+import { isRetriable, type Refusal } from '../../../core/api/error-code.ts'
+import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
+import {
+  type RegistryApi,
+  type SchemaSettings,
+  type SchemaText,
+  type SubjectVersion,
+} from '../../../core/api/schemas.ts'
+import { schemaBytesMax } from '../../../core/schema/bounds.ts'
+import {
+  type HttpRefusal,
+  type Method,
+  type Route,
+  type RouteFamily,
+  type WebRequest,
+} from '../../../edge/http/routes.ts'
+import { type Reach } from '../reach.ts'
+import {
+  configIn,
+  idIn,
+  isSet,
+  modeIn,
+  pageOf,
+  plainSubject,
+  refusal,
+  schemaIn,
+  subjectIn,
+  subjectInQuery,
+  unsupported,
+  versionIn,
+} from './requests.ts'
+
+/** The registry needs no more of a node than this. */
+export type RegistryReach = Pick<Reach, 'ask'>
+
+type Ask = <A extends RegistryApi>(
+  api: A,
+  request: Apis[A]['request'],
+) => Promise<Apis[A]['response']>
+type Answer = (request: WebRequest, ask: Ask) => Promise<unknown>
+type Listed = Apis['list-schemas']['request']
+
+/** A schema's text is escaped once more in its body. */
+const bodyBytesMax = 3 * schemaBytesMax
+
+/** The text of a schema, which is sent as it is. */
+class PlainText {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+function route(method: Method, path: string, answer: Answer): Route<RegistryReach> {
+  return {
+    method,
+    path,
+    bodyBytesMax,
+    answer: async (request, reach) => {
+      const json = await answer(request, async (api, asked) => {
+        const outcome = await reach.ask(api, asked)
+        if (outcome.ok) return outcome.value
+        throw refusalOf(outcome)
+      })
+      return json instanceof PlainText ? { bytes: json.text } : { json }
+    },
+  }
+}
+
+function refusalOf({ code, message }: Refusal): HttpRefusal {
+  if (code === 'INCOMPATIBLE_SCHEMA') return refusal(409, message)
+  const own = Object.entries(schemaErrorNumbers).find(([name]) => name === code)?.[1]
+  if (own !== undefined) return refusal(own, message)
+  if (code.endsWith('AUTHORIZATION_FAILED')) return refusal(40301, message)
+  if (code === 'INVALID_REQUEST' && message.endsWith('is not served here'))
+    return refusal(421, 'This node is only a controller: ask the HTTP port of a broker.')
+  if (code === 'POLICY_VIOLATION') return refusal(42205, message)
+  if (code === 'THROTTLED') return refusal(42901, message)
+  return refusal(isRetriable(code) ? 50301 : 400, message)
+}
+
+function schemaJson({ type, text, references }: SchemaText): object {
+  return {
+    ...(type !== 'AVRO' && { schemaType: type }),
+    ...(references.length > 0 && { references }),
+    schema: text,
+  }
+}
+
+function versionJson({ subject, version, id, schema, isDeleted }: SubjectVersion): object {
+  return { subject, version, id, ...schemaJson(schema), ...(isDeleted && { deleted: true }) }
+}
+
+/** The versions that a request asks for, with its `deleted` and `deletedOnly`. */
+async function listed(
+  request: WebRequest,
+  ask: Ask,
+  which: Listed,
+): Promise<readonly SubjectVersion[]> {
+  const isDeletedOnly = isSet(request, 'deletedOnly')
+  const withDeleted = isDeletedOnly || isSet(request, 'deleted')
+  const asDescriptors = request.query.get('format') === 'serialized'
+  const flags = { ...(withDeleted && { withDeleted }), ...(asDescriptors && { asDescriptors }) }
+  const { versions } = await ask('list-schemas', { ...which, ...flags })
+  return versions.filter(({ isDeleted }) => isDeleted || !isDeletedOnly)
+}
+
+async function oneVersion(request: WebRequest, ask: Ask): Promise<SubjectVersion> {
+  const [found] = await listed(request, ask, {
+    subject: subjectIn(request),
+    version: versionIn(request),
+    withTexts: true,
+  })
+  if (found === undefined) throw refusal(40402, 'The subject has no such version.')
+  return found
+}
+
+async function byId(request: WebRequest, ask: Ask): Promise<SchemaText> {
+  const asDescriptors = request.query.get('format') === 'serialized'
+  return (await ask('get-schema', { id: idIn(request), ...subjectInQuery(request), asDescriptors }))
+    .schema
+}
+
+function prefixIn({ query }: WebRequest): Listed {
+  return { subjectPrefix: plainSubject(query.get('subjectPrefix') ?? '') }
+}
+
+function subjectsOf(request: WebRequest, versions: readonly SubjectVersion[]): readonly string[] {
+  return pageOf(request, [...new Set(versions.map(({ subject }) => subject))])
+}
+
+const schemaRoutes = [
+  route('GET', '/schemas/types', async () => Promise.resolve(['JSON', 'AVRO', 'PROTOBUF'])),
+  route('GET', '/schemas', async (request, ask) => {
+    const latest = isSet(request, 'latestOnly') && ({ isLatestOnly: true } as const)
+    const versions = await listed(request, ask, {
+      ...prefixIn(request),
+      ...latest,
+      withTexts: true,
+    })
+    return pageOf(request, versions).map(versionJson)
+  }),
+  route('GET', '/schemas/ids/{id}', async (request, ask) => schemaJson(await byId(request, ask))),
+  route(
+    'GET',
+    '/schemas/ids/{id}/schema',
+    async (request, ask) => new PlainText((await byId(request, ask)).text),
+  ),
+  route('GET', '/schemas/ids/{id}/subjects', async (request, ask) =>
+    subjectsOf(request, await listed(request, ask, { id: idIn(request) })),
+  ),
+  route('GET', '/schemas/ids/{id}/versions', async (request, ask) => {
+    const versions = await listed(request, ask, { id: idIn(request) })
+    return pageOf(request, versions).map(({ subject, version }) => ({ subject, version }))
+  }),
+]
+
+const subjectRoutes = [
+  route('GET', '/subjects', async (request, ask) =>
+    subjectsOf(request, await listed(request, ask, { ...prefixIn(request), isLatestOnly: true })),
+  ),
+  route('POST', '/subjects/{subject}', async (request, ask) => {
+    const how = { normalize: isSet(request, 'normalize'), withDeleted: isSet(request, 'deleted') }
+    const { found } = await ask('look-up-schema', {
+      subject: subjectIn(request),
+      schema: schemaIn(request).schema,
+      ...how,
+    })
+    return versionJson(found)
+  }),
+  route('DELETE', '/subjects/{subject}', async (request, ask) => {
+    const asked = { subject: subjectIn(request), isPermanent: isSet(request, 'permanent') }
+    return (await ask('delete-schemas', asked)).versions
+  }),
+  route('GET', '/subjects/{subject}/versions', async (request, ask) =>
+    pageOf(request, await listed(request, ask, { subject: subjectIn(request) })).map(
+      ({ version }) => version,
+    ),
+  ),
+  route('POST', '/subjects/{subject}/versions', async (request, ask) => {
+    const asked = {
+      subject: subjectIn(request),
+      ...schemaIn(request),
+      normalize: isSet(request, 'normalize'),
+    }
+    return { id: (await ask('register-schema', asked)).registered.id }
+  }),
+  route('GET', '/subjects/{subject}/versions/{version}', async (request, ask) =>
+    versionJson(await oneVersion(request, ask)),
+  ),
+  route(
+    'GET',
+    '/subjects/{subject}/versions/{version}/schema',
+    async (request, ask) => new PlainText((await oneVersion(request, ask)).schema.text),
+  ),
+  route('GET', '/subjects/{subject}/versions/{version}/referencedby', async (request, ask) => {
+    const versions = await listed(request, ask, {
+      subject: subjectIn(request),
+      version: versionIn(request),
+      isReferring: true,
+    })
+    return [...new Set(versions.map(({ id }) => id))].sort((one, other) => one - other)
+  }),
+  route('DELETE', '/subjects/{subject}/versions/{version}', async (request, ask) => {
+    const asked = {
+      subject: subjectIn(request),
+      version: versionIn(request),
+      isPermanent: isSet(request, 'permanent'),
+    }
+    return (await ask('delete-schemas', asked)).versions[0]
+  }),
+]
+
+const check: Answer = async (request, ask) => {
+  const against = request.params['version'] === undefined ? {} : { version: versionIn(request) }
+  const asked = { subject: subjectIn(request), schema: schemaIn(request).schema, ...against }
+  const { problems } = await ask('check-schema', asked)
+  return {
+    is_compatible: problems.length === 0,
+    ...((problems.length > 0 || isSet(request, 'verbose')) && { messages: problems }),
+  }
+}
+
+/** The routes of `/config` and of `/mode`, each for all subjects and for one. */
+function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[] {
+  const of = (request: WebRequest): { readonly subject?: string } =>
+    subjectIn(request) === '' ? {} : { subject: subjectIn(request) }
+  const json = ({ compatibility, normalize, mode }: SchemaSettings): object =>
+    name === 'mode'
+      ? { mode }
+      : { compatibilityLevel: compatibility, ...(normalize === true && { normalize }) }
+  const get = async (request: WebRequest, ask: Ask): Promise<object> => {
+    const { own, inForce } = await ask('describe-schema-registry', of(request))
+    const hasOwn = (name === 'mode' ? own.mode : (own.compatibility ?? own.normalize)) !== undefined
+    if (hasOwn || subjectIn(request) === '' || isSet(request, 'defaultToGlobal'))
+      return json(inForce)
+    throw refusal(
+      name === 'mode' ? 40409 : 40408,
+      `The subject ${JSON.stringify(subjectIn(request))} has no ${name} of its own.`,
+    )
+  }
+  const put: Answer = async (request, ask) => {
+    const settings = name === 'mode' ? modeIn(request) : configIn(request)
+    await ask('configure-schemas', { ...of(request), settings, isForced: isSet(request, 'force') })
+    return settings
+  }
+  const remove: Answer = async (request, ask) => {
+    const before = await get(request, ask)
+    await ask('configure-schemas', { ...of(request), settings: {}, unset: name, isForced: false })
+    return before
+  }
+  return [`/${name}`, `/${name}/{subject}`].flatMap((path) => [
+    route('GET', path, get),
+    route('PUT', path, put),
+    route('DELETE', path, remove),
+  ])
+}
+
+/** Paths of what is not supported, with everything below them. */
+const refusedPaths = {
+  '/contexts/{context}': 'contexts',
+  '/exporters': 'exporters',
+  '/dek-registry': 'encryption',
+  '/schemas/guids': 'GUIDs of schemas',
+  '/subjects/{subject}/metadata': 'metadata of schemas, which belongs to rules',
+  '/subjects/{subject}/versions/{version}/tags': 'tags, which belong to rules',
+}
+
+const refusedRoutes = Object.entries(refusedPaths).flatMap(([root, what]) =>
+  Array.from({ length: 6 }, (_, depth) => `${root}${'/{part}'.repeat(depth)}`).flatMap((path) =>
+    (['GET', 'POST', 'PUT', 'DELETE'] as const).map((method) =>
+      route(method, path, async () => Promise.reject(unsupported(what))),
+    ),
+  ),
+)
+
+export const registry: RouteFamily<RegistryReach> = {
+  audience: 'all',
+  contentType: 'application/vnd.schemaregistry.v1+json',
+  errorBody: ({ status, code, message }) => ({
+    error_code: /^\d+$/.test(code) ? Number(code) : status,
+    message,
+  }),
+  routes: [
+    ...schemaRoutes,
+    ...subjectRoutes,
+    route('POST', '/compatibility/subjects/{subject}/versions', check),
+    route('POST', '/compatibility/subjects/{subject}/versions/{version}', check),
+    ...settingRoutes('config'),
+    ...settingRoutes('mode'),
+    // Tools ask this first, to learn that there is only the default context.
+    route('GET', '/contexts', async () => Promise.resolve(['.'])),
+    ...refusedRoutes,
+  ],
+}

@@ -1,0 +1,48 @@
+/** Turns the schema registry on and off. */
+import { type Apis } from '../../api/apis.ts'
+import { refuse } from '../../api/error-code.ts'
+import { schemasTopic } from '../../api/schemas.ts'
+import { topicResource } from '../../config/effective-config.ts'
+import { refuseExtension } from '../../metadata/features.ts'
+import { type ConfigRecord } from '../../metadata/records/config.ts'
+import { schemasTopicOf, takeoverKey, takeoverOf } from '../../metadata/schemas-topic.ts'
+import { decided } from '../../term/machine.ts'
+import { type ClusterView, type Decision } from '../decision.ts'
+import { type SoftFacts } from '../soft-facts.ts'
+import { decideCreateTopics } from './create.ts'
+import { compacted } from './schema-rules.ts'
+import { countMachines } from '../../metadata/machines.ts'
+
+const resource = topicResource(schemasTopic)
+
+/** Makes `_schemas` if it is missing. A second takeover changes nothing. */
+export function decideTakeOverSchemas(
+  view: ClusterView,
+  { isUndone }: Apis['take-over-schemas']['request'],
+  facts: Pick<SoftFacts, 'newTopicId'>,
+): Decision<Apis['take-over-schemas']['response']> {
+  const { image } = view
+  const reply = { isOn: !isUndone }
+  if ((takeoverOf(image) === undefined) === isUndone) return decided([], reply)
+  if (isUndone) return decided([{ type: 'config', resource, key: takeoverKey }], reply)
+  const refusal = refuseExtension(image, 'The schema registry')
+  if (refusal !== undefined) return refusal
+  const marks: readonly ConfigRecord[] = [
+    { type: 'config', resource, ...compacted },
+    { type: 'config', resource, key: takeoverKey, value: String(image.offset) },
+  ]
+  const partitionCount = schemasTopicOf(image)?.partitions.length
+  if (partitionCount === 1) return decided(marks, reply)
+  if (partitionCount !== undefined) {
+    const message = `Topic ${schemasTopic} has ${partitionCount} partitions, and a registry keeps its schemas in one: copy its records to a topic with one partition.`
+    return refuse('INVALID_PARTITIONS', message)
+  }
+  const wanted = view.viewer.settings['offsets.topic.replication.factor']
+  const replicationFactor = Math.min(wanted, countMachines(image.brokers.values()))
+  const topic = { name: schemasTopic, partitionCount: 1, replicationFactor, configs: {} }
+  const made = decideCreateTopics(view, { topics: [topic], validateOnly: false }, facts)
+  if (!made.ok) return made
+  const error = made.reply(image.offset).topics[0]?.error
+  if (error === undefined) return decided([...made.records, ...marks], reply)
+  return refuse(error.code, `The topic ${schemasTopic} cannot be made: ${error.message}`)
+}

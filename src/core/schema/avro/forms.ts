@@ -1,0 +1,67 @@
+/**
+ * Says when two texts are the same Avro schema. Each library prints a schema in its own way, so the order of keys, the
+ * spelling of names and `{"type":"int"}` for `"int"` never count. Docs, defaults and other attributes do, unlike in Avro's
+ * Parsing Canonical Form: a new default is a new version.
+ */
+import { type SchemaForms } from '../format.ts'
+import {
+  isList,
+  isObject,
+  itemsOf,
+  type Json,
+  type JsonObject,
+  parseJson,
+  printJson,
+  textsOf,
+} from '../json-value.ts'
+import { fullName, namespaceOf, primitives } from './types.ts'
+
+const namedTypes: readonly Json[] = ['record', 'error', 'enum', 'fixed']
+
+/** Both forms are the same. */
+export function avroForms(text: string): SchemaForms {
+  const form = printJson(spelledOut(parseJson(text), '', new Set()), true)
+  return { plain: form, normal: form }
+}
+
+function spelledOut(json: Json, namespace: string, defined: Set<string>): Json {
+  if (isList(json)) return json.map((branch) => spelledOut(branch, namespace, defined))
+  if (typeof json === 'string') {
+    const full = fullName(json, namespace)
+    const isBare = defined.has(json) && !defined.has(full)
+    return isBare || primitives.some((each) => each === json) ? json : full
+  }
+  if (!isObject(json)) return json
+  const type = json.get('type') ?? null
+  if (json.size === 1) return spelledOut(type, namespace, defined)
+  if (namedTypes.includes(type)) return named(json, namespace, defined)
+  const key = type === 'array' ? 'items' : type === 'map' ? 'values' : 'type'
+  return new Map(json).set(key, spelledOut(json.get(key) ?? null, namespace, defined))
+}
+
+function named(json: JsonObject, outer: string, defined: Set<string>): Json {
+  const [given, own] = [json.get('name'), json.get('namespace')]
+  if (typeof given !== 'string') return json
+  const name = fullName(given, typeof own === 'string' ? own : outer)
+  const namespace = namespaceOf(name)
+  defined.add(name)
+  const form = withAliases(json, namespace).set('name', name)
+  form.delete('namespace')
+  if (!json.has('fields')) return form
+  const fields = itemsOf(json.get('fields')).map((field) => {
+    if (!isObject(field)) return field
+    const type = spelledOut(field.get('type') ?? null, namespace, defined)
+    const plain = withAliases(field, '').set('type', type)
+    if (plain.get('order') === 'ascending') plain.delete('order')
+    return plain
+  })
+  return form.set('fields', fields)
+}
+
+function withAliases(json: JsonObject, namespace: string): Map<string, Json> {
+  const form = new Map(json)
+  const aliases = textsOf(json.get('aliases')).map((alias) => fullName(alias, namespace))
+  if (aliases.length > 0) form.set('aliases', aliases.sort())
+  else form.delete('aliases')
+  return form
+}

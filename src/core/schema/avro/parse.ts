@@ -1,0 +1,227 @@
+/** Parses an Avro schema, and refuses what the specification does. Source: Avro 1.12, "Schema Declaration" and "Names". */
+import { type Effort, quoted, SchemaError } from '../bounds.ts'
+import { type SchemaSource } from '../format.ts'
+import {
+  isList,
+  isObject,
+  type Json,
+  JsonNumber,
+  type JsonObject,
+  parseJson,
+  shownJson,
+  textsOf,
+} from '../json-value.ts'
+import {
+  type AvroField,
+  type AvroRecord,
+  type AvroType,
+  branchName,
+  fullName,
+  namespaceOf,
+  primitives,
+  shortName,
+  shownType,
+} from './types.ts'
+
+/** Where the parser is. */
+interface Place {
+  readonly namespace: string
+  /** The field, for messages. */
+  readonly path: string
+}
+
+const identifier = /^[\p{L}_][\p{L}\p{N}_]*$/u
+
+/** Throws `SchemaError`. Names and defaults are checked only in a new schema. */
+export function parseAvro(
+  { text, imports }: SchemaSource,
+  { effort, isNew }: { readonly effort: Effort; readonly isNew: boolean },
+): AvroType {
+  const known = new Map<string, AvroType>()
+  for (const each of imports) new AvroParser(known, false).whole(each.text)
+  const parser = new AvroParser(known, isNew)
+  const schema = parser.whole(text)
+  if (isNew) for (const record of parser.records) checkDefaults(record, effort)
+  return schema
+}
+
+class AvroParser {
+  readonly records: AvroRecord[] = []
+  readonly #known: Map<string, AvroType>
+  readonly #defined = new Set<string>()
+  /** The records whose fields are being parsed. */
+  readonly #open = new Set<string>()
+  readonly #isStrict: boolean
+
+  constructor(known: Map<string, AvroType>, isStrict: boolean) {
+    this.#known = known
+    this.#isStrict = isStrict
+  }
+
+  whole(text: string): AvroType {
+    return this.#type(parseJson(text), { namespace: '', path: 'the schema' })
+  }
+
+  #type(json: Json | undefined, place: Place): AvroType {
+    if (typeof json === 'string') return this.#byName(json, place)
+    if (isList(json)) return this.#union(json, place)
+    const type = isObject(json) ? json.get('type') : undefined
+    if (!isObject(json) || typeof type !== 'string')
+      throw wrong(place, `has no type such as "string" or {"type":"record",…}: ${shownJson(json)}`)
+    if (type === 'array') return { type, of: this.#type(json.get('items'), place) }
+    if (type === 'map') return { type, of: this.#type(json.get('values'), place) }
+    if (type === 'record' || type === 'error') return this.#record(json, place)
+    if (type === 'enum') return this.#enum(json, place)
+    if (type !== 'fixed') return this.#byName(type, place)
+    const size = json.get('size')
+    if (!(size instanceof JsonNumber) || !/^\d{1,9}$/.test(size.text))
+      throw wrong(place, 'is fixed, and has no size in bytes')
+    return this.#define({ type, ...this.#names(json, place), size: Number(size.text) }, place)
+  }
+
+  #byName(name: string, place: Place): AvroType {
+    const type = primitives.find((each) => each === name)
+    if (type !== undefined) return { type }
+    // A name without a namespace is found from within one too; since Avro 1.12 only once its record is whole.
+    const bare = this.#isStrict && this.#open.has(name) ? undefined : this.#known.get(name)
+    const found = this.#known.get(fullName(name, place.namespace)) ?? bare
+    if (found !== undefined) return found
+    const hint = 'define it before it is used, or name its subject in the references'
+    throw wrong(place, `has the unknown type ${quoted(name)}: ${hint}`)
+  }
+
+  #union(items: readonly Json[], place: Place): AvroType {
+    const branches = items.map((item) => this.#type(item, place))
+    if (branches.some(({ type }) => type === 'union'))
+      throw wrong(place, 'has a union directly within a union')
+    refuseTwice(branches.map(branchName), place, 'branch')
+    return { type: 'union', branches }
+  }
+
+  #enum(json: JsonObject, place: Place): AvroType {
+    const given = json.get('symbols')
+    const symbols = textsOf(given)
+    if (!isList(given) || given.length !== symbols.length)
+      throw wrong(place, 'is an enum, and its symbols are no list of texts')
+    for (const symbol of symbols) this.#checkName(symbol, place)
+    refuseTwice(symbols, place, 'symbol')
+    const fallback = json.get('default')
+    const known = symbols.find((symbol) => symbol === fallback)
+    if (this.#isStrict && typeof fallback === 'string' && known === undefined)
+      throw wrong(place, `has the default ${quoted(fallback)}, which is none of its symbols`)
+    const names = this.#names(json, place)
+    return this.#define({ type: 'enum', ...names, symbols, default: known }, place)
+  }
+
+  #record(json: JsonObject, place: Place): AvroType {
+    const record: AvroRecord = { type: 'record', ...this.#names(json, place), fields: [] }
+    this.#define(record, place)
+    this.records.push(record)
+    const within = { namespace: namespaceOf(record.name), path: shortName(record.name) }
+    const fields = json.get('fields')
+    if (!isList(fields)) throw wrong(within, 'is a record, and has no list of fields')
+    this.#open.add(record.name)
+    for (const field of fields) record.fields.push(this.#field(field, within))
+    this.#open.delete(record.name)
+    const names = record.fields.map(({ name }) => name)
+    refuseTwice(names, within, 'field')
+    return record
+  }
+
+  #field(json: Json, within: Place): AvroField {
+    const name = isObject(json) ? json.get('name') : undefined
+    if (!isObject(json) || typeof name !== 'string')
+      throw wrong(within, `has a field without a name: ${shownJson(json)}`)
+    this.#checkName(name, within)
+    const schema = this.#type(json.get('type'), { ...within, path: `${within.path}.${name}` })
+    return { name, schema, aliases: textsOf(json.get('aliases')), default: json.get('default') }
+  }
+
+  #names(json: JsonObject, place: Place): { name: string; aliases: readonly string[] } {
+    const given = json.get('name')
+    if (typeof given !== 'string') throw wrong(place, 'has a record, enum or fixed without a name')
+    const namespace = json.get('namespace')
+    const name = fullName(given, typeof namespace === 'string' ? namespace : place.namespace)
+    for (const part of name.split('.')) this.#checkName(part, place)
+    if (primitives.some((each) => each === name))
+      throw wrong(place, `calls a type of its own ${quoted(name)}`)
+    const aliases = textsOf(json.get('aliases')).map((alias) => fullName(alias, namespaceOf(name)))
+    return { name, aliases }
+  }
+
+  #define(schema: Extract<AvroType, { name: string }>, place: Place): AvroType {
+    if (this.#defined.has(schema.name))
+      throw wrong(place, `defines ${schema.name} again: the second time, write just its name`)
+    this.#defined.add(schema.name)
+    this.#known.set(schema.name, schema)
+    return schema
+  }
+
+  #checkName(name: string, place: Place): void {
+    if (!this.#isStrict || identifier.test(name)) return
+    throw wrong(place, `has the name ${quoted(name)}: names have letters, digits and underlines`)
+  }
+}
+
+function checkDefaults(record: AvroRecord, effort: Effort): void {
+  for (const { name, schema, default: value } of record.fields) {
+    if (value === undefined || isDefaultOf(schema, value, effort)) continue
+    const path = `${shortName(record.name)}.${name}`
+    throw wrong({ path }, `is ${shownType(schema)}, and its default is ${shownJson(value)}`)
+  }
+}
+
+/** Whether a value can be the default of a type. That of a union may fit any branch, as since Avro 1.12. */
+function isDefaultOf(schema: AvroType, value: Json | undefined, effort: Effort): boolean {
+  const fits = (inner: AvroType, item: Json | undefined): boolean =>
+    effort.descend(() => isDefaultOf(inner, item, effort))
+  switch (schema.type) {
+    case 'null':
+      return value === null
+    case 'boolean':
+      return typeof value === 'boolean'
+    case 'int':
+    case 'long':
+      return isWholeOf(schema.type, value)
+    case 'float':
+    case 'double':
+      return value instanceof JsonNumber || (typeof value === 'string' && notFinite.test(value))
+    case 'array':
+      return isList(value) && value.every((item) => fits(schema.of, item))
+    case 'map':
+      return isObject(value) && [...value.values()].every((item) => fits(schema.of, item))
+    case 'union':
+      return schema.branches.some((branch) => fits(branch, value))
+    case 'record':
+      return (
+        isObject(value) &&
+        schema.fields.every((field) =>
+          fits(field.schema, value.has(field.name) ? value.get(field.name) : field.default),
+        )
+      )
+    default:
+      return typeof value === 'string'
+  }
+}
+
+/** The texts that stand for numbers which JSON has not. */
+export const notFinite = /^(NaN|-?Infinity)$/
+
+/** Whether a value is a whole number of 32 or 64 bits. */
+export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value is JsonNumber {
+  if (!(value instanceof JsonNumber) || !value.isWhole() || value.text.length > 20) return false
+  const whole = BigInt(value.text)
+  return BigInt.asIntN(type === 'int' ? 32 : 64, whole) === whole
+}
+
+function refuseTwice(names: readonly string[], place: Place, what: string): void {
+  const seen = new Set<string>()
+  for (const name of names) {
+    if (seen.has(name)) throw wrong(place, `has the ${what} ${quoted(name)} twice`)
+    seen.add(name)
+  }
+}
+
+function wrong({ path }: Pick<Place, 'path'>, what: string): SchemaError {
+  return new SchemaError(`${path} ${what}`)
+}

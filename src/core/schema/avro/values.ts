@@ -1,0 +1,241 @@
+/**
+ * Turns Avro's bytes into JSON and back, for people: the command line and the console. Any record may come here, inside a
+ * broker too, so nothing is compiled from a schema, and no count in a record is believed.
+ *
+ * A long keeps all its digits. Bytes are a text of the characters 0 to 255, as in Avro's own JSON. A union is its bare value
+ * where that leads back to the same branch, else `{"BRANCH": value}`; both are taken.
+ */
+import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import { Effort, quoted, SchemaError } from '../bounds.ts'
+import { isList, isObject, type Json, JsonNumber, shownJson } from '../json-value.ts'
+import { isWholeOf, notFinite } from './parse.ts'
+import { type AvroRecord, type AvroType, branchName, shownType } from './types.ts'
+
+/** Throws `SchemaError` or `MalformedBytesError`. */
+export function avroToJson(schema: AvroType, bytes: Uint8Array): Json {
+  const reader = new ByteReader(bytes)
+  const json = read(schema, reader, new Effort())
+  if (reader.remaining > 0) throw new MalformedBytesError('bytes are left after the value')
+  return json
+}
+
+/** Throws `SchemaError`, which names the field. */
+export function avroFromJson(schema: AvroType, json: Json): Uint8Array {
+  const effort = new Effort()
+  const misfit = misfitOf(schema, json, effort)
+  if (misfit !== undefined) throw new SchemaError(`value${misfit}`)
+  const writer = new ByteWriter()
+  write(schema, json, { writer, effort })
+  return writer.finish()
+}
+
+function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
+  const inner = (type: AvroType): Json => effort.descend(() => read(type, reader, effort))
+  switch (schema.type) {
+    case 'null':
+      return null
+    case 'boolean':
+      return reader.uint8() !== 0
+    case 'int':
+    case 'long':
+      return new JsonNumber(String(readLong(reader)))
+    case 'float':
+    case 'double':
+      return readReal(reader.bytes(schema.type === 'float' ? 4 : 8))
+    case 'string':
+      return textOf(reader.bytes(reader.varint()))
+    case 'bytes':
+    case 'fixed': {
+      const bytes = reader.bytes(schema.type === 'fixed' ? schema.size : reader.varint())
+      return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')
+    }
+    case 'enum':
+      return chosen(schema.symbols, reader)
+    case 'array':
+      return readBlocks(reader, () => inner(schema.of))
+    case 'map':
+      return new Map(
+        readBlocks(
+          reader,
+          () => [textOf(reader.bytes(reader.varint())), inner(schema.of)] as const,
+        ),
+      )
+    case 'record':
+      return new Map(schema.fields.map((field) => [field.name, inner(field.schema)]))
+    case 'union': {
+      const branch = chosen(schema.branches, reader)
+      const value = inner(branch)
+      const isPlain = branchFor(schema.branches, value, effort)?.branch === branch
+      return isPlain && !isWrapped(schema.branches, value)
+        ? value
+        : new Map([[branchName(branch), value]])
+    }
+  }
+}
+
+function chosen<T>(items: readonly T[], reader: ByteReader): T {
+  const item = items[reader.varint()]
+  if (item === undefined) throw new MalformedBytesError('a symbol or branch that the schema lacks')
+  return item
+}
+
+function readBlocks<T>(reader: ByteReader, item: () => T): T[] {
+  const items: T[] = []
+  for (let count = reader.varint(); count !== 0; count = reader.varint()) {
+    if (count < 0) reader.varint() // the bytes of the block
+    for (let left = Math.abs(count); left > 0; left--) items.push(item())
+  }
+  return items
+}
+
+function readLong(reader: ByteReader): bigint {
+  let zigzag = 0n
+  for (let shift = 0n; shift < 70n; shift += 7n) {
+    const byte = reader.uint8()
+    zigzag |= BigInt(byte & 0x7f) << shift
+    if (byte < 0x80) return (zigzag >> 1n) ^ -(zigzag & 1n)
+  }
+  throw new MalformedBytesError('a number of more than ten bytes')
+}
+
+function readReal(bytes: Uint8Array): Json {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const exact = bytes.length === 4 ? view.getFloat32(0, true) : view.getFloat64(0, true)
+  if (!Number.isFinite(exact)) return String(exact)
+  const short = Number(exact.toPrecision(7)) // a float of 0.1 is 0.10000000149011612
+  return new JsonNumber(String(bytes.length === 4 && Math.fround(short) === exact ? short : exact))
+}
+
+/** The path and the reason where a value does not fit; undefined when it does. */
+function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefined {
+  const inner = (step: string, type: AvroType, item: Json): string | undefined => {
+    const misfit = effort.descend(() => misfitOf(type, item, effort))
+    return misfit === undefined ? undefined : `${step}${misfit}`
+  }
+  if (schema.type === 'array' && isList(json))
+    return first(json.entries(), ([index, item]) => inner(`[${index}]`, schema.of, item))
+  if (schema.type === 'map' && isObject(json))
+    return first(json, ([key, item]) => inner(`.${key}`, schema.of, item))
+  if (schema.type === 'record' && isObject(json)) {
+    const names = new Set(schema.fields.map(({ name }) => name))
+    const stranger = [...json.keys()].find((key) => !names.has(key))
+    if (stranger !== undefined)
+      return ` has ${quoted(stranger)}, which is no field of ${schema.name}`
+    return first(valuesOf(schema, json), ([{ name, schema: type }, item]) =>
+      item === undefined ? `.${name} is missing` : inner(`.${name}`, type, item),
+    )
+  }
+  if (schema.type === 'union') {
+    if (branchFor(schema.branches, json, effort) !== undefined) return undefined
+    const [only, second] = schema.branches.filter(({ type }) => type !== 'null')
+    if (only !== undefined && second === undefined) return inner('', only, json)
+  }
+  if (isScalarOf(schema, json)) return undefined
+  const wanted =
+    schema.type === 'enum' ? schema.symbols.slice(0, 8).join(' or ') : shownType(schema)
+  return ` is ${shownJson(json)}, and has to be ${wanted}`
+}
+
+function isScalarOf(schema: AvroType, json: Json): boolean {
+  const isBytes = (text: Json): text is string =>
+    typeof text === 'string' && !/[^\0-\xff]/.test(text)
+  switch (schema.type) {
+    case 'null':
+      return json === null
+    case 'boolean':
+    case 'string':
+      return typeof json === schema.type
+    case 'int':
+    case 'long':
+      return isWholeOf(schema.type, json)
+    case 'float':
+    case 'double':
+      return json instanceof JsonNumber || (typeof json === 'string' && notFinite.test(json))
+    case 'bytes':
+      return isBytes(json)
+    case 'fixed':
+      return isBytes(json) && json.length === schema.size
+    case 'enum':
+      return schema.symbols.some((symbol) => symbol === json)
+    default:
+      return false
+  }
+}
+
+function first<T>(items: Iterable<T>, find: (item: T) => string | undefined): string | undefined {
+  for (const item of items) {
+    const found = find(item)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+/** Each field with its value, or else its default. */
+function valuesOf(
+  { fields }: AvroRecord,
+  json: ReadonlyMap<string, Json>,
+): readonly (readonly [AvroRecord['fields'][number], Json | undefined])[] {
+  return fields.map((field) => [field, json.has(field.name) ? json.get(field.name) : field.default])
+}
+
+function isWrapped(branches: readonly AvroType[], json: Json): boolean {
+  return isObject(json) && json.size === 1 && branches.some((one) => json.has(branchName(one)))
+}
+
+/** The branch that is named, else the first that the value fits. */
+function branchFor(
+  branches: readonly AvroType[],
+  json: Json,
+  effort: Effort,
+): { readonly branch: AvroType; readonly value: Json } | undefined {
+  const named = branches.flatMap((branch) => {
+    const value = isObject(json) && json.size === 1 ? json.get(branchName(branch)) : undefined
+    return value === undefined ? [] : [{ branch, value }]
+  })
+  return [...named, ...branches.map((branch) => ({ branch, value: json }))].find(
+    ({ branch, value }) => effort.descend(() => misfitOf(branch, value, effort)) === undefined,
+  )
+}
+
+/** Writes a value that fits. */
+function write(schema: AvroType, json: Json, to: { writer: ByteWriter; effort: Effort }): void {
+  const { writer, effort } = to
+  if (schema.type === 'union') {
+    const found = branchFor(schema.branches, json, effort)
+    if (found === undefined) return
+    writer.varint(schema.branches.indexOf(found.branch))
+    write(found.branch, found.value, to)
+  } else if (schema.type === 'record' && isObject(json)) {
+    for (const [field, item] of valuesOf(schema, json)) write(field.schema, item ?? null, to)
+  } else if ('of' in schema && (isList(json) || isObject(json))) {
+    const entries = [...json.entries()]
+    if (entries.length > 0) writer.varint(entries.length)
+    for (const [key, item] of entries) {
+      if (typeof key === 'string') writeScalar({ type: 'string' }, key, writer)
+      write(schema.of, item, to)
+    }
+    writer.varint(0)
+  } else writeScalar(schema, json, writer)
+}
+
+function writeScalar(schema: AvroType, json: Json, writer: ByteWriter): void {
+  const text = json instanceof JsonNumber ? json.text : typeof json === 'string' ? json : ''
+  const { type } = schema
+  if (type === 'boolean') writer.uint8(json === true ? 1 : 0)
+  else if (type === 'enum') writer.varint(schema.symbols.indexOf(text))
+  else if (type === 'int' || type === 'long') {
+    const whole = BigInt(text)
+    let zigzag = (whole << 1n) ^ (whole >> 63n)
+    for (; zigzag >= 0x80n; zigzag >>= 7n) writer.uint8(Number(zigzag & 0x7fn) | 0x80)
+    writer.uint8(Number(zigzag))
+  } else if (type === 'float' || type === 'double') {
+    const view = new DataView(new ArrayBuffer(type === 'float' ? 4 : 8))
+    if (type === 'float') view.setFloat32(0, Number(text), true)
+    else view.setFloat64(0, Number(text), true)
+    writer.bytes(new Uint8Array(view.buffer))
+  } else if (type !== 'null') {
+    const bytes = type === 'string' ? utf8(text) : Uint8Array.from(text, (one) => one.charCodeAt(0))
+    if (type !== 'fixed') writer.varint(bytes.length)
+    writer.bytes(bytes)
+  }
+}

@@ -1,0 +1,148 @@
+/**
+ * Reads and prints JSON without loss. `JSON.parse` rounds 9223372036854775807, which is a default of many Avro schemas, moves
+ * keys that look like numbers to the front, and has no bound for depth.
+ */
+import { depthMax, placeIn, quoted, SchemaError } from './bounds.ts'
+
+/** A number as it was written. */
+export class JsonNumber {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+
+  isWhole(): boolean {
+    return /^-?\d+$/.test(this.text)
+  }
+}
+
+export type JsonObject = ReadonlyMap<string, Json>
+export type Json = null | boolean | string | JsonNumber | readonly Json[] | JsonObject
+
+export function isObject(json: Json | undefined): json is JsonObject {
+  return json instanceof Map
+}
+
+export function isList(json: Json | undefined): json is readonly Json[] {
+  return Array.isArray(json)
+}
+
+/** The items of a list; none for anything else. */
+export function itemsOf(json: Json | undefined): readonly Json[] {
+  return isList(json) ? json : []
+}
+
+/** The texts in a list. */
+export function textsOf(json: Json | undefined): readonly string[] {
+  return itemsOf(json).filter((item) => typeof item === 'string')
+}
+
+/** Throws `SchemaError` with line and column. A byte-order mark is passed over; of two equal keys the last counts. */
+export function parseJson(text: string): Json {
+  return new JsonParser(text).whole()
+}
+
+/** Prints without spaces; with `isSorted` the keys of each object come in the order of their characters. */
+export function printJson(json: Json, isSorted = false): string {
+  if (json instanceof JsonNumber) return json.text
+  if (isList(json)) return `[${json.map((item) => printJson(item, isSorted)).join(',')}]`
+  if (!isObject(json)) return JSON.stringify(json)
+  const entries = isSorted ? [...json].sort(([one], [other]) => (one < other ? -1 : 1)) : [...json]
+  const parts = entries.map(([key, item]) => `${JSON.stringify(key)}:${printJson(item, isSorted)}`)
+  return `{${parts.join(',')}}`
+}
+
+/** A value in a message, cut when it is long. */
+export function shownJson(json: Json | undefined): string {
+  const text = json === undefined ? 'nothing' : printJson(json)
+  return text.length > 60 ? `${text.slice(0, 60)}…` : text
+}
+
+const space = /[ \t\r\n\uFEFF]*/y
+const literal = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
+const words = new Map([
+  ['true', true],
+  ['false', false],
+  ['null', null],
+])
+
+class JsonParser {
+  readonly #text: string
+  #at = 0
+
+  constructor(text: string) {
+    this.#text = text
+  }
+
+  whole(): Json {
+    const json = this.#value(0)
+    if (this.#peek() !== undefined) throw this.#expected('the end')
+    return json
+  }
+
+  #value(depth: number): Json {
+    if (depth > depthMax) throw new SchemaError(`it is nested more than ${depthMax} deep`)
+    const first = this.#peek()
+    if (first === '"') return this.#string()
+    if (first === '[') return this.#items(']', () => this.#value(depth + 1))
+    if (first === '{') return new Map(this.#items('}', () => this.#entry(depth + 1)))
+    literal.lastIndex = this.#at
+    const word = literal.exec(this.#text)?.[0]
+    if (word === undefined) throw this.#expected('a value')
+    this.#at += word.length
+    const known = words.get(word)
+    return known === undefined ? new JsonNumber(word) : known
+  }
+
+  #entry(depth: number): readonly [string, Json] {
+    if (this.#peek() !== '"') throw this.#expected('a key in double quotes')
+    const key = this.#string()
+    if (!this.#takes(':')) throw this.#expected('a colon')
+    return [key, this.#value(depth)]
+  }
+
+  #items<T>(end: string, item: () => T): T[] {
+    const items: T[] = []
+    this.#at += 1
+    if (this.#takes(end)) return items
+    do items.push(item())
+    while (this.#takes(','))
+    if (!this.#takes(end)) throw this.#expected(`a comma or ${end}`)
+    return items
+  }
+
+  #string(): string {
+    const text = this.#text
+    let end = this.#at + 1
+    while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1
+    try {
+      const value = String(JSON.parse(text.slice(this.#at, end + 1)))
+      this.#at = end + 1
+      return value
+    } catch {
+      throw this.#expected('a text with its closing quote, and without line breaks')
+    }
+  }
+
+  #takes(character: string): boolean {
+    if (this.#peek() !== character) return false
+    this.#at += 1
+    return true
+  }
+
+  #peek(): string | undefined {
+    space.lastIndex = this.#at
+    space.test(this.#text)
+    this.#at = space.lastIndex
+    return this.#text[this.#at]
+  }
+
+  #expected(what: string): SchemaError {
+    const rest = this.#text.slice(this.#at, this.#at + 20)
+    const found = rest === '' ? 'the text ends' : `there is ${quoted(rest)}`
+    return new SchemaError(
+      `it is not JSON: ${what} should come at ${placeIn(this.#text, this.#at)}, and ${found}`,
+    )
+  }
+}

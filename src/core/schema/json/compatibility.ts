@@ -1,0 +1,194 @@
+/**
+ * Says whether every value that fits a writer's JSON Schema fits the reader's too. That cannot be decided in general, so
+ * this has the rules that Confluent documents for its registry, and says "cannot say" where a change lies beyond them.
+ * Like Confluent it takes `oneOf` for `anyOf`, and `format` for a remark.
+ */
+import { type Effort } from '../bounds.ts'
+import { type Breakage } from '../format.ts'
+import {
+  isList,
+  isObject,
+  itemsOf,
+  type Json,
+  JsonNumber,
+  type JsonObject,
+  printJson,
+  shownJson,
+  textsOf,
+} from '../json-value.ts'
+import { here, PairWalk, unsure, within } from '../pair-walk.ts'
+import { arrays, objects } from './containers.ts'
+import { numbers, strings } from './limits.ts'
+import { isSchema, type JsonDocument, type JsonSchema, typeNames } from './parse.ts'
+
+type Walk = PairWalk<JsonSchema>
+
+/** A reader may have these only as the writer has them. */
+const withoutRules = [
+  ...['if', 'then', 'else', 'contains', 'minContains', 'maxContains', 'propertyNames'],
+  ...['unevaluatedProperties', 'unevaluatedItems', '$dynamicRef', '$recursiveRef'],
+]
+const anything: JsonObject = new Map()
+
+export function jsonBreakages(
+  { reader, writer }: { readonly reader: JsonDocument; readonly writer: JsonDocument },
+  effort: Effort,
+): readonly Breakage[] {
+  const rules = new JsonRules(new Map([...reader.targets, ...writer.targets]))
+  const walk: Walk = new PairWalk((...pair) => rules.compare(...pair), effort)
+  return within('$', walk.compare(reader.root, writer.root))
+}
+
+class JsonRules {
+  readonly #targets: JsonDocument['targets']
+
+  constructor(targets: JsonDocument['targets']) {
+    this.#targets = targets
+  }
+
+  compare(reader: JsonSchema, given: JsonSchema, walk: Walk): readonly Breakage[] {
+    if (reader === true || given === false) return []
+    if (reader === false) return here('is written, and the reader takes nothing there')
+    if (this.#isSame(reader, given, { walk, open: new Map() })) return []
+    const writer = given === true ? anything : given
+    const target = this.#targets.get(writer)
+    // Each part of the writer's schema holds for all its values, so one part that the reader takes is enough.
+    const parts = [...(target === undefined ? [] : [target]), ...schemasAt(writer, 'allOf')]
+    const ofParts = parts.map((part) => walk.compare(reader, part))
+    if (ofParts.some(({ length }) => length === 0)) return []
+    const options = alternativesOf(writer)
+    const ofOptions = options?.flatMap((option) => walk.compare(reader, option))
+    if (ofOptions?.length === 0) return []
+    const direct = this.#demands(reader, writer, walk)
+    if (direct.length === 0 || hasOwnRules(writer)) return direct
+    return ofOptions ?? (ofParts.length === 1 ? ofParts.flat() : direct)
+  }
+
+  /** Holds each part of the reader's schema against the writer's. */
+  #demands(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+    const target = this.#targets.get(reader)
+    const parts = [...(target === undefined ? [] : [target]), ...schemasAt(reader, 'allOf')]
+    const same = { walk, open: new Map() }
+    const changed = withoutRules.filter(
+      (key) => reader.has(key) && !this.#isSame(reader.get(key), writer.get(key), same),
+    )
+    return [
+      ...parts.flatMap((part) => walk.compare(part, writer)),
+      ...anyAlternative(reader, writer, walk),
+      ...negation(reader, writer, walk),
+      ...changed.flatMap((key) => unsure(`has another ${key}, for which there is no rule`)),
+      ...ownRules(reader, writer, walk),
+    ]
+  }
+
+  /** Whether two parts are the same text, also where their `$ref`s lead. */
+  #isSame(
+    one: Json | undefined,
+    other: Json | undefined,
+    how: { readonly walk: Walk; readonly open: Map<Json, Json> },
+  ): boolean {
+    const isSame = (left: Json | undefined, right: Json | undefined): boolean =>
+      how.walk.effort.descend(() => this.#isSame(left, right, how))
+    if (isList(one) && isList(other))
+      return one.length === other.length && one.every((item, at) => isSame(item, other[at]))
+    if (one instanceof JsonNumber && other instanceof JsonNumber) return one.text === other.text
+    if (!isObject(one) || !isObject(other)) return one === other
+    if (how.open.get(one) === other) return true
+    how.open.set(one, other)
+    return (
+      one.size === other.size &&
+      [...one].every(([key, item]) => isSame(item, other.get(key))) &&
+      isSame(this.#targets.get(one), this.#targets.get(other))
+    )
+  }
+}
+
+function schemasAt(schema: JsonObject, key: string): readonly JsonSchema[] {
+  return itemsOf(schema.get(key)).filter(isSchema)
+}
+
+function alternativesOf(schema: JsonObject): readonly JsonSchema[] | undefined {
+  const key = ['oneOf', 'anyOf'].find((each) => schema.has(each))
+  return key === undefined ? undefined : schemasAt(schema, key)
+}
+
+/** Whether a schema says more than where to look. */
+function hasOwnRules(schema: JsonObject): boolean {
+  return ['type', 'properties', 'items', 'enum', 'const'].some((key) => schema.has(key))
+}
+
+/** Each of the writer's alternatives, and each of its types, needs one of the reader's that takes it. */
+function anyAlternative(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+  const types = itemsOf(writer.get('type'))
+  const byType = types.map((type): JsonSchema => new Map(writer).set('type', type))
+  const written = alternativesOf(writer) ?? (types.length > 1 ? byType : [writer])
+  return ['oneOf', 'anyOf'].flatMap((key) => {
+    if (!reader.has(key)) return []
+    return written.flatMap((one) => {
+      const tries = schemasAt(reader, key).map((option) => walk.compare(option, one))
+      if (tries.some(({ length }) => length === 0)) return []
+      const meant = tries.find((found) => found.every(({ path }) => path !== ''))
+      return (
+        meant ??
+        here(`may be written as ${shownJson(one)}, which nothing in the reader’s ${key} takes`)
+      )
+    })
+  })
+}
+
+function negation(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+  const [read, written] = [reader.get('not'), writer.get('not')]
+  if (!isSchema(read)) return []
+  if (!isSchema(written)) return unsure('has a `not` only in the reader')
+  return walk.compare(written, read).length === 0
+    ? []
+    : here('has a `not` that excludes more in the reader')
+}
+
+function ownRules(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+  const [read, written] = [typesOf(reader), typesOf(writer)]
+  const isRead = (type: string): boolean =>
+    read.includes(type) || (type === 'integer' && read.includes('number'))
+  const lost = written.filter((type) => !isRead(type))
+  const shown = lost.length > 3 ? 'anything' : lost.join(' or ')
+  if (lost.length > 0) return here(`is written as ${shown} and read as ${read.join(' or ')}`)
+  const pair = { reader, writer }
+  return [
+    ...choices(reader, writer),
+    ...(written.includes('string') ? strings(pair) : []),
+    ...(written.includes('number') || written.includes('integer') ? numbers(pair) : []),
+    ...(written.includes('object') ? objects(pair, walk) : []),
+    ...(written.includes('array') ? arrays(pair, walk) : []),
+  ]
+}
+
+/** The kinds of values that a schema may take. */
+function typesOf(schema: JsonObject): readonly string[] {
+  const type = schema.get('type')
+  if (type !== undefined) return typeof type === 'string' ? [type] : textsOf(type)
+  const values = choicesOf(schema)
+  return values === undefined ? typeNames : [...new Set(values.map(typeOfValue))]
+}
+
+function typeOfValue(value: Json): string {
+  if (value instanceof JsonNumber) return value.isWhole() ? 'integer' : 'number'
+  if (value === null) return 'null'
+  return isList(value) ? 'array' : typeof value
+}
+
+function choicesOf(schema: JsonObject): readonly Json[] | undefined {
+  const only = schema.get('const')
+  if (only !== undefined) return [only]
+  return schema.has('enum') ? itemsOf(schema.get('enum')) : undefined
+}
+
+function choices(reader: JsonObject, writer: JsonObject): readonly Breakage[] {
+  const [read, written] = [choicesOf(reader), choicesOf(writer)]
+  if (read === undefined) return []
+  if (written === undefined) return here(`is read only as ${shownJson(read)}, and written freely`)
+  const known = new Set(read.map((value) => printJson(value, true)))
+  const lost = written.filter((value) => !known.has(printJson(value, true)))
+  return lost.length === 0
+    ? []
+    : here(`may be written as ${shownJson(lost)}, which the reader lacks`)
+}

@@ -1,0 +1,138 @@
+/**
+ * The rules of JSON Schema for objects and arrays. Each property and item has a schema on both sides, whether it is named or
+ * not: so a property that is added to an open object breaks, since the writer may have put anything there.
+ */
+import { type Breakage } from '../format.ts'
+import { isList, isObject, type Json, type JsonObject, textsOf } from '../json-value.ts'
+import { here, type PairWalk, unsure, within } from '../pair-walk.ts'
+import { counts, tighter } from './limits.ts'
+import { isSchema, type JsonSchema } from './parse.ts'
+
+type Pair = Readonly<Record<'reader' | 'writer', JsonObject>>
+type Walk = PairWalk<JsonSchema>
+
+const nothing: JsonObject = new Map()
+
+export function objects(pair: Pair, walk: Walk): readonly Breakage[] {
+  const { reader, writer } = pair
+  const names = new Set([
+    ...mapAt(reader, 'properties').keys(),
+    ...mapAt(writer, 'properties').keys(),
+  ])
+  return [
+    ...[...names].flatMap((name) => within(`.${name}`, property(pair, name, walk))),
+    ...required(pair),
+    ...otherProperties(pair, walk),
+    ...counts(pair, 'Properties'),
+    ...dependencies(pair, walk),
+  ]
+}
+
+function property({ reader, writer }: Pair, name: string, walk: Walk): readonly Breakage[] {
+  const [read, written] = [schemasOf(reader, name, walk), schemasOf(writer, name, walk)]
+  const found = read.flatMap((one) => {
+    const tries = written.map((other) => walk.compare(one, other))
+    return tries.some(({ length }) => length === 0) ? [] : (tries[0] ?? [])
+  })
+  if (found.length === 0) return found
+  if (!mapAt(writer, 'properties').has(name) && written.includes(true))
+    return here(
+      'is known only to the reader, and the writer’s object is open: it may hold anything there. With additionalProperties false from the first version on, properties can be added',
+    )
+  return read.includes(false) ? here('is written, and the reader’s object is closed to it') : found
+}
+
+/** The schemas that a property of this name has to fit. */
+function schemasOf(schema: JsonObject, name: string, walk: Walk): readonly JsonSchema[] {
+  const patterns = [...mapAt(schema, 'patternProperties')]
+  walk.effort.spend(patterns.length)
+  const matching = patterns.filter(([pattern]) => matches(pattern, name)).map(([, one]) => one)
+  const own = [mapAt(schema, 'properties').get(name), ...matching].filter(isSchema)
+  return own.length > 0 ? own : [schemaOr(schema.get('additionalProperties'))]
+}
+
+/** A pattern that takes long is ended with the thread in which this runs. */
+function matches(pattern: string, name: string): boolean {
+  try {
+    return new RegExp(pattern).test(name)
+  } catch {
+    return false
+  }
+}
+
+function required({ reader, writer }: Pair): readonly Breakage[] {
+  const written = new Set(textsOf(writer.get('required')))
+  return textsOf(reader.get('required')).flatMap((name) => {
+    const schema = mapAt(reader, 'properties').get(name)
+    if (written.has(name) || (isObject(schema) && schema.has('default'))) return []
+    return within(
+      `.${name}`,
+      here('is required by the reader, not by the writer, and has no default'),
+    )
+  })
+}
+
+/** The properties that neither side names. */
+function otherProperties({ reader, writer }: Pair, walk: Walk): readonly Breakage[] {
+  const [read, written] = [mapAt(reader, 'patternProperties'), mapAt(writer, 'patternProperties')]
+  const readRest = schemaOr(reader.get('additionalProperties'))
+  const writtenRest = schemaOr(writer.get('additionalProperties'))
+  const patterns = [...new Set([...read.keys(), ...written.keys()])].flatMap((pattern) => {
+    const found = walk.compare(
+      schemaOr(read.get(pattern), readRest),
+      schemaOr(written.get(pattern), writtenRest),
+    )
+    const isReplaced = !read.has(pattern) && [...read.keys()].some((one) => !written.has(one))
+    const why = 'has another pattern in the reader, which may or may not take the same names'
+    return within(`./${pattern}/`, isReplaced && found.length > 0 ? unsure(why) : found)
+  })
+  if (readRest === false && writtenRest !== false)
+    return [...patterns, ...here('is written with additionalProperties and read without')]
+  return [...patterns, ...within('.*', walk.compare(readRest, writtenRest))]
+}
+
+function dependencies({ reader, writer }: Pair, walk: Walk): readonly Breakage[] {
+  const keys = ['dependencies', 'dependentRequired', 'dependentSchemas']
+  const entriesOf = (schema: JsonObject): readonly (readonly [string, Json])[] =>
+    keys.flatMap((key) => [...mapAt(schema, key)])
+  const written = new Map(entriesOf(writer))
+  return entriesOf(reader).flatMap(([name, needed]) => {
+    if (isSchema(needed)) return walk.compare(needed, schemaOr(written.get(name)))
+    const given = new Set(textsOf(written.get(name)))
+    const missing = textsOf(needed).filter((other) => !given.has(other))
+    if (missing.length === 0) return []
+    return within(`.${name}`, here(`needs ${missing.join(', ')} beside it only in the reader`))
+  })
+}
+
+export function arrays(pair: Pair, walk: Walk): readonly Breakage[] {
+  const [read, written] = [itemSchemas(pair.reader), itemSchemas(pair.writer)]
+  const length = Math.max(read.first.length, written.first.length)
+  const first = Array.from({ length }, (_, index) => {
+    const reader = schemaOr(read.first[index], read.rest)
+    return within(`[${index}]`, walk.compare(reader, schemaOr(written.first[index], written.rest)))
+  })
+  const isUnique = (schema: JsonObject): boolean => schema.get('uniqueItems') === true
+  return [
+    ...first.flat(),
+    ...within('[]', walk.compare(read.rest, written.rest)),
+    ...counts(pair, 'Items'),
+    ...(isUnique(pair.reader) && !isUnique(pair.writer) ? tighter(pair, 'uniqueItems') : []),
+  ]
+}
+
+/** A tuple is `items` with `additionalItems` up to draft 2019-09, and `prefixItems` with `items` since. */
+function itemSchemas(schema: JsonObject): { first: readonly Json[]; rest: JsonSchema } {
+  const [items, prefix] = [schema.get('items'), schema.get('prefixItems')]
+  if (isList(items)) return { first: items, rest: schemaOr(schema.get('additionalItems')) }
+  return { first: isList(prefix) ? prefix : [], rest: schemaOr(items) }
+}
+
+function mapAt(schema: JsonObject, key: string): JsonObject {
+  const value = schema.get(key)
+  return isObject(value) ? value : nothing
+}
+
+function schemaOr(json: Json | undefined, fallback: JsonSchema = true): JsonSchema {
+  return isSchema(json) ? json : fallback
+}

@@ -1,0 +1,61 @@
+/** The keywords of JSON Schema that bound one kind of value and hold no schemas: a reader may only relax them. */
+import { type Breakage } from '../format.ts'
+import { JsonNumber, type JsonObject, shownJson } from '../json-value.ts'
+import { here } from '../pair-walk.ts'
+
+type Pair = Readonly<Record<'reader' | 'writer', JsonObject>>
+
+/** For `minLength` and `maxLength`, `of` is `Length`. */
+export function counts({ reader, writer }: Pair, of: string): readonly Breakage[] {
+  const [min, max] = [`min${of}`, `max${of}`]
+  const isHigher = (numberAt(reader, min) ?? 0) > (numberAt(writer, min) ?? 0)
+  const isLower = (numberAt(reader, max) ?? Infinity) < (numberAt(writer, max) ?? Infinity)
+  const keys = [...(isHigher ? [min] : []), ...(isLower ? [max] : [])]
+  return keys.flatMap((key) => tighter({ reader, writer }, key))
+}
+
+export function strings(pair: Pair): readonly Breakage[] {
+  const pattern = pair.reader.get('pattern')
+  const isSame = pattern === undefined || pattern === pair.writer.get('pattern')
+  return [...counts(pair, 'Length'), ...(isSame ? [] : tighter(pair, 'pattern'))]
+}
+
+export function numbers(pair: Pair): readonly Breakage[] {
+  const { reader, writer } = pair
+  const bounds = [1, -1].flatMap((sign) => {
+    const [read, written] = [boundOf(reader, sign), boundOf(writer, sign)]
+    const isWider = read.value > written.value
+    const isSame = read.value === written.value && (written.isOpen || !read.isOpen)
+    return isWider || isSame ? [] : tighter(pair, read.key)
+  })
+  const step = numberAt(reader, 'multipleOf')
+  const ratio = (numberAt(writer, 'multipleOf') ?? NaN) / (step ?? 1)
+  const isDivisor =
+    step === undefined || (ratio > 0.5 && Math.abs(ratio - Math.round(ratio)) < 1e-9)
+  return [...bounds, ...(isDivisor ? [] : tighter(pair, 'multipleOf'))]
+}
+
+/** The upper bound for the sign 1; for -1 the lower one, negated. Draft 4 has `exclusiveMaximum: true` beside `maximum`. */
+function boundOf(
+  schema: JsonObject,
+  sign: number,
+): { key: string; value: number; isOpen: boolean } {
+  const [closed, open] =
+    sign > 0 ? ['maximum', 'exclusiveMaximum'] : ['minimum', 'exclusiveMinimum']
+  const valueAt = (key: string): number => sign * (numberAt(schema, key) ?? sign * Infinity)
+  if (valueAt(open) <= valueAt(closed) && Number.isFinite(valueAt(open)))
+    return { key: open, value: valueAt(open), isOpen: true }
+  const isOpen = schema.get(open) === true
+  return { key: isOpen ? open : closed, value: valueAt(closed), isOpen }
+}
+
+/** The reason for a keyword that takes less in the reader's schema. */
+export function tighter({ reader, writer }: Pair, key: string): readonly Breakage[] {
+  const written = writer.has(key) ? `with ${shownJson(writer.get(key))}` : 'without'
+  return here(`is read with ${key} ${shownJson(reader.get(key))} and written ${written}`)
+}
+
+function numberAt(schema: JsonObject, key: string): number | undefined {
+  const value = schema.get(key)
+  return value instanceof JsonNumber ? Number(value.text) : undefined
+}

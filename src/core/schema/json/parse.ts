@@ -1,0 +1,180 @@
+/**
+ * Parses a JSON Schema, of draft 4 to 2020-12, as far as the check of compatibility needs it. A `$ref` leads to a place in
+ * the same text, or in a schema that the references name; nothing is ever fetched from its address.
+ */
+import { quoted, SchemaError } from '../bounds.ts'
+import { type SchemaForms, type SchemaSource } from '../format.ts'
+import {
+  isList,
+  isObject,
+  itemsOf,
+  type Json,
+  JsonNumber,
+  type JsonObject,
+  parseJson,
+  printJson,
+  shownJson,
+} from '../json-value.ts'
+
+/** `true` takes every value, `false` none. */
+export type JsonSchema = JsonObject | boolean
+
+export interface JsonDocument {
+  readonly root: JsonSchema
+  /** Where each schema with a `$ref` leads. */
+  readonly targets: ReadonlyMap<JsonObject, JsonSchema>
+}
+
+/** The kinds of values, by the names that `type` has for them. */
+export const typeNames = ['null', 'boolean', 'integer', 'number', 'string', 'array', 'object']
+
+const oneSchema = [
+  ...['additionalProperties', 'additionalItems', 'items', 'not', 'contains', 'propertyNames'],
+  ...['if', 'then', 'else', 'unevaluatedProperties', 'unevaluatedItems'],
+]
+const schemaLists = ['allOf', 'anyOf', 'oneOf', 'prefixItems']
+const schemaMaps = ['properties', 'patternProperties', 'definitions', '$defs', 'dependentSchemas']
+const numbers = [
+  ...['minimum', 'maximum', 'multipleOf', 'minLength', 'maxLength'],
+  ...['minItems', 'maxItems', 'minProperties', 'maxProperties'],
+]
+
+/** The order of keys counts only without `normalize`, as in Confluent's registry. */
+export function jsonForms(text: string): SchemaForms {
+  const json = parseJson(text)
+  return { plain: printJson(json), normal: printJson(json, true) }
+}
+
+/** One text, with the schemas in it that have a name or a `$ref`. */
+interface Text {
+  readonly name: string
+  readonly root: JsonSchema
+  readonly named: Map<string, JsonSchema>
+  readonly referring: Set<JsonObject>
+  readonly seen: Set<JsonObject>
+}
+
+/** Throws `SchemaError`. */
+export function parseJsonSchema(
+  { text, imports }: SchemaSource,
+  { isNew }: { readonly isNew: boolean },
+): JsonDocument {
+  const main = textOf('', text, isNew)
+  const texts = [main, ...imports.map((each) => textOf(each.name, each.text, false))]
+  const targets = new Map<JsonObject, JsonSchema>()
+  for (const from of texts)
+    for (const schema of from.referring) {
+      const ref = schema.get('$ref')
+      if (typeof ref === 'string') targets.set(schema, targetOf(ref, from, texts))
+    }
+  return { root: main.root, targets }
+}
+
+function textOf(name: string, source: string, isStrict: boolean): Text {
+  const root = schemaAt(parseJson(source), '#')
+  const text: Text = { name, root, named: new Map(), referring: new Set(), seen: new Set() }
+  const visit = (schema: JsonSchema, path: string): void => {
+    if (typeof schema === 'boolean') return
+    if (isStrict) checkKeywords(schema, path)
+    if (schema.has('$ref')) text.referring.add(schema)
+    const [id, anchor] = [schema.get('$id') ?? schema.get('id'), schema.get('$anchor')]
+    if (typeof id === 'string') text.named.set(id.replace(/#$/, ''), schema)
+    if (typeof anchor === 'string') text.named.set(`#${anchor}`, schema)
+    for (const [step, part] of partsOf(schema))
+      if (isStrict || isSchema(part)) visit(schemaAt(part, `${path}/${step}`), `${path}/${step}`)
+  }
+  visit(root, '#')
+  return text
+}
+
+/** The schemas directly within one, each with the step that leads to it. */
+function partsOf(schema: JsonObject): readonly (readonly [string, Json])[] {
+  return [...schema].flatMap(([key, value]): (readonly [string, Json])[] => {
+    if (isList(value) && (key === 'items' || schemaLists.includes(key)))
+      return value.map((item, index) => [`${key}/${index}`, item])
+    if (isObject(value) && (key === 'dependencies' || schemaMaps.includes(key)))
+      return [...value].flatMap(([name, item]) =>
+        key === 'dependencies' && isList(item) ? [] : [[`${key}/${name}`, item] as const],
+      )
+    return oneSchema.includes(key) ? [[key, value]] : []
+  })
+}
+
+export function isSchema(json: Json | undefined): json is JsonSchema {
+  return typeof json === 'boolean' || isObject(json)
+}
+
+function schemaAt(json: Json | undefined, path: string): JsonSchema {
+  if (isSchema(json)) return json
+  throw new SchemaError(`${path} is ${shownJson(json)}, and a schema is an object, true or false`)
+}
+
+function checkKeywords(schema: JsonObject, path: string): void {
+  for (const [key, value] of schema) {
+    const wanted = wantedOf(key, value)
+    if (wanted !== undefined)
+      throw new SchemaError(`${path}/${key} is ${shownJson(value)}, and has to be ${wanted}`)
+  }
+}
+
+/** What a keyword takes, if its value is something else. */
+function wantedOf(key: string, value: Json): string | undefined {
+  if (key === 'type') {
+    const isKnown = (name: Json): boolean => typeNames.some((each) => each === name)
+    return (isList(value) ? value : [value]).every(isKnown) ? undefined : typeNames.join(', ')
+  }
+  if (numbers.includes(key)) return value instanceof JsonNumber ? undefined : 'a number'
+  if (schemaMaps.includes(key)) return isObject(value) ? undefined : 'an object'
+  if (key === 'pattern' || key === '$ref') return typeof value === 'string' ? undefined : 'a text'
+  if (key === 'required' || key === 'enum' || schemaLists.includes(key))
+    return isList(value) ? undefined : 'a list'
+  return undefined
+}
+
+function targetOf(ref: string, from: Text, texts: readonly Text[]): JsonSchema {
+  const [address = '', fragment = ''] = ref.split('#')
+  const isIt = ({ name, named }: Text): boolean =>
+    name === address || named.has(address) || (name !== '' && lastPart(name) === lastPart(address))
+  const text =
+    address === '' ? from : (texts.find(({ name }) => name === address) ?? texts.find(isIt))
+  if (text === undefined) {
+    const hint =
+      'nothing is fetched from an address: register that schema, and name it in the references'
+    throw new SchemaError(`$ref ${quoted(ref)} leads to another schema, and ${hint}`)
+  }
+  const start = text.named.get(address) ?? text.root
+  const isPointer = fragment === '' || fragment.startsWith('/')
+  const target = isPointer ? follow(start, fragment) : text.named.get(`#${fragment}`)
+  if (!isSchema(target)) throw new SchemaError(`$ref ${quoted(ref)} leads to no schema`)
+  // A pointer may lead below a key that is no keyword, where nobody has looked for further ones.
+  const visit = (json: Json): void => {
+    if (!isObject(json) || text.seen.has(json)) return
+    text.seen.add(json)
+    if (json.has('$ref')) text.referring.add(json)
+    for (const [, part] of partsOf(json)) visit(part)
+  }
+  visit(target)
+  return target
+}
+
+function lastPart(address: string): string {
+  return address.slice(address.lastIndexOf('/') + 1)
+}
+
+/** Source: RFC 6901. */
+function follow(start: Json, pointer: string): Json | undefined {
+  let at: Json | undefined = start
+  for (const part of pointer.split('/').slice(1)) {
+    const key = unescaped(part).replaceAll('~1', '/').replaceAll('~0', '~')
+    at = isObject(at) ? at.get(key) : itemsOf(at)[Number(key)]
+  }
+  return at
+}
+
+function unescaped(part: string): string {
+  try {
+    return decodeURIComponent(part)
+  } catch {
+    return part
+  }
+}

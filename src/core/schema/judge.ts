@@ -1,0 +1,131 @@
+/**
+ * All work of the registry that takes texts apart, as one function from plain data to plain data. A node runs it in a thread
+ * of its own (`engine/ports/schema-judge.ts`), so that no schema holds up records.
+ */
+import { toBase64 } from '../../base/base64.ts'
+import { unreachable } from '../../base/assert.ts'
+import { type Outcome, refuse } from '../api/error-code.ts'
+import { type SchemaType } from '../api/schemas.ts'
+import { avroBreakages } from './avro/compatibility.ts'
+import { avroForms } from './avro/forms.ts'
+import { parseAvro } from './avro/parse.ts'
+import { Effort, SchemaError } from './bounds.ts'
+import { type Breakage, type Format } from './format.ts'
+import { jsonBreakages } from './json/compatibility.ts'
+import { jsonForms, parseJsonSchema } from './json/parse.ts'
+import { parseJson, printJson } from './json-value.ts'
+import { protoBreakages } from './protobuf/compatibility.ts'
+import { linkProto } from './protobuf/link.ts'
+import { protoForms } from './protobuf/print.ts'
+import { protoText } from './protobuf/read-descriptor.ts'
+import { descriptorOf } from './protobuf/write-descriptor.ts'
+import { type Earlier, type Question, type TypedSource, type Verdict } from './question.ts'
+
+/** Reasons that one answer names. */
+const problemCountMax = 20
+
+/** Throws only for a defect: a text that is no schema is refused with INVALID_SCHEMA. */
+export function judge(question: Question): Outcome<Verdict> {
+  try {
+    return { ok: true, value: { forms: [], texts: [], problems: [], ...answer(question) } }
+  } catch (cause) {
+    if (!(cause instanceof SchemaError)) throw cause
+    const of = 'schema' in question ? ` as ${question.schema.type}` : ''
+    return refuse('INVALID_SCHEMA', `The schema is refused${of}: ${cause.message}.`)
+  }
+}
+
+function answer(question: Question): Partial<Verdict> {
+  switch (question.type) {
+    case 'identify': {
+      const { schema } = question
+      const text = formats[schema.type].stored(schema.text)
+      return { texts: [text], forms: [formats[schema.type].forms(text)] }
+    }
+    case 'forms':
+      return { forms: question.stored.map(storedForms) }
+    case 'compare':
+      return { problems: formats[question.schema.type].problems(question.schema, question.earlier) }
+    case 'descriptors': {
+      const { schema } = question
+      const files = [...schema.imports, { name: question.name, text: schema.text }]
+      const imports = schema.imports.map(({ name, text }) => ({ name, text: protoText(text) }))
+      const texts = files.map(({ name, text }, index) =>
+        toBase64(descriptorOf({ text: protoText(text), imports: imports.slice(0, index) }, name)),
+      )
+      return { texts }
+    }
+    default:
+      return unreachable(question)
+  }
+}
+
+/** A stored text that cannot be parsed here is the same only as itself. */
+function storedForms({ type, text }: Omit<TypedSource, 'imports'>): Verdict['forms'][number] {
+  try {
+    return formats[type].forms(formats[type].stored(text))
+  } catch (cause) {
+    if (!(cause instanceof SchemaError)) throw cause
+    return { plain: text, normal: text }
+  }
+}
+
+interface Judged extends Pick<Format<unknown>, 'stored' | 'forms'> {
+  readonly problems: (schema: TypedSource, earlier: readonly Earlier[]) => readonly string[]
+}
+
+const compact = (text: string): string => printJson(parseJson(text))
+
+const formats: Readonly<Record<SchemaType, Judged>> = {
+  AVRO: judged({ stored: compact, forms: avroForms, parse: parseAvro, breakages: avroBreakages }),
+  JSON: judged({
+    stored: compact,
+    forms: jsonForms,
+    parse: parseJsonSchema,
+    breakages: jsonBreakages,
+  }),
+  PROTOBUF: judged({
+    stored: protoText,
+    forms: protoForms,
+    // Another registry may have stored a descriptor.
+    parse: ({ text, imports }, how) => {
+      const texts = imports.map((one) => ({ name: one.name, text: protoText(one.text) }))
+      return linkProto({ text: protoText(text), imports: texts }, how)
+    },
+    breakages: protoBreakages,
+  }),
+}
+
+function judged<S>({ stored, forms, parse, breakages }: Format<S>): Judged {
+  const problems: Judged['problems'] = (schema, earlier) => {
+    const fresh = parse(schema, { effort: new Effort(), isNew: true })
+    const against = ({ version, source, isRead, isReader }: Earlier): readonly string[] => {
+      if (source.type !== schema.type)
+        return [`Version ${version} is ${source.type}, not ${schema.type}.`]
+      const effort = new Effort()
+      const old = parse(source, { effort, isNew: false })
+      const backward = isRead ? breakages({ reader: fresh, writer: old }, effort) : []
+      const forward = isReader ? breakages({ reader: old, writer: fresh }, effort) : []
+      return [
+        ...backward.map((one) => sentence('the new schema', `version ${version}`, one)),
+        ...forward.map((one) => sentence(`version ${version}`, 'the new schema', one)),
+      ]
+    }
+    const all = earlier.flatMap((one) => {
+      try {
+        return against(one)
+      } catch (cause) {
+        if (!(cause instanceof SchemaError)) throw cause
+        return [`Cannot say whether it fits version ${one.version}: ${cause.message}.`]
+      }
+    })
+    return [...new Set(all)].slice(0, problemCountMax)
+  }
+  return { stored, forms, problems }
+}
+
+function sentence(reader: string, writer: string, { path, why, isUnsure }: Breakage): string {
+  const field = `${path === '' ? 'the value' : path.replace(/^\./, '')} ${why}`
+  if (isUnsure === true) return `Cannot say whether ${reader} reads records of ${writer}: ${field}.`
+  return `${reader.charAt(0).toUpperCase()}${reader.slice(1)} cannot read records of ${writer}: ${field}.`
+}

@@ -1,0 +1,124 @@
+/**
+ * Says whether a reader with one .proto file can read what is written with another. The rules are those that Confluent
+ * documents for its registry, after Protobuf's "Updating A Message Type"; a change of extensions is "cannot say".
+ */
+import { type Effort } from '../bounds.ts'
+import { type Breakage } from '../format.ts'
+import { here, unsure, within } from '../pair-walk.ts'
+import { type ProtoField, type ProtoMessage, type ProtoScope } from './file.ts'
+import { declared, type FieldType, type LinkedFile, typeOf } from './link.ts'
+
+type Pair<T> = Readonly<Record<'reader' | 'writer', T>>
+
+/** Types that can be read as each other. */
+const families = [
+  ['int32', 'uint32', 'int64', 'uint64', 'bool', 'enum'],
+  ['sint32', 'sint64'],
+  ['string', 'bytes'],
+  ['fixed32', 'sfixed32'],
+  ['fixed64', 'sfixed64'],
+]
+
+export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonly Breakage[] {
+  const { reader, writer } = files
+  if (reader.file.package !== writer.file.package) {
+    const [read, written] = [reader, writer].map(({ file }) =>
+      file.package === '' ? 'none' : file.package,
+    )
+    return within('package', here(`is ${written} for the writer and ${read} for the reader`))
+  }
+  // The set grows while it is walked, by the imported messages that fields name.
+  const names = new Set(declared(writer.file, writer.file.package).map(([name]) => name))
+  const found = [...within('the file', extensions({ reader: reader.file, writer: writer.file }))]
+  for (const name of names) {
+    const [read, written] = [reader.types.get(name), writer.types.get(name)]
+    if (written === undefined || !('fields' in written)) continue
+    effort.spend(written.fields.length)
+    const breakages =
+      read === undefined || !('fields' in read)
+        ? here('is a message that the reader lacks')
+        : message({ reader: read, writer: written }, { files, name, names })
+    for (const breakage of within(name, breakages)) found.push(breakage)
+  }
+  return found
+}
+
+function message(
+  pair: Pair<ProtoMessage>,
+  { files, name, names }: { files: Pair<LinkedFile>; name: string; names: Set<string> },
+): readonly Breakage[] {
+  const byNumber = ({ fields }: ProtoMessage): ReadonlyMap<number, ProtoField> =>
+    new Map(fields.map((field) => [field.number, field]))
+  const [read, written] = [byNumber(pair.reader), byNumber(pair.writer)]
+  const typeIn = (side: keyof typeof files, { type }: ProtoField): FieldType =>
+    typeOf(files[side].types, name, type) ?? { kind: 'message', name: type }
+  const ofWriter = pair.writer.fields.flatMap((writer) => {
+    const reader = read.get(writer.number)
+    if (reader === undefined) return within(`.${writer.name}`, removed(writer, pair.reader))
+    const types = { reader: typeIn('reader', reader), writer: typeIn('writer', writer) }
+    if (types.writer.name === types.reader.name) names.add(types.writer.name)
+    return within(`.${reader.name}`, field({ reader, writer }, types))
+  })
+  const added = pair.reader.fields
+    .filter(({ number, label }) => label === 'required' && written.get(number)?.label !== label)
+    .flatMap((one) => within(`.${one.name}`, here('is required only by the reader')))
+  return [...ofWriter, ...added, ...oneofs(pair.reader, written), ...extensions(pair)]
+}
+
+function removed({ label, oneof }: ProtoField, reader: ProtoMessage): readonly Breakage[] {
+  if (label === 'required') return here('is required by the writer, and the reader lacks it')
+  if (oneof === undefined || !reader.fields.some((one) => one.oneof === oneof)) return []
+  return here(`is missing in the reader’s oneof ${oneof}, which would seem not to be set`)
+}
+
+function field({ reader, writer }: Pair<ProtoField>, types: Pair<FieldType>): readonly Breakage[] {
+  const shown = (one: ProtoField, { name }: FieldType): string =>
+    one.keyType === undefined
+      ? `${one.label === 'repeated' ? 'repeated ' : ''}${name}`
+      : `map<${one.keyType}, ${name}>`
+  const [read, written] = [wireName(types.reader), wireName(types.writer)]
+  const isSameCount = (reader.label === 'repeated') === (writer.label === 'repeated')
+  const isNumber = types.reader.kind !== 'message' && !areAlike(read, 'string')
+  const isReadable =
+    areAlike(read, written) &&
+    areAlike(reader.keyType ?? '', writer.keyType ?? '') &&
+    (isSameCount || !isNumber) // lists of numbers are packed
+  if (isReadable) return []
+  const how = `is written as ${shown(writer, types.writer)} and read as ${shown(reader, types.reader)}`
+  return here(`(number ${reader.number}) ${how}`)
+}
+
+function wireName({ kind, name }: FieldType): string {
+  return kind === 'enum' ? kind : name
+}
+
+function areAlike(one: string, other: string): boolean {
+  return one === other || families.some((family) => family.includes(one) && family.includes(other))
+}
+
+/** A reader keeps one field of a oneof: so the writer must not have been able to set two of them. */
+function oneofs(
+  reader: ProtoMessage,
+  written: ReadonlyMap<number, ProtoField>,
+): readonly Breakage[] {
+  const firsts = new Map<string, ProtoField>()
+  return reader.fields.flatMap(({ name, number, oneof }) => {
+    const before = written.get(number)
+    if (oneof === undefined || before === undefined) return []
+    const first = firsts.get(oneof)
+    if (first === undefined) firsts.set(oneof, before)
+    if (first === undefined || (first.oneof !== undefined && first.oneof === before.oneof))
+      return []
+    const why = `may be written together with ${first.name}, and the reader’s oneof ${oneof} keeps only one`
+    return within(`.${name}`, here(why))
+  })
+}
+
+function extensions(pair: Pair<ProtoScope>): readonly Breakage[] {
+  const read = new Set(pair.reader.others)
+  const isKept = (statement: string): boolean =>
+    !statement.startsWith('extend ') || read.has(statement)
+  return pair.writer.others.every(isKept)
+    ? []
+    : unsure('has another extend, for which there is no rule')
+}

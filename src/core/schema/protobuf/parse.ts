@@ -1,0 +1,141 @@
+/** Parses the text of a .proto file, of proto2 or proto3. Whether its types exist is for `link.ts` to say. */
+import { depthMax } from '../bounds.ts'
+import {
+  type ProtoEnum,
+  type ProtoField,
+  type ProtoFile,
+  type ProtoMessage,
+  type ProtoOptions,
+} from './file.ts'
+import { Tokens } from './tokens.ts'
+
+interface OpenScope {
+  readonly messages: ProtoMessage[]
+  readonly enums: ProtoEnum[]
+  readonly options: ProtoOptions[number][]
+  readonly others: string[]
+}
+
+const labels = ['optional', 'required', 'repeated'] as const
+const otherWords = ['reserved', 'extensions', 'extend', 'service']
+
+/** Throws `SchemaError` with line and column. */
+export function parseProto(text: string): ProtoFile {
+  const tokens = new Tokens(text)
+  const scope = newScope()
+  const imports: ProtoFile['imports'][number][] = []
+  let syntax: ProtoFile['syntax'] = 'proto2'
+  let name = ''
+  while (tokens.peek() !== undefined) {
+    if (takeShared(tokens, scope, 0)) continue
+    if (tokens.takes('syntax')) syntax = syntaxOf(tokens)
+    else if (tokens.takes('package')) name = tokens.path()
+    else if (tokens.takes('import')) {
+      const isPublic = !tokens.takes('weak') && tokens.takes('public')
+      imports.push({ path: tokens.string(), isPublic })
+    } else if (tokens.peek() === 'edition')
+      throw tokens.wrong('it names an edition, and only proto2 and proto3 are supported')
+    else throw tokens.expected('syntax, package, import, option, message, enum or service')
+    tokens.expect(';')
+  }
+  return { ...scope, syntax, package: name, imports }
+}
+
+function newScope(): OpenScope {
+  return { messages: [], enums: [], options: [], others: [] }
+}
+
+function syntaxOf(tokens: Tokens): ProtoFile['syntax'] {
+  tokens.expect('=')
+  const syntax = tokens.string()
+  if (syntax === 'proto2' || syntax === 'proto3') return syntax
+  throw tokens.wrong('the syntax is neither proto2 nor proto3')
+}
+
+/** Takes a statement that both files and messages have; false when another comes. */
+function takeShared(tokens: Tokens, scope: OpenScope, depth: number): boolean {
+  if (tokens.takes('message')) scope.messages.push(message(tokens, depth + 1))
+  else if (tokens.takes('enum')) scope.enums.push(enumeration(tokens))
+  else return takeRemark(tokens, scope)
+  return true
+}
+
+function takeRemark(tokens: Tokens, scope: Pick<OpenScope, 'options' | 'others'>): boolean {
+  if (otherWords.includes(tokens.peek() ?? '')) scope.others.push(tokens.statement())
+  else if (tokens.takes('option')) {
+    scope.options.push(option(tokens))
+    tokens.expect(';')
+  } else return tokens.takes(';')
+  return true
+}
+
+function message(tokens: Tokens, depth: number): ProtoMessage {
+  if (depth > depthMax) throw tokens.wrong(`messages are nested more than ${depthMax} deep`)
+  const name = tokens.name()
+  const scope = newScope()
+  const fields: ProtoField[] = []
+  tokens.expect('{')
+  while (!tokens.takes('}')) {
+    if (takeShared(tokens, scope, depth)) continue
+    if (!tokens.takes('oneof')) {
+      fields.push(field(tokens, undefined))
+      continue
+    }
+    const oneof = tokens.name()
+    tokens.expect('{')
+    while (!tokens.takes('}'))
+      if (!takeRemark(tokens, newScope())) fields.push(field(tokens, oneof))
+  }
+  return { ...scope, name, fields }
+}
+
+function field(tokens: Tokens, oneof: string | undefined): ProtoField {
+  const label = labels.find((each) => tokens.takes(each))
+  let type = tokens.path()
+  let keyType: string | undefined
+  if (type === 'group') throw tokens.wrong('it has a group, which is not supported: use a message')
+  if (type === 'map' && tokens.takes('<')) {
+    keyType = tokens.name()
+    tokens.expect(',')
+    type = tokens.path()
+    tokens.expect('>')
+  }
+  return { label, type, keyType, oneof, ...numbered(tokens) }
+}
+
+/** `name = 1 [options];` */
+function numbered(tokens: Tokens): ProtoEnum['values'][number] {
+  const name = tokens.name()
+  tokens.expect('=')
+  const number = tokens.whole()
+  const options: ProtoOptions[number][] = []
+  if (tokens.takes('[')) {
+    do options.push(option(tokens))
+    while (tokens.takes(','))
+    tokens.expect(']')
+  }
+  tokens.expect(';')
+  return { name, number, options }
+}
+
+function enumeration(tokens: Tokens): ProtoEnum {
+  const name = tokens.name()
+  const { options, others } = newScope()
+  const values: ProtoEnum['values'][number][] = []
+  tokens.expect('{')
+  while (!tokens.takes('}'))
+    if (!takeRemark(tokens, { options, others })) values.push(numbered(tokens))
+  return { name, values, options, others }
+}
+
+function option(tokens: Tokens): ProtoOptions[number] {
+  let name = ''
+  while (!tokens.takes('=')) {
+    if (!/^[\w().]/.test(tokens.peek() ?? '')) throw tokens.expected('=')
+    name += tokens.take()
+  }
+  if (tokens.isString()) return [name, `"${tokens.string()}"`]
+  if (tokens.peek() === '{') return [name, tokens.statement()]
+  const sign = !tokens.takes('+') && tokens.takes('-') ? '-' : ''
+  return [name, `${sign}${tokens.take()}`]
+}

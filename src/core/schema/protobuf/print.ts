@@ -1,0 +1,120 @@
+/**
+ * Prints a .proto file. A descriptor is stored as this text, and the forms by which two files are the same are printed here:
+ * comments, spaces and the spelling of type names never count, the order of fields, imports and options not with `normalize`.
+ * The order of messages always does, since records name their message by its place.
+ */
+import { type SchemaForms } from '../format.ts'
+import {
+  nameWithin,
+  type ProtoEnum,
+  type ProtoField,
+  type ProtoFile,
+  type ProtoMessage,
+  type ProtoOptions,
+  type ProtoScope,
+} from './file.ts'
+import { typeOf, typesIn } from './link.ts'
+import { parseProto } from './parse.ts'
+
+interface Style {
+  /** Spells the type of a field within a message. */
+  readonly spell: (scope: string, written: string) => string
+  readonly isSorted: boolean
+}
+
+export function protoForms(text: string): SchemaForms {
+  const file = parseProto(text)
+  const types = typesIn([file])
+  // An imported type cannot be looked up here. It is spelled without the file's own package.
+  const spell: Style['spell'] = (scope, written) => {
+    const name = typeOf(types, scope, written)?.name ?? written.replace(/^\./, '')
+    return name.startsWith(`${file.package}.`) ? name.slice(file.package.length + 1) : name
+  }
+  return {
+    plain: printProto(file, { spell, isSorted: false }),
+    normal: printProto(file, { spell, isSorted: true }),
+  }
+}
+
+export function printProto(
+  file: ProtoFile,
+  style: Style = { spell: (_, written) => written, isSorted: false },
+): string {
+  const imports = file.imports.map(
+    ({ path, isPublic }) => `import ${isPublic ? 'public ' : ''}"${path}";`,
+  )
+  const lines = [
+    `syntax = "${file.syntax}";`,
+    ...(file.package === '' ? [] : [`package ${file.package};`]),
+    ...sorted(imports, style),
+    ...optionLines(file.options, style),
+    ...scopeLines(file, file.package, style),
+  ]
+  return `${lines.join('\n')}\n`
+}
+
+function scopeLines(scope: ProtoScope, name: string, style: Style): readonly string[] {
+  return [
+    ...scope.messages.flatMap((one) => messageLines(one, nameWithin(name, one.name), style)),
+    ...scope.enums.flatMap((one) => enumLines(one, style)),
+    ...sorted(scope.others, style),
+  ]
+}
+
+function messageLines(message: ProtoMessage, scope: string, style: Style): readonly string[] {
+  const fields = byNumber(message.fields, style)
+  const line = ({ label, keyType, type, ...rest }: ProtoField): string => {
+    const spelled = style.spell(scope, type)
+    const whole = keyType === undefined ? spelled : `map<${keyType}, ${spelled}>`
+    return `${label === undefined ? '' : `${label} `}${whole} ${numbered(rest, style)}`
+  }
+  // A oneof stands where its first field does.
+  const groups = new Map<string | ProtoField, string[]>()
+  for (const field of fields) {
+    const group = groups.get(field.oneof ?? field) ?? []
+    groups.set(field.oneof ?? field, group)
+    group.push(line(field))
+  }
+  return block(`message ${message.name}`, [
+    ...optionLines(message.options, style),
+    ...[...groups].flatMap(([key, lines]) =>
+      typeof key === 'string' ? block(`oneof ${key}`, lines) : lines,
+    ),
+    ...scopeLines(message, scope, style),
+  ])
+}
+
+function enumLines({ name, values, options, others }: ProtoEnum, style: Style): readonly string[] {
+  const lines = byNumber(values, style).map((value) => numbered(value, style))
+  return block(`enum ${name}`, [...optionLines(options, style), ...lines, ...sorted(others, style)])
+}
+
+function numbered({ name, number, options }: ProtoEnum['values'][number], style: Style): string {
+  const all = sorted(
+    options.map((option) => option.join(' = ')),
+    style,
+  )
+  return `${name} = ${number}${all.length === 0 ? '' : ` [${all.join(', ')}]`};`
+}
+
+function optionLines(options: ProtoOptions, style: Style): readonly string[] {
+  return sorted(
+    options.map((option) => `option ${option.join(' = ')};`),
+    style,
+  )
+}
+
+function block(head: string, lines: readonly string[]): readonly string[] {
+  return [`${head} {`, ...lines.map((line) => `  ${line}`), '}']
+}
+
+function sorted(lines: readonly string[], { isSorted }: Style): readonly string[] {
+  return isSorted ? lines.toSorted() : lines
+}
+
+function byNumber<T extends { readonly number: number }>(
+  items: readonly T[],
+  style: Style,
+): readonly T[] {
+  return style.isSorted ? items.toSorted((one, other) => one.number - other.number) : items
+}

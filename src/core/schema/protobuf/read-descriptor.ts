@@ -1,0 +1,126 @@
+/**
+ * Reads a `FileDescriptorProto`. The clients of Python, Go, .NET and JavaScript have no text of their schema, so they
+ * register this, in base64. Services, extensions and options of one's own are left out: no record depends on them.
+ */
+import { fromBase64 } from '../../../base/base64.ts'
+import { MalformedBytesError } from '../../../base/bytes.ts'
+import { depthMax, SchemaError } from '../bounds.ts'
+import { camelCase, readOptions, WireFields } from './descriptor-fields.ts'
+import {
+  type ProtoEnum,
+  type ProtoField,
+  type ProtoFile,
+  type ProtoMessage,
+  scalarNumbers,
+} from './file.ts'
+import { printProto } from './print.ts'
+
+const scalarNames = new Map([...scalarNumbers].map(([name, number]) => [number, name]))
+
+/** The text of a .proto file that came as text or as a descriptor. Every text has a character that base64 has not. */
+export function protoText(given: string): string {
+  const bytes = /^[\w+/]+=*$/.test(given) ? fromBase64(given) : undefined
+  if (bytes === undefined) return given
+  try {
+    return printProto(fileOf(new WireFields(bytes)))
+  } catch (cause) {
+    if (!(cause instanceof MalformedBytesError)) throw cause
+    throw new SchemaError('it is neither the text of a .proto file nor its descriptor in base64')
+  }
+}
+
+function fileOf(fields: WireFields): ProtoFile {
+  if (fields.text(12) === 'editions')
+    throw new SchemaError('it names an edition, and only proto2 and proto3 are supported')
+  const syntax = fields.text(12) === 'proto3' ? 'proto3' : 'proto2'
+  const open = new Set(fields.numbers(10))
+  return {
+    syntax,
+    package: fields.text(2) ?? '',
+    imports: fields.texts(3).map((path, index) => ({ path, isPublic: open.has(index) })),
+    messages: fields.messages(4).map((one) => messageOf(one, syntax, 0)),
+    enums: fields.messages(5).map(enumOf),
+    options: readOptions('file', fields.message(8)),
+    others: [],
+  }
+}
+
+function messageOf(fields: WireFields, syntax: ProtoFile['syntax'], depth: number): ProtoMessage {
+  if (depth > depthMax) throw new SchemaError(`messages are nested more than ${depthMax} deep`)
+  const name = fields.text(1) ?? ''
+  const isEntry = (nested: WireFields): boolean => nested.message(7).number(7) === 1
+  const nested = fields.messages(3)
+  const entries = new Map(nested.filter(isEntry).map((one) => [`${name}.${one.text(1)}`, one]))
+  const oneofs = fields.messages(8).map((one) => one.text(1))
+  const fieldOf = (field: WireFields): ProtoField => {
+    const entry = entries.get((field.text(6) ?? '').split('.').slice(-2).join('.'))
+    const [key, value] = entry?.messages(2) ?? []
+    const isOptional = field.number(17) === 1
+    const oneof = isOptional ? undefined : oneofs[field.number(9) ?? -1]
+    const single =
+      isOptional || (syntax === 'proto2' && oneof === undefined) ? 'optional' : undefined
+    const label = ({ 2: 'required', 3: 'repeated' } as const)[field.number(4) ?? 1] ?? single
+    return {
+      name: field.text(1) ?? '',
+      number: field.number(3) ?? 0,
+      label: key === undefined ? label : undefined,
+      type: typeName(value ?? field),
+      keyType: key && typeName(key),
+      oneof,
+      options: [...ownOptions(field), ...readOptions('field', field.message(8))],
+    }
+  }
+  return {
+    name,
+    fields: fields.messages(2).map(fieldOf),
+    messages: nested.filter((one) => !isEntry(one)).map((one) => messageOf(one, syntax, depth + 1)),
+    enums: fields.messages(4).map(enumOf),
+    options: readOptions('message', fields.message(7)),
+    others: reservedOf(fields.messages(9), fields.texts(10), 1),
+  }
+}
+
+function typeName(field: WireFields): string {
+  if (field.number(5) === 10)
+    throw new SchemaError('it has a group, which is not supported: use a message')
+  return scalarNames.get(field.number(5) ?? 0) ?? field.text(6) ?? ''
+}
+
+/** The two options that are fields of their own in a descriptor. */
+function ownOptions(field: WireFields): ProtoField['options'] {
+  const [fallback, jsonName] = [field.text(7), field.text(10)]
+  const options: [string, string][] = []
+  const isText = ['string', 'bytes'].includes(typeName(field))
+  if (fallback !== undefined)
+    options.push(['default', isText ? JSON.stringify(fallback) : fallback])
+  if (jsonName !== undefined && jsonName !== camelCase(field.text(1) ?? ''))
+    options.push(['json_name', JSON.stringify(jsonName)])
+  return options
+}
+
+function enumOf(fields: WireFields): ProtoEnum {
+  return {
+    name: fields.text(1) ?? '',
+    values: fields.messages(2).map((value) => ({
+      name: value.text(1) ?? '',
+      number: value.number(2) ?? 0,
+      options: readOptions('value', value.message(3)),
+    })),
+    options: readOptions('enum', fields.message(3)),
+    others: reservedOf(fields.messages(4), fields.texts(5), 0),
+  }
+}
+
+/** The end of a message's range lies one beyond its last number; that of an enum's is the last. */
+function reservedOf(
+  ranges: readonly WireFields[],
+  names: readonly string[],
+  beyond: number,
+): string[] {
+  const numbers = ranges.map((range) => {
+    const [from, to] = [range.number(1) ?? 0, (range.number(2) ?? 0) - beyond]
+    return from === to ? `${from}` : `${from} to ${to}`
+  })
+  const lists = [numbers, names.map((name) => JSON.stringify(name))]
+  return lists.filter(({ length }) => length > 0).map((list) => `reserved ${list.join(' , ')} ;`)
+}

@@ -1,0 +1,114 @@
+/** Cuts the text of a .proto file into words, and hands them to its parser. Source: Protocol Buffers, "Language Specification". */
+import { placeIn, quoted, SchemaError } from '../bounds.ts'
+
+const skipped = /\s+|\/\/[^\n]*|\/\*[^]*?\*\//y
+const token =
+  /[A-Za-z_]\w*|(?:0[xX][\da-fA-F]+|(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)|[{}()[\]<>=;,.:+-]|\/(?!\*)/y
+
+export class Tokens {
+  readonly #text: string
+  #at = 0
+  /** Undefined at the end of the text. */
+  #next: string | undefined = ''
+
+  constructor(text: string) {
+    this.#text = text
+    this.#advance()
+  }
+
+  peek(): string | undefined {
+    return this.#next
+  }
+
+  take(): string {
+    const word = this.#next
+    if (word === undefined) throw this.expected('more')
+    this.#advance()
+    return word
+  }
+
+  /** Takes the next word if it is this one. */
+  takes(word: string): boolean {
+    if (this.#next !== word) return false
+    this.#advance()
+    return true
+  }
+
+  expect(word: string): void {
+    if (!this.takes(word)) throw this.expected(word)
+  }
+
+  name(): string {
+    if (!/^[A-Za-z_]/.test(this.#next ?? '')) throw this.expected('a name')
+    return this.take()
+  }
+
+  /** A name with dots, which may begin with one. */
+  path(): string {
+    let path = this.takes('.') ? `.${this.name()}` : this.name()
+    while (this.takes('.')) path += `.${this.name()}`
+    return path
+  }
+
+  /** A text, with its escapes as they are written; texts side by side are one. */
+  string(): string {
+    if (!this.isString()) throw this.expected('a text in quotes')
+    let text = ''
+    while (this.isString()) text += this.take().slice(1, -1)
+    return text.replaceAll(/\\.|"/g, (found) => (found === '"' ? '\\"' : found))
+  }
+
+  isString(): boolean {
+    return /^["']/.test(this.#next ?? '')
+  }
+
+  whole(): number {
+    const sign = this.takes('-') ? -1 : 1
+    if (!/^(0[xX][\da-fA-F]+|\d+)$/.test(this.#next ?? '')) throw this.expected('a whole number')
+    const word = this.take()
+    return sign * (/^0\d/.test(word) ? parseInt(word, 8) : Number(word))
+  }
+
+  /** All words up to the end of a statement, which is a semicolon or the brace that closes its block. */
+  statement(): string {
+    const words: string[] = []
+    for (let depth = 0; ;) {
+      const word = this.take()
+      words.push(word)
+      if (word === '{') depth += 1
+      if (word === '}') depth -= 1
+      if (depth <= 0 && (word === ';' || word === '}')) return words.join(' ')
+    }
+  }
+
+  expected(what: string): SchemaError {
+    const found = this.#next === undefined ? 'the text ends' : `there is ${quoted(this.#next)}`
+    return this.wrong(`${what} should come, and ${found}`)
+  }
+
+  wrong(why: string): SchemaError {
+    return new SchemaError(`at ${placeIn(this.#text, this.#at)} ${why}`)
+  }
+
+  #advance(): void {
+    const text = this.#text
+    this.#at += this.#next?.length ?? 0
+    for (skipped.lastIndex = this.#at; skipped.test(text);) this.#at = skipped.lastIndex
+    const first = text[this.#at]
+    token.lastIndex = this.#at
+    this.#next = first === '"' || first === "'" ? this.#quotedAt(first) : token.exec(text)?.[0]
+    if (first !== undefined && this.#next === undefined)
+      throw this.wrong(
+        `there is ${quoted(text.slice(this.#at, this.#at + 20))}, which is no Protobuf`,
+      )
+  }
+
+  #quotedAt(quote: string): string | undefined {
+    const text = this.#text
+    for (let end = this.#at + 1; end < text.length && text[end] !== '\n'; end++) {
+      if (text[end] === quote) return text.slice(this.#at, end + 1)
+      if (text[end] === '\\') end += 1
+    }
+    return undefined
+  }
+}

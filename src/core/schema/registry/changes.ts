@@ -1,0 +1,157 @@
+/** Decides to delete versions and subjects, and to change settings. Source: Confluent's REST protocol and its error codes. */
+import { type Apis } from '../../api/apis.ts'
+import { type Outcome, refuse } from '../../api/error-code.ts'
+import { latestVersion } from '../../api/schemas.ts'
+import { decided, type Decision } from '../../term/machine.ts'
+import { quoted } from '../bounds.ts'
+import { referringTo, versionIn, versionsIn } from './reads.ts'
+import { type RegistryRecord, type StoredVersion } from './records.ts'
+import {
+  checksumOf,
+  type LogLife,
+  notPermitted,
+  refuseReadOnly,
+  refuseSubject,
+  safeLastId,
+} from './registration.ts'
+import { type Registry } from './registry.ts'
+
+type DeleteRequest = Apis['delete-schemas']['request']
+
+/** A soft deletion hides versions, and their ids can still be read. Only such versions can be deleted permanently. */
+export function decideDelete(
+  registry: Registry,
+  request: DeleteRequest,
+  now: LogLife,
+): Decision<RegistryRecord, Apis['delete-schemas']['response']> {
+  const { subject, version, isPermanent } = request
+  const found =
+    version === undefined
+      ? subjectToDelete(registry, request)
+      : versionToDelete(registry, request, version)
+  if (!found.ok) return found
+  const refusal = refuseReadOnly(registry, subject)
+  if (refusal !== undefined) return refusal
+  const doomed = found.value
+  // A version that is deleted softly can still be read, so what it refers to has to stay.
+  const user = referringTo(registry, doomed).find(({ isDeleted }) => isPermanent || !isDeleted)
+  if (user !== undefined) {
+    const advice = `delete that first${isPermanent ? ', permanently' : ''}`
+    const message = `Version ${user.version} of ${quoted(user.subject)} refers to ${quoted(subject)}: ${advice}.`
+    return refuse('SCHEMA_IS_REFERENCED', message)
+  }
+  const records = isPermanent ? removal(registry, doomed, now) : hiding(registry, request, doomed)
+  const isGone = version === undefined && isPermanent
+  const last = isGone ? registry.tombstones({ type: 'subject-deleted', subject }) : []
+  return decided([...records, ...last], { versions: doomed.map((one) => one.version) })
+}
+
+function subjectToDelete(
+  registry: Registry,
+  { subject, isPermanent }: DeleteRequest,
+): Outcome<readonly StoredVersion[]> {
+  const all = versionsIn(registry, { subject, withDeleted: true })
+  if (!all.ok) return all
+  const live = all.value.filter(({ isDeleted }) => !isDeleted)
+  const name = `The subject ${quoted(subject)}`
+  if (isPermanent)
+    return live.length === 0 ? all : refuse('SUBJECT_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
+  return live.length > 0
+    ? { ok: true, value: live }
+    : refuse('SUBJECT_SOFT_DELETED', `${name} ${softlyAlready}`)
+}
+
+const softlyFirst = 'has to be deleted softly before it is deleted permanently.'
+const softlyAlready = 'is deleted softly already: only a permanent deletion is left.'
+
+function versionToDelete(
+  registry: Registry,
+  { subject, isPermanent }: DeleteRequest,
+  version: number,
+): Outcome<readonly StoredVersion[]> {
+  const found = versionIn(registry, {
+    subject,
+    version,
+    withDeleted: isPermanent || version !== latestVersion,
+  })
+  if (!found.ok) return found
+  const name = `Version ${found.value.version} of ${quoted(subject)}`
+  if (found.value.isDeleted === isPermanent) return { ok: true, value: [found.value] }
+  return isPermanent
+    ? refuse('SCHEMA_VERSION_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
+    : refuse('SCHEMA_VERSION_SOFT_DELETED', `${name} ${softlyAlready}`)
+}
+
+/** The settings of a subject go with it, as in Confluent's registry. */
+function hiding(
+  registry: Registry,
+  { subject, version }: DeleteRequest,
+  doomed: readonly StoredVersion[],
+): readonly RegistryRecord[] {
+  if (version !== undefined)
+    return doomed.map((one) => ({
+      type: 'version',
+      subject,
+      version: one.version,
+      value: { ...one, isDeleted: true },
+    }))
+  return [
+    { type: 'subject-deleted', subject, value: registry.versionsOf(subject).at(-1)?.version ?? 0 },
+    ...registry.tombstones({ type: 'config', subject }),
+    ...registry.tombstones({ type: 'mode', subject }),
+  ]
+}
+
+/** Compaction removes every trace of these versions, so their ids are noted first. */
+function removal(
+  registry: Registry,
+  doomed: readonly StoredVersion[],
+  now: LogLife,
+): readonly RegistryRecord[] {
+  const gone = new Set(doomed)
+  const retired = doomed.filter(({ id }) => registry.withId(id).every((one) => gone.has(one)))
+  return [
+    { type: 'last-id', value: { id: safeLastId(registry, now), life: now.life } },
+    ...retired.map(({ id, schema }): RegistryRecord => ({
+      type: 'retired-id',
+      id,
+      value: checksumOf(schema),
+    })),
+    ...doomed.flatMap(({ subject, version }) =>
+      registry.tombstones({ type: 'version', subject, version }),
+    ),
+  ]
+}
+
+export function decideConfigure(
+  registry: Registry,
+  { subject, settings, unset, isForced }: Apis['configure-schemas']['request'],
+): Decision<RegistryRecord, Apis['configure-schemas']['response']> {
+  const { mode, ...config } = settings
+  const isConfigSet = Object.keys(config).length > 0
+  const refusal =
+    (subject === undefined ? undefined : refuseSubject(subject)) ??
+    (mode === undefined && (isConfigSet || unset === 'config')
+      ? refuseReadOnly(registry, subject)
+      : undefined)
+  if (refusal !== undefined) return refusal
+  if (mode === 'IMPORT' && !isForced && registry.settingsOf(subject).mode !== mode) {
+    const versions = subject === undefined ? registry.allVersions() : registry.versionsOf(subject)
+    if (versions.some(({ isDeleted }) => !isDeleted))
+      return notPermitted(
+        'There are schemas already, so the mode IMPORT has to be forced: force=true.',
+      )
+  }
+  const { compatibility, normalize } =
+    unset === 'config' ? config : { ...registry.ownSettings(subject), ...config }
+  const value = {
+    ...(compatibility !== undefined && { compatibility }),
+    ...(normalize !== undefined && { normalize }),
+  }
+  const records: readonly RegistryRecord[] = [
+    ...(unset === undefined ? [] : registry.tombstones({ type: unset, subject })),
+    ...(isConfigSet ? [{ type: 'config', subject, value } as const] : []),
+    ...(mode === undefined ? [] : [{ type: 'mode', subject, value: mode } as const]),
+  ]
+  return decided(records, {})
+}

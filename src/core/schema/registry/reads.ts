@@ -1,0 +1,230 @@
+/** Answers questions about the registry's state. Nothing here takes a schema's text apart. */
+import { type Apis } from '../../api/apis.ts'
+import { type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
+import {
+  latestVersion,
+  type SchemaImport,
+  type SchemaReference,
+  type SchemaText,
+  type SubjectVersion,
+} from '../../api/schemas.ts'
+import { importCountMax, quoted } from '../bounds.ts'
+import { type TypedSource } from '../question.ts'
+import { type StoredVersion } from './records.ts'
+import { type Registry } from './registry.ts'
+
+type ListRequest = Apis['list-schemas']['request']
+
+/** Characters of the texts in one answer, or in one question to the judge. */
+const answerLengthMax = 16_000_000
+const findingCountMax = 20
+
+/** The versions of a subject; refuses one that has none. */
+export function versionsIn(
+  registry: Registry,
+  { subject, withDeleted }: { readonly subject: string; readonly withDeleted?: boolean },
+): Outcome<readonly StoredVersion[]> {
+  const all = registry.versionsOf(subject)
+  const value = all.filter(({ isDeleted }) => !isDeleted || withDeleted === true)
+  if (value.length > 0) return { ok: true, value }
+  const why = all.length > 0 ? 'is deleted' : 'does not exist'
+  return refuse('SUBJECT_NOT_FOUND', `The subject ${quoted(subject)} ${why}.`)
+}
+
+/** One version by its number, or the latest. */
+export function versionIn(
+  registry: Registry,
+  of: { readonly subject: string; readonly version: number; readonly withDeleted?: boolean },
+): Outcome<StoredVersion> {
+  const versions = versionsIn(registry, of)
+  if (!versions.ok) return versions
+  const { subject, version } = of
+  const value = versions.value.findLast(
+    (one) => version === latestVersion || one.version === version,
+  )
+  if (value !== undefined) return { ok: true, value }
+  const latest = `its latest is ${versions.value.at(-1)?.version}`
+  return refuse(
+    'SCHEMA_VERSION_NOT_FOUND',
+    `The subject ${quoted(subject)} has no version ${version}: ${latest}.`,
+  )
+}
+
+export function listVersions(
+  registry: Registry,
+  request: ListRequest,
+): Outcome<readonly SubjectVersion[]> {
+  const found = chosenVersions(registry, request)
+  if (!found.ok) return found
+  const {
+    subjectPrefix = '',
+    withDeleted = false,
+    isLatestOnly = false,
+    withTexts = false,
+  } = request
+  const shown = found.value
+    .filter(
+      ({ subject, isDeleted }) => subject.startsWith(subjectPrefix) && (withDeleted || !isDeleted),
+    )
+    .filter(({ subject }, at, all) => !isLatestOnly || all[at + 1]?.subject !== subject)
+    .map((one) => shownVersion(withTexts ? one : { ...one, schema: { ...one.schema, text: '' } }))
+  if (shown.reduce((sum, { schema }) => sum + schema.text.length, 0) <= answerLengthMax)
+    return { ok: true, value: shown }
+  const message = `These schemas have more than ${answerLengthMax} characters: ask for fewer subjects at once.`
+  return refuse('INVALID_REQUEST', message)
+}
+
+function chosenVersions(
+  registry: Registry,
+  request: ListRequest,
+): Outcome<readonly StoredVersion[]> {
+  const { subject, version, id } = request
+  if (id !== undefined) {
+    const value = registry.withId(id)
+    if (value.length === 0) return unknownId(registry, id)
+    return { ok: true, value: value.filter((one) => one.subject === (subject ?? one.subject)) }
+  }
+  if (subject === undefined)
+    return { ok: true, value: registry.subjects().flatMap((name) => registry.versionsOf(name)) }
+  if (version === undefined) return versionsIn(registry, { ...request, subject })
+  const one = versionIn(registry, { ...request, subject, version })
+  if (!one.ok) return one
+  return {
+    ok: true,
+    value: request.isReferring === true ? referringTo(registry, [one.value]) : [one.value],
+  }
+}
+
+/** A version without what only its record has. */
+export function shownVersion({
+  subject,
+  version,
+  id,
+  isDeleted,
+  schema,
+}: StoredVersion): SubjectVersion {
+  return { subject, version, id, isDeleted, schema }
+}
+
+/** The other versions that refer to any of these, which are of one subject. */
+export function referringTo(
+  registry: Registry,
+  targets: readonly StoredVersion[],
+): readonly StoredVersion[] {
+  const numbers = new Set(targets.map(({ version }) => version))
+  const isTarget = ({ subject, version }: Omit<SchemaReference, 'name'>): boolean =>
+    subject === targets[0]?.subject && numbers.has(version)
+  return registry
+    .allVersions()
+    .filter((one) => !isTarget(one) && one.schema.references.some(isTarget))
+}
+
+/** The schema with an id. Where the log has two, that of `subject`, else that of the first subject by name. */
+export function schemaWithId(
+  registry: Registry,
+  { id, subject }: { readonly id: number; readonly subject?: string },
+): Outcome<SchemaText> {
+  const versions = registry.withId(id)
+  const found = versions.find((one) => one.subject === subject) ?? versions[0]
+  return found === undefined ? unknownId(registry, id) : { ok: true, value: found.schema }
+}
+
+function unknownId(registry: Registry, id: number): Refusal {
+  const why =
+    registry.retired(id) === undefined
+      ? 'There is no schema'
+      : 'Somebody has permanently deleted the schema'
+  return refuse('SCHEMA_NOT_FOUND', `${why} with the id ${id}.`)
+}
+
+/** A schema with the texts of all that it refers to, each after its own. Refuses circles, which another registry may have stored. */
+export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedSource> {
+  const imports: SchemaImport[] = []
+  const done = new Set<string>()
+  const visit = (
+    references: readonly SchemaReference[],
+    path: readonly StoredVersion[],
+  ): string | undefined => {
+    for (const { name, subject, version } of references) {
+      const target = registry.version(subject, version)
+      const what = `version ${version} of ${quoted(subject)}`
+      if (target === undefined) return `it refers to ${what}, which does not exist`
+      if (target.schema.type !== schema.type)
+        return `it refers to ${what}, which is ${target.schema.type}`
+      if (path.includes(target)) return `its references go round in a circle at ${what}`
+      const key = JSON.stringify([name, subject, version])
+      if (done.has(key)) continue
+      if (done.add(key).size > importCountMax)
+        return `it refers to more than ${importCountMax} schemas`
+      const wrong = visit(target.schema.references, [...path, target])
+      if (wrong !== undefined) return wrong
+      imports.push({ name, text: target.schema.text })
+    }
+    return undefined
+  }
+  const wrong = visit(schema.references, [])
+  const value = { type: schema.type, text: schema.text, imports }
+  if (wrong === undefined && lengthOf(value) <= answerLengthMax / 4) return { ok: true, value }
+  const why =
+    wrong ?? `with all that it refers to it has more than ${answerLengthMax / 4} characters`
+  return refuse('INVALID_SCHEMA', `The schema is refused: ${why}.`)
+}
+
+function lengthOf({ text, imports }: TypedSource): number {
+  return imports.reduce((sum, one) => sum + one.text.length, text.length)
+}
+
+/** Whether the log gives an id to two different schemas. */
+export function isAmbiguous(registry: Registry, id: number): boolean {
+  const [first, ...others] = registry.withId(id).map(({ schema }) => schema)
+  return others.some((other) => other.text !== first?.text || !hasSameReferences(other, first))
+}
+
+/** The order of references does not count. */
+export function hasSameReferences(one: SchemaText, other: SchemaText): boolean {
+  const isInOther = ({ name, subject, version }: SchemaReference): boolean =>
+    other.references.some(
+      (each) => each.name === name && each.subject === subject && each.version === version,
+    )
+  return one.references.length === other.references.length && one.references.every(isInOther)
+}
+
+export function describeRegistry(
+  registry: Registry,
+  subject: string | undefined,
+): Apis['describe-schema-registry']['response'] {
+  const live = registry.allVersions().filter(({ isDeleted }) => !isDeleted)
+  return {
+    own: registry.ownSettings(subject),
+    inForce: registry.settingsOf(subject),
+    findings: subject === undefined ? findingsOf(registry) : [],
+    subjectCount: new Set(live.map((one) => one.subject)).size,
+    schemaCount: registry.ids().length,
+  }
+}
+
+/** What is wrong in the records of another registry. */
+export function findingsOf(registry: Registry): readonly string[] {
+  const ambiguous = registry.ids().filter((id) => isAmbiguous(registry, id))
+  const conflicts = ambiguous.slice(0, findingCountMax).map((id) => {
+    const places = registry
+      .withId(id)
+      .slice(0, 5)
+      .map((one) => `version ${one.version} of ${one.subject}`)
+    return `The id ${id} stands for different schemas: ${places.join(', ')}. Readers that name no subject get the first.`
+  })
+  const more = ambiguous.length - conflicts.length
+  const reasons = {
+    unreadable: 'are none of a schema registry',
+    context: 'belong to contexts, which are not supported',
+  }
+  return [
+    ...conflicts,
+    ...(more > 0 ? [`${more} more ids stand for different schemas.`] : []),
+    ...Array.from(
+      registry.leftOut(),
+      ([why, { count, first }]) =>
+        `Records that ${reasons[why]} are left out: ${count}, the first at offset ${first}.`,
+    ),
+  ]
+}

@@ -1,0 +1,216 @@
+/**
+ * The records of `_schemas`: JSON in keys and values, as Confluent's registry, Karapace and Redpanda write and read them.
+ * The two kinds that are ours have keys of the type NOOP, which those pass over. The folder's README shows each.
+ */
+import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import {
+  compatibilityLevels,
+  type SchemaMode,
+  schemaModes,
+  schemaNumberMax,
+  type SchemaReference,
+  type SchemaSettings,
+  schemaTypes,
+  type SubjectVersion,
+} from '../../api/schemas.ts'
+import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+export interface StoredVersion extends SubjectVersion {
+  /** Fields of another registry, such as `metadata`: they are kept when the record is written again. */
+  readonly others?: Fields
+}
+
+/** A record without its `value` is a tombstone. `subject` is undefined for the settings of all subjects. */
+export type RegistryRecord = {
+  /** The key as it stands in the log, where another registry has spelled it in its own way. */
+  readonly spelledKey?: string
+} & (
+  | {
+      readonly type: 'version'
+      readonly subject: string
+      readonly version: number
+      readonly value?: StoredVersion
+    }
+  /** Deletes all versions up to `value` softly. */
+  | { readonly type: 'subject-deleted'; readonly subject: string; readonly value?: number }
+  | {
+      readonly type: 'config'
+      readonly subject: string | undefined
+      readonly value?: Omit<SchemaSettings, 'mode'>
+    }
+  | { readonly type: 'mode'; readonly subject: string | undefined; readonly value?: SchemaMode }
+  /** The greatest id so far, and the life of the log in which it was given. */
+  | { readonly type: 'last-id'; readonly value: { readonly id: number; readonly life: string } }
+  /** An id whose schema was deleted for good, with the checksum of its text. */
+  | { readonly type: 'retired-id'; readonly id: number; readonly value: number }
+  /** A record that cannot be used. It is never written. */
+  | { readonly type: 'left-out'; readonly why: 'unreadable' | 'context' }
+)
+
+const lastIdName = 'sluice-last-id'
+const retiredName = 'sluice-retired-id'
+
+export const registryCodec: RecordCodec<RegistryRecord> = {
+  encode: (record) => {
+    const value = valueOf(record)
+    const key = utf8(record.spelledKey ?? keyOf(record))
+    return value === undefined ? { key } : { key, value: utf8(JSON.stringify(value)) }
+  },
+  decode: (keyed) => {
+    try {
+      return decode(keyed)
+    } catch (cause) {
+      if (!(cause instanceof MalformedBytesError || cause instanceof SyntaxError)) throw cause
+      return { type: 'left-out', why: 'unreadable' }
+    }
+  },
+}
+
+/** The key in Confluent's spelling. */
+export function keyOf(record: RegistryRecord): string {
+  const key = (keytype: string, subject: string | null): string =>
+    JSON.stringify({ keytype, subject, magic: 0 })
+  switch (record.type) {
+    case 'version':
+      return JSON.stringify({
+        keytype: 'SCHEMA',
+        subject: record.subject,
+        version: record.version,
+        magic: 1,
+      })
+    case 'subject-deleted':
+      return key('DELETE_SUBJECT', record.subject)
+    case 'config':
+    case 'mode':
+      return key(record.type.toUpperCase(), record.subject ?? null)
+    case 'retired-id':
+      return key('NOOP', `${retiredName}-${record.id}`)
+    default:
+      return key('NOOP', lastIdName)
+  }
+}
+
+function valueOf(record: RegistryRecord): Fields | undefined {
+  if (record.type === 'left-out' || record.value === undefined) return undefined
+  switch (record.type) {
+    case 'version': {
+      const { subject, version, id, schema, isDeleted, others } = record.value
+      return {
+        subject,
+        version,
+        id,
+        ...(schema.type !== 'AVRO' && { schemaType: schema.type }),
+        ...(schema.references.length > 0 && { references: schema.references }),
+        ...others,
+        schema: schema.text,
+        deleted: isDeleted,
+      }
+    }
+    case 'subject-deleted':
+      return { subject: record.subject, version: record.value }
+    case 'config':
+      return { compatibilityLevel: record.value.compatibility, normalize: record.value.normalize }
+    case 'mode':
+      return { mode: record.value }
+    case 'last-id':
+      return record.value
+    case 'retired-id':
+      return { id: record.id, checksum: record.value }
+  }
+}
+
+function decode(keyed: KeyedRecord): RegistryRecord | undefined {
+  const spelledKey = textOf(keyed.key ?? new Uint8Array(0))
+  const key = fieldsOf(JSON.parse(spelledKey))
+  const isEmpty = keyed.value === undefined || keyed.value.length === 0
+  const value = isEmpty ? undefined : fieldsOf(JSON.parse(textOf(keyed.value)))
+  const subject = typeof key['subject'] === 'string' ? key['subject'] : undefined
+  if (subject?.startsWith(':.') === true) return { type: 'left-out', why: 'context' }
+  if (key['keytype'] === 'NOOP') return value && ownRecord(subject ?? '', value)
+  const record = sharedRecord({ key, subject }, value)
+  return record === undefined || spelledKey === keyOf(record) ? record : { ...record, spelledKey }
+}
+
+function ownRecord(name: string, value: Fields): RegistryRecord | undefined {
+  if (name === lastIdName)
+    return { type: 'last-id', value: { id: whole(value['id']), life: text(value['life']) } }
+  if (!name.startsWith(retiredName)) return undefined
+  return { type: 'retired-id', id: whole(value['id']), value: Number(value['checksum']) }
+}
+
+function sharedRecord(
+  { key, subject }: { readonly key: Fields; readonly subject: string | undefined },
+  value: Fields | undefined,
+): RegistryRecord | undefined {
+  switch (key['keytype']) {
+    case 'SCHEMA': {
+      const place = { subject: text(subject), version: whole(key['version']) }
+      return {
+        type: 'version',
+        ...place,
+        ...(value && { value: { ...place, ...versionOf(value) } }),
+      }
+    }
+    case 'DELETE_SUBJECT':
+      return {
+        type: 'subject-deleted',
+        subject: text(subject),
+        ...(value && { value: whole(value['version']) }),
+      }
+    case 'CONFIG': {
+      const compatibility = compatibilityLevels.find((one) => one === value?.['compatibilityLevel'])
+      const normalize = value?.['normalize']
+      const config = {
+        ...(compatibility !== undefined && { compatibility }),
+        ...(typeof normalize === 'boolean' && { normalize }),
+      }
+      return { type: 'config', subject, ...(value && { value: config }) }
+    }
+    case 'MODE':
+      return { type: 'mode', subject, ...(value && { value: oneOf(schemaModes, value['mode']) }) }
+    default:
+      return undefined
+  }
+}
+
+const knownFields = ['subject', 'version', 'id', 'schema', 'schemaType', 'references', 'deleted']
+
+function versionOf(value: Fields): Omit<StoredVersion, 'subject' | 'version'> {
+  const given: unknown = value['references']
+  const references = (Array.isArray(given) ? given : []).map((item: unknown): SchemaReference => {
+    const { name, subject, version } = fieldsOf(item)
+    return { name: text(name), subject: text(subject), version: whole(version) }
+  })
+  const type = oneOf(schemaTypes, value['schemaType'] ?? 'AVRO')
+  const others = Object.entries(value).filter(([name]) => !knownFields.includes(name))
+  return {
+    id: whole(value['id']),
+    isDeleted: value['deleted'] === true,
+    schema: { type, text: text(value['schema']), references },
+    ...(others.length > 0 && { others: Object.fromEntries(others) }),
+  }
+}
+
+function fieldsOf(value: unknown): Fields {
+  if (typeof value === 'object' && value !== null) return value as Fields // decoder
+  throw new MalformedBytesError('no object')
+}
+
+function text(value: unknown): string {
+  if (typeof value === 'string') return value
+  throw new MalformedBytesError('no text')
+}
+
+function whole(value: unknown): number {
+  const isWhole = typeof value === 'number' && Number.isInteger(value)
+  if (isWhole && value >= 0 && value <= schemaNumberMax) return value
+  throw new MalformedBytesError('no id or version')
+}
+
+function oneOf<W extends string>(words: readonly W[], value: unknown): W {
+  const word = words.find((one) => one === value)
+  if (word === undefined) throw new MalformedBytesError('an unknown word')
+  return word
+}

@@ -1,0 +1,58 @@
+/** JSON behind the id of its schema, and the check of a value against a JSON Schema by the library `ajv`. */
+import { type Ajv, type ErrorObject } from 'ajv'
+import { type SchemaImport } from '../../core/api/schemas.ts'
+import { headBytes } from '../../core/schema/framing.ts'
+import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
+import { library } from './library.ts'
+import { RecordMemory } from './record-memory.ts'
+
+/** `json` turns values into checked text, and bytes back. A writer's schema is not needed to read JSON. */
+export function jsonCodec<T>(
+  text: string,
+  json: { readonly write: (value: T) => string; readonly read: (bytes: Uint8Array) => T },
+): SchemaCodec<T> {
+  const memory = new RecordMemory()
+  return {
+    type: 'JSON',
+    file: { text, imports: [] },
+    write: (value, id) => {
+      const written = json.write(value)
+      memory.reserve(written.length < 4096 ? written.length * 3 : Buffer.byteLength(written))
+      return memory.take(memory.at + memory.block.write(written, memory.at), id)
+    },
+    readerFor: () => (bytes) => json.read(bytes.subarray(headBytes)),
+  }
+}
+
+/**
+ * Makes the function that says where a value does not fit a schema. With `fillsDefaults` it gives missing properties their
+ * defaults. Throws when the text is no schema; nothing is fetched for a `$ref`.
+ */
+export function jsonCheck(
+  text: string,
+  {
+    imports = [],
+    fillsDefaults = false,
+  }: { readonly imports?: readonly SchemaImport[]; readonly fillsDefaults?: boolean },
+): (value: unknown) => string | undefined {
+  const draft = /"\$schema"\s*:\s*"[^"]*\/(2019|2020)-/.exec(text)?.[1]
+  const loaded = library(draft === undefined ? 'ajv' : `ajv/dist/${draft}.js`) as {
+    readonly default: typeof Ajv
+  }
+  // The registry checks the schema itself. Formats are remarks, as the specification has it since 2019.
+  const ajv = new loaded.default({
+    strict: false,
+    validateSchema: false,
+    validateFormats: false,
+    useDefaults: fillsDefaults,
+  })
+  for (const one of imports) ajv.addSchema(JSON.parse(one.text) as object, one.name)
+  const validate = ajv.compile(JSON.parse(text) as object)
+  return (value) => (validate(value) ? undefined : sentenceOf(validate.errors?.[0]))
+}
+
+function sentenceOf(error: ErrorObject | undefined): string {
+  const path = error?.instancePath.slice(1).replaceAll('/', '.') ?? ''
+  const stranger: unknown = error?.params['additionalProperty']
+  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not fit'}${typeof stranger === 'string' ? `: ${stranger}` : ''}`
+}

@@ -1,0 +1,75 @@
+/**
+ * Turns records of any registered schema into JSON text and back, for the command line and the console. Reading compiles
+ * nothing from a schema, so a node may do it. Protobuf has its canonical JSON, with the field names of the file.
+ */
+import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
+import { setInt32 } from '../../base/fields.ts'
+import { parseAvro } from '../../core/schema/avro/parse.ts'
+import { avroFromJson, avroToJson } from '../../core/schema/avro/values.ts'
+import { Effort } from '../../core/schema/bounds.ts'
+import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
+import { parseJson, printJson } from '../../core/schema/json-value.ts'
+import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
+import { jsonCheck } from './json-codec.ts'
+import { indexesOf, messageIn, protobufLibrary, writerFile } from './protobuf-library.ts'
+
+/** Both functions throw errors that say what does not fit. */
+export interface RecordJson {
+  /** A key or value with its head, as JSON on one line. `message` is there for a message of Protobuf that is not its file's first. */
+  readonly read: (bytes: Uint8Array) => { readonly json: string; readonly message?: string }
+  readonly write: (json: string, message: string | undefined) => Uint8Array
+}
+
+/** Throws when the schema cannot be used. */
+export function recordJson(id: number, writer: WriterSchema): RecordJson {
+  const { read, write } = { AVRO: ofAvro, JSON: ofJson, PROTOBUF: ofProtobuf }[writer.schema.type](
+    writer,
+  )
+  const head = new Uint8Array(headBytes)
+  setInt32(head, 1, id)
+  return { read, write: (json, message) => concatBytes([head, write(json, message)]) }
+}
+
+function ofAvro({ schema, imports }: WriterSchema): RecordJson {
+  const type = parseAvro({ text: schema.text, imports }, { effort: new Effort(), isNew: false })
+  return {
+    read: (bytes) => ({ json: printJson(avroToJson(type, bytes.subarray(headBytes))) }),
+    write: (json) => avroFromJson(type, parseJson(json)),
+  }
+}
+
+function ofJson({ schema, imports }: WriterSchema): RecordJson {
+  let check: ReturnType<typeof jsonCheck> | undefined
+  return {
+    read: (bytes) => ({ json: printJson(parseJson(textOf(bytes.subarray(headBytes)))) }),
+    write: (json) => {
+      check ??= jsonCheck(schema.text, { imports })
+      const misfit = check(JSON.parse(json))
+      if (misfit !== undefined) throw new Error(misfit)
+      return utf8(json)
+    },
+  }
+}
+
+function ofProtobuf(writer: WriterSchema): RecordJson {
+  const { fromBinary, toBinary, fromJsonString, toJsonString } = protobufLibrary()
+  const linked = writerFile(writer)
+  const { file, types: registry } = linked
+  return {
+    read: (bytes) => {
+      const { message, at } = messageAt(bytes, {
+        top: file.messages,
+        nested: (one) => one.nestedMessages,
+      })
+      if (message === undefined) throw new Error('the schema has no message')
+      const options = { registry, useProtoFieldName: true, alwaysEmitImplicit: true }
+      const json = toJsonString(message, fromBinary(message, bytes.subarray(at)), options)
+      return message === file.messages[0] ? { json } : { json, message: message.typeName }
+    },
+    write: (json, name) => {
+      const message = messageIn(linked, name)
+      const body = toBinary(message, fromJsonString(message, json, { registry }))
+      return concatBytes([messageIndexBytes(indexesOf(message)), body])
+    },
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * The port `SchemaJudge` over a worker thread. The thread starts with the first question and ends when none came for a while.
+ * One that computes for too long, or needs too much memory, is ended: that refuses its question and costs nothing else.
+ */
+import { Worker } from 'node:worker_threads'
+import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Question, type Verdict } from '../../core/schema/question.ts'
+import { type SchemaJudge } from '../../engine/ports/schema-judge.ts'
+import { Gate, GateFullError } from '../../engine/runtime/gate.ts'
+
+const idleMs = 60_000
+const waitingCountMax = 256
+const heapMegabytesMax = 512
+
+/** The thread says `ready` once, and then answers each question with one message. */
+export type JudgeMessage = 'ready' | Outcome<Verdict>
+
+/** `program` is the module that the thread runs. The time of a question counts from when the thread is ready. */
+export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
+  const gate = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
+  let worker: Worker | undefined
+  let idle: NodeJS.Timeout | undefined
+  const end = (): void => {
+    worker?.terminate().catch(() => undefined) // it has ended by itself
+    worker = undefined
+  }
+  const ask = async (question: Question): Promise<Outcome<Verdict>> => {
+    clearTimeout(idle)
+    try {
+      if (worker === undefined) {
+        worker = new Worker(program, {
+          resourceLimits: { maxOldGenerationSizeMb: heapMegabytesMax },
+        })
+        await nextMessage(worker, idleMs)
+      }
+      worker.postMessage(question)
+      const answer = await nextMessage(worker, questionMsMax)
+      worker.unref()
+      idle = setTimeout(end, idleMs).unref()
+      return answer as Outcome<Verdict> // decoder: only the first message is `ready`
+    } catch (cause) {
+      end()
+      const why = cause instanceof Error ? cause.message : String(cause)
+      return refuse('INVALID_SCHEMA', `The schema could not be checked: ${why}.`)
+    }
+  }
+  return async (question) => {
+    try {
+      return await gate.run(async () => ask(question))
+    } catch (cause) {
+      if (!(cause instanceof GateFullError)) throw cause
+      return refuse('THROTTLED', 'Too many schemas wait for their check: try again shortly.')
+    }
+  }
+}
+
+async function nextMessage(worker: Worker, limitMs: number): Promise<JudgeMessage> {
+  let timer: NodeJS.Timeout | undefined
+  try {
+    return await new Promise((resolve, reject) => {
+      timer = setTimeout(() => {
+        reject(new Error(`that takes more than ${limitMs} ms`))
+      }, limitMs)
+      worker.removeAllListeners('message').removeAllListeners('error')
+      worker.once('message', resolve).on('error', reject)
+    })
+  } finally {
+    clearTimeout(timer)
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * What one client has learned from the schema registry: the schemas behind the ids in records, and the ids of the schemas
+ * that it writes by. An id never gets a second meaning, so each is asked for once and kept.
+ */
+import { RecentMap } from '../../../base/recent-map.ts'
+import { type SchemaReference, type SubjectVersion } from '../../../core/api/schemas.ts'
+import { type SchemaCodec, type SchemaFile, type WriterSchema } from '../../ports/schema-codec.ts'
+import { askAnyBroker } from '../ask-any-broker.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { SluiceError } from '../errors.ts'
+import { type Deadline } from '../waiting.ts'
+
+/** An id without a schema is asked for again after this time: a copied `_schemas` may lag behind copied records. */
+const missingMs = 30_000
+const missingCountMax = 10_000
+
+const ofClusters = new WeakMap<ClusterView, KnownSchemas>()
+
+export function knownSchemas(cluster: ClusterView): KnownSchemas {
+  const known = ofClusters.get(cluster) ?? new KnownSchemas(cluster)
+  ofClusters.set(cluster, known)
+  return known
+}
+
+export class KnownSchemas {
+  readonly #cluster: ClusterView
+  readonly #found = new Map<number, WriterSchema>()
+  readonly #missing = new RecentMap<number, { readonly why: string; readonly atMs: number }>(
+    missingCountMax,
+  )
+  readonly #asking = new Map<number, Promise<void>>()
+
+  constructor(cluster: ClusterView) {
+    this.#cluster = cluster
+  }
+
+  /** The schema with an id, or why there is none; undefined when it was not asked for. */
+  get(id: number): WriterSchema | string | undefined {
+    return this.#found.get(id) ?? this.#missing.get(id)?.why
+  }
+
+  /** Whether `learn` would ask. */
+  lacks(id: number): boolean {
+    if (this.#found.has(id)) return false
+    return (
+      this.#cluster.ports.clock.nowMs() - (this.#missing.get(id)?.atMs ?? -Infinity) > missingMs
+    )
+  }
+
+  /** Asks for an id that is not known. Rejects when the registry gives no answer about it. */
+  async learn(id: number, deadline: Deadline): Promise<void> {
+    if (!this.lacks(id)) return
+    const asking =
+      this.#asking.get(id) ?? this.#ask(id, deadline).finally(() => this.#asking.delete(id))
+    this.#asking.set(id, asking)
+    await asking
+  }
+
+  /** Learns every version that a subject ever had. */
+  async learnSubject(subject: string, deadline: Deadline): Promise<void> {
+    const request = { subject, withDeleted: true } as const
+    const { versions } = await askAnyBroker(this.#cluster, 'list-schemas', request, { deadline })
+    for (const { id } of versions) await this.learn(id, deadline)
+  }
+
+  /** Registers a schema and the files that it imports, or only looks them up; gives its id. */
+  async idOf(
+    { type, file }: Pick<SchemaCodec<unknown>, 'type' | 'file'>,
+    how: { readonly subject: string; readonly registers: boolean; readonly deadline: Deadline },
+  ): Promise<number> {
+    const { registers, deadline } = how
+    const done = new Map<string, SubjectVersion>()
+    const versionOf = async (
+      subject: string,
+      { text, imports }: SchemaFile,
+    ): Promise<SubjectVersion> => {
+      const references: SchemaReference[] = []
+      for (const { name, ...imported } of imports) {
+        const { version } = done.get(name) ?? (await versionOf(name, imported))
+        references.push({ name, subject: name, version })
+      }
+      const request = { subject, schema: { type, text, references }, normalize: true }
+      const found = registers
+        ? (await askAnyBroker(this.#cluster, 'register-schema', request, { deadline })).registered
+        : (
+            await askAnyBroker(
+              this.#cluster,
+              'look-up-schema',
+              { ...request, withDeleted: false },
+              { deadline },
+            )
+          ).found
+      done.set(subject, found)
+      return found
+    }
+    return (await versionOf(how.subject, file)).id
+  }
+
+  async #ask(id: number, { atMs }: Deadline): Promise<void> {
+    try {
+      // Without the caller's signal: others may wait for the same answer.
+      const request = { id, asDescriptors: true }
+      this.#found.set(
+        id,
+        await askAnyBroker(this.#cluster, 'get-schema', request, { deadline: { atMs } }),
+      )
+    } catch (cause) {
+      const isOfId =
+        cause instanceof SluiceError && ['SCHEMA_NOT_FOUND', 'INVALID_SCHEMA'].includes(cause.code)
+      if (!isOfId) throw cause
+      this.#missing.set(id, { why: cause.message, atMs: this.#cluster.ports.clock.nowMs() })
+    }
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Learns the schemas of a batch's records before any of them is handed over, so that keys and values are decoded without
+ * waiting. A registry that does not answer is nobody's record's fault: the batch stays where it is, and is looked at again.
+ */
+import { MalformedBytesError } from '../../../base/bytes.ts'
+import { type Serde } from '../../../base/serde.ts'
+import { RecordCursor } from '../../../core/record/batch-reader.ts'
+import { schemaIdAt } from '../../../core/schema/framing.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { type OpenedBatch } from '../consumed-record.ts'
+import { SluiceError } from '../errors.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { knownSchemas } from './known-schemas.ts'
+import { boundSerde, hasSchemas, noId, useIn } from './schema-serde.ts'
+
+/** How long the registry is asked before the reader looks whether it was stopped meanwhile. */
+const askMs = 3000
+const pauseMs = 100
+
+/** The serdes of keys and values, as far as their schemas matter. */
+export interface SchemaSides {
+  readonly key: object
+  readonly value: object
+}
+
+export class ReadingSchemas {
+  readonly #cluster: ClusterView
+  readonly #bound = new WeakMap<object, unknown>()
+
+  constructor(cluster: ClusterView) {
+    this.#cluster = cluster
+  }
+
+  /** The topic with serdes that read these batches; undefined when the registry has not answered yet. */
+  async topicFor<K, V>(
+    topic: TopicHandle<K, V>,
+    batches: readonly OpenedBatch[],
+  ): Promise<TopicHandle<K, V> | undefined> {
+    return (await this.learn(topic, batches)) ? this.bound(topic) : undefined
+  }
+
+  /** The topic with serdes that read by the schemas which `learn` has asked for. */
+  bound<K, V>(topic: TopicHandle<K, V>): TopicHandle<K, V> {
+    if (!hasSchemas(topic)) return topic
+    const known = [knownSchemas(this.#cluster)]
+    const bind = <T>(serde: Serde<T>): Serde<T> =>
+      boundSerde(serde, (use) => use.bound(() => noId, known))
+    const bound = this.#bound.get(topic) ?? {
+      name: topic.name,
+      key: bind(topic.key),
+      value: bind(topic.value),
+    }
+    this.#bound.set(topic, bound)
+    return bound as TopicHandle<K, V> // it was made from this one
+  }
+
+  /** False when the registry has not answered yet. Rejects when waiting would not help: it is off, or a right is missing. */
+  async learn(sides: SchemaSides, batches: readonly OpenedBatch[]): Promise<boolean> {
+    const { clock } = this.#cluster.ports
+    const known = knownSchemas(this.#cluster)
+    const deadline = { atMs: clock.nowMs() + askMs }
+    try {
+      for (const id of idsIn(sides, batches)) if (known.lacks(id)) await known.learn(id, deadline)
+      return true
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || !cause.isRetriable) throw cause
+      await sleep(clock, pauseMs)
+      return false
+    }
+  }
+}
+
+function idsIn(sides: SchemaSides, batches: readonly OpenedBatch[]): ReadonlySet<number> {
+  const [ofKeys, ofValues] = [useIn(sides.key) !== undefined, useIn(sides.value) !== undefined]
+  const ids = new Set<number>()
+  const cursor = new RecordCursor()
+  let last: number | undefined
+  const note = (at: number, length: number): void => {
+    const id = schemaIdAt(cursor.bytes, at, length)
+    if (id !== last && id !== undefined) ids.add(id)
+    last = id
+  }
+  const noteAll = (): void => {
+    while (cursor.next()) {
+      if (ofKeys) note(cursor.keyAt, cursor.keyBytes)
+      if (ofValues) note(cursor.valueAt, cursor.valueBytes)
+    }
+  }
+  for (const { stored, plain } of batches) {
+    try {
+      if (plain === undefined) cursor.open(stored.bytes, stored.at)
+      else cursor.openInflated(stored.bytes, stored.at, plain)
+      noteAll()
+    } catch (cause) {
+      // Whoever iterates over the batch hears of it, at the right record.
+      if (!(cause instanceof MalformedBytesError)) throw cause
+    }
+  }
+  return ids
+}

@@ -1,0 +1,199 @@
+/** The calls of programs and operators to the cluster's schema registry. */
+import { type Apis } from '../../../core/api/apis.ts'
+import {
+  compatibilityLevels,
+  type CompatibilityLevel,
+  latestVersion,
+  type schemaApis,
+  schemaModes,
+  schemaNumberMax,
+  type SchemaReference,
+  type SchemaSettings,
+  type SchemaText,
+  type SchemaType,
+  schemaTypes,
+  type SubjectVersion,
+} from '../../../core/api/schemas.ts'
+import { askAnyBroker } from '../ask-any-broker.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { SluiceError } from '../errors.ts'
+import { type CallOptions } from '../records.ts'
+import { deadlineOf } from '../waiting.ts'
+
+/** A schema to register, find or check. */
+export interface NewSchema {
+  /** Default `AVRO`. */
+  readonly type?: SchemaType
+  readonly text: string
+  /** The version -1 is the latest. */
+  readonly references?: readonly SchemaReference[]
+}
+
+/** The state of the registry, or the settings of one subject. */
+export interface SchemaRegistryDescription {
+  /** The settings that were set. */
+  readonly own: SchemaSettings
+  /** The settings that hold. */
+  readonly inForce: SchemaSettings
+  /** Sentences on what is wrong in the records of another registry, such as an id with two schemas. */
+  readonly findings: readonly string[]
+  readonly subjectCount: number
+  readonly schemaCount: number
+}
+
+/**
+ * Made by its client as `client.admin.schemas`. Every call takes `signal` and `timeoutMs`, and fails with
+ * `SCHEMA_REGISTRY_OFF` before `takeOver`. Semantics: Confluent's Schema Registry.
+ *
+ * @example
+ * const { id } = await client.admin.schemas.register('orders-value', { text: await readFile('order.avsc', 'utf8') })
+ */
+export class SchemaAdmin {
+  readonly #cluster: ClusterView
+  readonly #timeoutMs: number
+
+  constructor(cluster: ClusterView, timeoutMs: number) {
+    this.#cluster = cluster
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Turns the registry on, with the schemas that `_schemas` has. From then on only the cluster writes that topic. */
+  async takeOver(options: CallOptions = {}): Promise<SchemaRegistryDescription> {
+    await this.#ask('take-over-schemas', { isUndone: false }, options)
+    return this.describe(options)
+  }
+
+  /** Turns the registry off again, so that another one can write `_schemas`. The schemas stay. */
+  async undoTakeOver(options: CallOptions = {}): Promise<void> {
+    await this.#ask('take-over-schemas', { isUndone: true }, options)
+  }
+
+  /** The settings of the registry or of a subject. */
+  async describe(
+    options: CallOptions & { readonly subject?: string } = {},
+  ): Promise<SchemaRegistryDescription> {
+    const { subject } = options
+    return this.#ask('describe-schema-registry', subject === undefined ? {} : { subject }, options)
+  }
+
+  /** Changes settings of all subjects, or of one. Those that are absent stay. */
+  async configure(
+    settings: SchemaSettings,
+    options: CallOptions & { readonly subject?: string; readonly force?: boolean } = {},
+  ): Promise<void> {
+    const { subject, force = false } = options
+    checkWord('compatibility', settings.compatibility, compatibilityLevels)
+    checkWord('mode', settings.mode, schemaModes)
+    const request = { settings, isForced: force, ...(subject !== undefined && { subject }) }
+    await this.#ask('configure-schemas', request, options)
+  }
+
+  /** The latest version of each subject, or all versions of one. Their texts are empty. `SUBJECT_NOT_FOUND`. */
+  async list(
+    options: CallOptions & { readonly subject?: string; readonly withDeleted?: boolean } = {},
+  ): Promise<readonly SubjectVersion[]> {
+    const { subject, withDeleted = false } = options
+    const which = subject === undefined ? ({ isLatestOnly: true } as const) : { subject }
+    return (
+      await this.#ask('list-schemas', { ...which, ...(withDeleted && { withDeleted }) }, options)
+    ).versions
+  }
+
+  /** One version of a subject with its text; default: the latest. `SUBJECT_NOT_FOUND`, `SCHEMA_VERSION_NOT_FOUND`. */
+  async version(
+    subject: string,
+    options: CallOptions & { readonly version?: number } = {},
+  ): Promise<SubjectVersion> {
+    const version = checkedNumber('a version', options.version ?? latestVersion)
+    const withDeleted = version !== latestVersion
+    const request = {
+      subject,
+      version,
+      withTexts: true,
+      ...(withDeleted && { withDeleted }),
+    } as const
+    const [found] = (await this.#ask('list-schemas', request, options)).versions
+    if (found === undefined)
+      throw new SluiceError('SUBJECT_NOT_FOUND', `There is no subject ${subject}.`)
+    return found
+  }
+
+  /** The schema with an id, also after a soft deletion. `SCHEMA_NOT_FOUND`. */
+  async get(id: number, options: CallOptions = {}): Promise<SchemaText> {
+    const request = { id: checkedNumber('an id', id, 0), asDescriptors: false }
+    return (await this.#ask('get-schema', request, options)).schema
+  }
+
+  /** Adds a version, unless the subject has this schema. `INCOMPATIBLE_SCHEMA` names the fields; `INVALID_SCHEMA`. */
+  async register(
+    subject: string,
+    schema: NewSchema,
+    options: CallOptions & { readonly normalize?: boolean } = {},
+  ): Promise<SubjectVersion> {
+    const request = { subject, schema: textOf(schema), normalize: options.normalize ?? false }
+    return (await this.#ask('register-schema', request, options)).registered
+  }
+
+  /** The version that a schema has in a subject. `SUBJECT_NOT_FOUND`, `SCHEMA_NOT_FOUND`. */
+  async lookUp(
+    subject: string,
+    schema: NewSchema,
+    options: CallOptions & { readonly normalize?: boolean } = {},
+  ): Promise<SubjectVersion> {
+    const request = { subject, schema: textOf(schema), normalize: options.normalize ?? false }
+    return (await this.#ask('look-up-schema', { ...request, withDeleted: false }, options)).found
+  }
+
+  /** Why `register` would refuse the schema as incompatible, a sentence for each field; none when it would not. */
+  async check(
+    subject: string,
+    schema: NewSchema,
+    options: CallOptions = {},
+  ): Promise<{ readonly compatibility: CompatibilityLevel; readonly problems: readonly string[] }> {
+    return this.#ask('check-schema', { subject, schema: textOf(schema) }, options)
+  }
+
+  /**
+   * Deletes a subject or one version, and gives the versions. Their records can still be read, until they are deleted a
+   * second time with `permanent`. `SCHEMA_IS_REFERENCED`.
+   */
+  async delete(
+    subject: string,
+    options: CallOptions & { readonly version?: number; readonly permanent?: boolean } = {},
+  ): Promise<readonly number[]> {
+    const { version, permanent = false } = options
+    const which = version === undefined ? {} : { version: checkedNumber('a version', version) }
+    return (
+      await this.#ask('delete-schemas', { subject, ...which, isPermanent: permanent }, options)
+    ).versions
+  }
+
+  async #ask<A extends keyof typeof schemaApis>(
+    api: A,
+    request: Apis[A]['request'],
+    options: CallOptions,
+  ): Promise<Apis[A]['response']> {
+    const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
+    return askAnyBroker(this.#cluster, api, request, { deadline })
+  }
+}
+
+function textOf({ type = 'AVRO', text, references = [] }: NewSchema): SchemaText {
+  checkWord('type', type, schemaTypes)
+  for (const { version } of references) checkedNumber('a version', version)
+  if (typeof (text as unknown) === 'string') return { type, text, references }
+  throw new SluiceError('INVALID_ARGUMENT', 'a schema is { type, text }, and its text a string')
+}
+
+function checkWord(name: string, word: string | undefined, words: readonly string[]): void {
+  if (word === undefined || words.includes(word)) return
+  throw new SluiceError(
+    'INVALID_ARGUMENT',
+    `${name} is ${word}, it must be one of ${words.join(', ')}`,
+  )
+}
+
+function checkedNumber(what: string, value: number, min = latestVersion): number {
+  if (Number.isInteger(value) && value >= min && value <= schemaNumberMax) return value
+  throw new SluiceError('INVALID_ARGUMENT', `not ${what}: ${value}`)
+}

@@ -1,0 +1,190 @@
+/**
+ * Serdes that write by a registered schema. Such a serde is a description: ids belong to a cluster, so a producer or consumer
+ * works with a copy that is bound to its client (`writing.ts`, `reading.ts`). The operators of a topology keep the serde
+ * itself, so a streams application holds it for as long as it runs. Unbound it refuses to work, except in the test driver.
+ */
+import { isRehearsed, leafOf, named, rebuilt, type Serde } from '../../../base/serde.ts'
+import { schemaIdAt, subjectOf } from '../../../core/schema/framing.ts'
+import { type SchemaCodec } from '../../ports/schema-codec.ts'
+import { SluiceError } from '../errors.ts'
+import { type KnownSchemas } from './known-schemas.ts'
+
+/** How a serde uses the registry. */
+export interface RegistryOptions {
+  /** False: the schema is only looked up, and a send fails if nobody has registered it. Default true. */
+  readonly register?: boolean
+  /** Default: `TOPIC-key` or `TOPIC-value`. */
+  readonly subject?: string | ((topic: string) => string)
+}
+
+/** Stands in records that no cluster gets: those of the test driver, and those that wait for their id. */
+export const noId = 0
+
+const uses = new WeakMap<object, SchemaUse<unknown>>()
+/** Programs without schemas pay for none: one look at this for each send and each batch. */
+let isAnyMade = false
+
+export function schemaSerde<T>(codec: SchemaCodec<T>, options: RegistryOptions): Serde<T> {
+  const use = new SchemaUse(codec, options)
+  uses.set(use.serde, use as SchemaUse<unknown>)
+  isAnyMade = true
+  return named(`${codec.type} of the registry`, use.serde)
+}
+
+/** The schema within a serde, if it has one. */
+export function useIn(serde: object): SchemaUse<unknown> | undefined {
+  return uses.get(leafOf(serde))
+}
+
+export function isAnySchemaMade(): boolean {
+  return isAnyMade
+}
+
+export function hasSchemas({
+  key,
+  value,
+}: {
+  readonly key: object
+  readonly value: object
+}): boolean {
+  return isAnyMade && (useIn(key) ?? useIn(value)) !== undefined
+}
+
+/** The serde with `bind`'s in the place of the one that has a schema. */
+export function boundSerde<T>(
+  serde: Serde<T>,
+  bind: (use: SchemaUse<unknown>) => Serde<unknown>,
+): Serde<T> {
+  const use = useIn(serde)
+  if (use === undefined) return serde
+  const bound = bind(use)
+  uses.set(bound, use)
+  return rebuilt(serde, bound)
+}
+
+/** The applications of one cluster that hold a serde. */
+interface Holders<T> {
+  readonly clusterId: string | undefined
+  readonly known: KnownSchemas[]
+  readonly bound: Serde<T>
+  /** Undefined while none of them writes by it. */
+  id: number | undefined
+}
+
+export class SchemaUse<T> {
+  readonly codec: SchemaCodec<T>
+  readonly registers: boolean
+  readonly serde: Serde<T>
+  readonly #subject: RegistryOptions['subject']
+  #holders: Holders<T> | undefined
+  #rehearsal: Serde<T> | undefined
+
+  constructor(codec: SchemaCodec<T>, { register = true, subject }: RegistryOptions) {
+    this.codec = codec
+    this.registers = register
+    this.#subject = subject
+    this.serde = {
+      serialize: (value) => this.#inForce('SERIALIZATION_FAILED').serialize(value),
+      deserialize: (bytes) => this.#inForce('DESERIALIZATION_FAILED').deserialize(bytes),
+    }
+  }
+
+  subjectFor(topic: string, side: 'key' | 'value'): string {
+    const subject = this.#subject ?? subjectOf(topic, side)
+    return typeof subject === 'string' ? subject : subject(topic)
+  }
+
+  /** A serde that writes with the id that `idOf` gives at the time, and reads by the schemas that `known` has. */
+  bound(idOf: () => number, known: readonly KnownSchemas[]): Serde<T> {
+    const { codec } = this
+    const readers = new Map<number, (bytes: Uint8Array) => T>()
+    return {
+      serialize: (value) => codec.write(value, idOf()),
+      deserialize: (bytes) => {
+        if (bytes === undefined)
+          throw unreadable('the record is null here: read it with serde.nullable(…)')
+        const id = schemaIdAt(bytes)
+        if (id === undefined)
+          throw unreadable(
+            'the record does not begin with the id of a schema: it was written without the registry',
+          )
+        const reader = readers.get(id)
+        if (reader !== undefined) return reader(bytes)
+        const made = this.#readerFor(id, known)
+        readers.set(id, made)
+        return made(bytes)
+      },
+    }
+  }
+
+  /** Binds the serde itself to an application's cluster, until the returned function is called. */
+  hold(by: {
+    readonly clusterId: string | undefined
+    readonly known: KnownSchemas
+    readonly id: number | undefined
+  }): () => void {
+    const holders = this.#holders ?? this.#newHolders(by.clusterId)
+    if (holders.clusterId !== by.clusterId) {
+      const message =
+        'applications of two clusters run with one serde, and each cluster has its own ids: make the serde twice'
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+    this.#holders = holders
+    holders.id ??= by.id
+    holders.known.push(by.known)
+    return () => {
+      holders.known.splice(holders.known.indexOf(by.known), 1)
+      if (holders.known.length === 0) this.#holders = undefined
+    }
+  }
+
+  #newHolders(clusterId: string | undefined): Holders<T> {
+    const known: KnownSchemas[] = []
+    const idOf = (): number => {
+      if (holders.id === undefined) throw unbound('SERIALIZATION_FAILED')
+      return holders.id
+    }
+    const holders: Holders<T> = { clusterId, known, id: undefined, bound: this.bound(idOf, known) }
+    return holders
+  }
+
+  #inForce(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): Serde<T> {
+    if (this.#holders !== undefined) return this.#holders.bound
+    if (!isRehearsed(this.serde)) throw unbound(code)
+    this.#rehearsal ??= this.bound(() => noId, [])
+    return this.#rehearsal
+  }
+
+  #readerFor(id: number, known: readonly KnownSchemas[]): (bytes: Uint8Array) => T {
+    const { codec } = this
+    if (id === noId && known.length === 0) return codec.readerFor(undefined)
+    const answers = known.map((one) => one.get(id))
+    const writer = answers.find((one) => typeof one === 'object')
+    if (writer === undefined)
+      throw unreadable(
+        answers.find((one) => typeof one === 'string') ?? `the schema ${id} is not known here`,
+      )
+    if (writer.schema.type !== codec.type)
+      throw unreadable(
+        `the record is ${writer.schema.type} (schema ${id}), and this serde reads ${codec.type}`,
+      )
+    try {
+      return codec.readerFor(writer)
+    } catch (cause) {
+      const why = `records of the schema ${id} cannot be read with this one: ${cause instanceof Error ? cause.message : String(cause)}`
+      return () => {
+        throw unreadable(why)
+      }
+    }
+  }
+}
+
+function unreadable(message: string): SluiceError {
+  return new SluiceError('DESERIALIZATION_FAILED', message)
+}
+
+function unbound(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): SluiceError {
+  const where =
+    'as the key or value of a topic that is given to a producer or consumer, or that a topology names'
+  return new SluiceError(code, `a serde with a schema gets its ids from a cluster: use it ${where}`)
+}

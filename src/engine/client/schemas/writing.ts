@@ -1,0 +1,134 @@
+/**
+ * Gives a producer the ids of the schemas that it writes by. They are asked for at the first send to a topic. A record that is
+ * sent meanwhile is encoded at once with `noId`, since its caller may change the value, and waits in its topic's line; the
+ * id is filled in before its key chooses a partition.
+ */
+import { setInt32 } from '../../../base/fields.ts'
+import { type Serde } from '../../../base/serde.ts'
+import { type RecordInput } from '../../../core/client/partition-queue.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { type SluiceError, sluiceErrorOf } from '../errors.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { type WaitingCall } from '../waiting-calls.ts'
+import { knownSchemas } from './known-schemas.ts'
+import {
+  boundSerde,
+  hasSchemas,
+  isAnySchemaMade,
+  noId,
+  type SchemaUse,
+  useIn,
+} from './schema-serde.ts'
+
+type Side = 'key' | 'value'
+
+/** The ids that the records of a topic wait for. */
+export interface AwaitedIds {
+  key?: number
+  value?: number
+  /** Undefined while they are asked for. */
+  end?: 'known' | SluiceError
+}
+
+/** A topic whose serdes write with the ids of one cluster. */
+export interface WrittenTopic<K, V> extends TopicHandle<K, V> {
+  /** Absent once they are known. */
+  readonly awaited?: AwaitedIds
+}
+
+interface WritingParts {
+  readonly lifecycle: Lifecycle
+  readonly timeoutMs: number
+  /** Called when ids are known or given up. */
+  readonly onKnown: () => void
+}
+
+export class WritingSchemas {
+  readonly #cluster: ClusterView
+  readonly #parts: WritingParts
+  /** By the serdes and then the topic's name: a program may make its handle anew for each send. */
+  readonly #topics = new WeakMap<
+    object,
+    WeakMap<object, Map<string, WrittenTopic<unknown, unknown>>>
+  >()
+  readonly #byHandle = new WeakMap<object, WrittenTopic<unknown, unknown>>()
+
+  constructor(cluster: ClusterView, parts: WritingParts) {
+    this.#cluster = cluster
+    this.#parts = parts
+  }
+
+  /** The topic itself when it has no schemas. */
+  bound<K, V>(topic: TopicHandle<K, V>): WrittenTopic<K, V> {
+    if (!isAnySchemaMade()) return topic
+    const known = this.#byHandle.get(topic) as WrittenTopic<K, V> | undefined // it was made from this one
+    if (known !== undefined) return known
+    if (!hasSchemas(topic)) return topic
+    const byValue =
+      this.#topics.get(topic.key) ??
+      new WeakMap<object, Map<string, WrittenTopic<unknown, unknown>>>()
+    this.#topics.set(topic.key, byValue)
+    const byName = byValue.get(topic.value) ?? new Map<string, WrittenTopic<unknown, unknown>>()
+    byValue.set(topic.value, byName)
+    const bound =
+      byName.get(topic.name) ?? this.#ask(topic as TopicHandle<unknown, unknown>, byName)
+    if (bound.awaited === undefined) this.#byHandle.set(topic, bound)
+    return bound as WrittenTopic<K, V>
+  }
+
+  #ask(
+    topic: TopicHandle<unknown, unknown>,
+    byName: Map<string, WrittenTopic<unknown, unknown>>,
+  ): WrittenTopic<unknown, unknown> {
+    const { lifecycle, timeoutMs, onKnown } = this.#parts
+    const { name } = topic
+    const awaited: AwaitedIds = {}
+    const known = knownSchemas(this.#cluster)
+    const bind = (side: Side): Serde<unknown> =>
+      boundSerde(topic[side], (use) => use.bound(() => awaited[side] ?? noId, [known]))
+    const bound = { name, key: bind('key'), value: bind('value') }
+    const waiting = { ...bound, awaited }
+    byName.set(name, waiting)
+    lifecycle.spawn('schema-ids', async (signal) => {
+      const deadline = { atMs: this.#cluster.ports.clock.nowMs() + timeoutMs, signal }
+      const idOf = async (use: SchemaUse<unknown>, side: Side): Promise<number> =>
+        known.idOf(use.codec, {
+          subject: use.subjectFor(name, side),
+          registers: use.registers,
+          deadline,
+        })
+      try {
+        for (const side of ['key', 'value'] as const) {
+          const use = useIn(topic[side])
+          if (use !== undefined) awaited[side] = await idOf(use, side)
+        }
+        awaited.end = 'known'
+        byName.set(name, bound)
+      } catch (cause) {
+        awaited.end = sluiceErrorOf(cause, `the schemas of ${name}`)
+        byName.delete(name) // the next send asks again
+      }
+      onKnown()
+    })
+    return waiting
+  }
+}
+
+/** Lets a waiting call go on only when the ids are known, and fills them into its record if it has one. */
+export function afterIds(
+  awaited: AwaitedIds | undefined,
+  proceed: WaitingCall['proceed'],
+  record?: Pick<RecordInput, Side>,
+): WaitingCall['proceed'] {
+  if (awaited === undefined) return proceed
+  return (queues) => {
+    if (awaited.end === undefined) return 'no-memory'
+    if (awaited.end !== 'known') throw awaited.end
+    for (const side of ['key', 'value'] as const) {
+      const [bytes, id] = [record?.[side], awaited[side]]
+      if (bytes !== undefined && id !== undefined) setInt32(bytes, 1, id)
+    }
+    return proceed(queues)
+  }
+}

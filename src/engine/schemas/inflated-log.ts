@@ -1,0 +1,48 @@
+/** Shows `_schemas` to its machine without compression: machines write none, but the registry that wrote the log before may have. */
+import {
+  batchHeaderBytes,
+  compression,
+  forEachBatch,
+  repackBatch,
+} from '../../core/record/batch-header.ts'
+import { inflatedBytesMax } from '../../core/record/compression.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type ReplicaLog } from '../term/replica-log.ts'
+
+/** A batch that cannot be inflated stops the machine before it: passed over, its ids would be given again. */
+export function inflatedLog(
+  log: ReplicaLog,
+  { compressor, telemetry }: Pick<Ports, 'compressor' | 'telemetry'>,
+): ReplicaLog {
+  let isTold = false
+  const inflated = async (batch: Uint8Array): Promise<Uint8Array> => {
+    const codec = compression(batch, 0)
+    if (codec === 'none') return batch
+    const records = await compressor.decompress(
+      codec,
+      batch.subarray(batchHeaderBytes),
+      inflatedBytesMax,
+    )
+    return repackBatch(batch, 0, { codec: 'none', records })
+  }
+  return {
+    ...log,
+    read: async (from, upTo) => {
+      const batches: Uint8Array[] = []
+      for (const slice of await log.read(from, upTo))
+        forEachBatch(slice, (at, length) => {
+          batches.push(slice.subarray(at, at + length))
+        })
+      try {
+        for (const [index, batch] of batches.entries()) batches[index] = await inflated(batch)
+        return batches
+      } catch (cause) {
+        if (!(cause instanceof StorageFault)) throw cause
+        if (!isTold) telemetry.log('error', 'schemas-are-unreadable', { from, cause })
+        isTold = true
+        return []
+      }
+    },
+  }
+}

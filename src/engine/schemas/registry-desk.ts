@@ -1,0 +1,296 @@
+/**
+ * Answers the requests of the schema registry for as long as this broker has the seat of `_schemas`. Texts are taken apart by
+ * the judge, between two looks at the machine.
+ *
+ * Invariant: changes run one after the other, so a schema is added to the very versions that it was held against. Reads,
+ * and registrations of what a subject has already, wait for none of them.
+ */
+import { type Apis } from '../../core/api/apis.ts'
+import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import { type RegistryApi, type SchemaText, type SubjectVersion } from '../../core/api/schemas.ts'
+import { quoted, schemaBytesMax } from '../../core/schema/bounds.ts'
+import { type SchemaForms } from '../../core/schema/format.ts'
+import { decideConfigure, decideDelete } from '../../core/schema/registry/changes.ts'
+import {
+  describeRegistry,
+  listVersions,
+  schemaWithId,
+  shownVersion,
+  sourceOf,
+  versionsIn,
+} from '../../core/schema/registry/reads.ts'
+import { type RegistryRecord, type StoredVersion } from '../../core/schema/registry/records.ts'
+import {
+  type Candidate,
+  decideRegister,
+  findVersion,
+  type LogLife,
+  pinned,
+  planCheck,
+  refuseRegistration,
+  refuseSubject,
+  sameness,
+} from '../../core/schema/registry/registration.ts'
+import { type Registry } from '../../core/schema/registry/registry.ts'
+import { decided } from '../../core/term/machine.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type SchemaJudge } from '../ports/schema-judge.ts'
+import { Gate, GateFullError } from '../runtime/gate.ts'
+import { type Seat } from '../term/seat.ts'
+
+export type RegistrySeat = Seat<Registry, RegistryRecord>
+
+export interface DeskParts {
+  readonly seat: RegistrySeat
+  readonly clock: Clock
+  readonly judge: SchemaJudge
+  readonly life: () => string
+  /** Why nothing may be changed now, whatever the modes say. */
+  readonly whyReadOnly: () => Refusal | undefined
+}
+
+type Request<A extends RegistryApi> = Apis[A]['request']
+type Answer<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
+type Caller = Pick<RequestContext, 'deadlineAtMs'>
+type Sent = Pick<
+  Request<'register-schema'>,
+  'subject' | 'schema' | 'normalize' | 'id' | 'version'
+> & {
+  readonly withDeleted?: boolean
+}
+
+const waitingCountMax = 1024
+
+export class RegistryDesk {
+  readonly #parts: DeskParts
+  readonly #changes = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
+  readonly #forms = new WeakMap<SchemaText, SchemaForms>()
+
+  readonly handlers: {
+    readonly [A in RegistryApi]: (request: Request<A>, caller: Caller) => Answer<A>
+  } = {
+    'register-schema': async (request, caller) =>
+      mapped(await this.#register(request, caller), (registered) => ({ registered })),
+    'look-up-schema': async (request, caller) => this.#lookUp(request, caller),
+    'check-schema': async (request, caller) => this.#check(request, caller),
+    'get-schema': async (request, caller) => this.#get(request, caller),
+    'list-schemas': async (request, caller) => this.#list(request, caller),
+    'describe-schema-registry': async ({ subject }, caller) =>
+      this.#read((registry) => done(describeRegistry(registry, subject)), caller),
+    'delete-schemas': async (request, caller) =>
+      this.#change(caller, async () =>
+        this.#parts.seat.ask((registry) => decideDelete(registry, request, this.#now()), caller),
+      ),
+    'configure-schemas': async (request, caller) =>
+      this.#change(caller, async () =>
+        this.#parts.seat.ask((registry) => decideConfigure(registry, request), caller),
+      ),
+  }
+
+  constructor(parts: DeskParts) {
+    this.#parts = parts
+  }
+
+  async #register(request: Sent, caller: Caller): Promise<Outcome<SubjectVersion>> {
+    const sought = refuseSubject(request.subject) ?? (await this.#seek(request, caller))
+    if (!sought.ok) return sought
+    const { candidate, found } = sought.value
+    if (found !== undefined) return done(shownVersion(found))
+    return this.#change(caller, async () => this.#add(candidate, request, caller))
+  }
+
+  async #add(
+    candidate: Candidate,
+    request: Sent,
+    caller: Caller,
+  ): Promise<Outcome<SubjectVersion>> {
+    const { seat, judge } = this.#parts
+    // Any subject may have the schema already, and then it keeps its id.
+    const learned = await this.#learnForms((registry) => registry.allVersions(), caller)
+    if (!learned.ok) return learned
+    const found = await this.#read(
+      (registry) => done(findVersion(registry, candidate, request)),
+      caller,
+    )
+    if (!found.ok) return found
+    if (found.value !== undefined) return done(shownVersion(found.value))
+    const plan = await this.#read(
+      (registry) =>
+        refuseRegistration(registry, candidate, request) ?? planCheck(registry, candidate),
+      caller,
+    )
+    if (!plan.ok) return plan
+    const verdict = await judge(plan.value.question)
+    if (!verdict.ok) return verdict
+    const { problems } = verdict.value
+    if (problems.length > 0) {
+      const rule = `${quoted(request.subject)}, whose compatibility is ${plan.value.compatibility}`
+      return refuse(
+        'INCOMPATIBLE_SCHEMA',
+        `The schema is incompatible with ${rule}. ${problems.join(' ')}`,
+      )
+    }
+    return seat.ask(
+      (registry) => decideRegister(registry, candidate, { ...request, ...this.#now() }),
+      caller,
+    )
+  }
+
+  async #lookUp(request: Request<'look-up-schema'>, caller: Caller): Answer<'look-up-schema'> {
+    const versions = await this.#read((registry) => versionsIn(registry, request), caller)
+    const sought = versions.ok ? await this.#seek(request, caller) : versions
+    if (!sought.ok) return sought
+    const { found } = sought.value
+    if (found !== undefined) return done({ found: shownVersion(found) })
+    return refuse(
+      'SCHEMA_NOT_FOUND',
+      `The subject ${quoted(request.subject)} does not have this schema.`,
+    )
+  }
+
+  async #check(request: Request<'check-schema'>, caller: Caller): Answer<'check-schema'> {
+    const { subject, version } = request
+    const sought = await this.#seek({ subject, schema: request.schema, normalize: false }, caller)
+    if (!sought.ok) return sought
+    const { candidate, found } = sought.value
+    const plan = await this.#read(
+      (registry) => planCheck(registry, { ...request, schema: candidate.schema }),
+      caller,
+    )
+    if (!plan.ok) return plan
+    const { compatibility, question } = plan.value
+    // A registration would give the version that it has, whatever came after it.
+    if (found !== undefined && version === undefined) return done({ compatibility, problems: [] })
+    return mapped(await this.#parts.judge(question), ({ problems }) => ({
+      compatibility,
+      problems,
+    }))
+  }
+
+  /** Looks for a schema in its subject. The text that was stored is found without the judge: that is what producers send at each start. */
+  async #seek(
+    request: Sent,
+    caller: Caller,
+  ): Promise<
+    Outcome<{ readonly candidate: Candidate; readonly found: StoredVersion | undefined }>
+  > {
+    const { subject } = request
+    const seek = (registry: Registry, schema: SchemaText) => {
+      const isNormalized = request.normalize || registry.settingsOf(subject).normalize
+      const isSame = sameness(schema, { formsOf: (one) => this.#forms.get(one), isNormalized })
+      const candidate = { subject, schema, isSame }
+      return done({ candidate, found: findVersion(registry, candidate, request) })
+    }
+    const exact = await this.#read((registry) => {
+      const schema = pinned(registry, request.schema)
+      return schema.ok ? seek(registry, schema.value) : schema
+    }, caller)
+    if (!exact.ok || exact.value.found?.isDeleted === false) return exact
+    const given = exact.value.candidate.schema
+    const identified = await this.#parts.judge({ type: 'identify', schema: given })
+    if (!identified.ok) return identified
+    const schema = { ...given, text: identified.value.texts[0] ?? given.text }
+    for (const forms of identified.value.forms) this.#forms.set(schema, forms)
+    const learned = await this.#learnForms((registry) => registry.versionsOf(subject), caller)
+    return learned.ok ? this.#read((registry) => seek(registry, schema), caller) : learned
+  }
+
+  /** Asks the judge for the forms that these versions lack, about one large schema's worth at a time. */
+  async #learnForms(
+    versionsOf: (registry: Registry) => readonly StoredVersion[],
+    caller: Caller,
+  ): Promise<Outcome<unknown>> {
+    const versions = await this.#read((registry) => done(versionsOf(registry)), caller)
+    if (!versions.ok) return versions
+    const lacking = [...new Set(versions.value.map(({ schema }) => schema))].filter(
+      (one) => !this.#forms.has(one),
+    )
+    while (lacking.length > 0) {
+      let length = 0
+      const first = lacking.findLastIndex(({ text }) => (length += text.length) >= schemaBytesMax)
+      const stored = lacking.splice(Math.max(0, first))
+      const verdict = await this.#parts.judge({ type: 'forms', stored })
+      if (!verdict.ok) return verdict
+      for (const [index, forms] of verdict.value.forms.entries()) {
+        const schema = stored[index]
+        if (schema !== undefined) this.#forms.set(schema, forms)
+      }
+    }
+    return versions
+  }
+
+  async #get(request: Request<'get-schema'>, caller: Caller): Answer<'get-schema'> {
+    const schema = await this.#read((registry) => schemaWithId(registry, request), caller)
+    return schema.ok
+      ? this.#withImports(schema.value, { ...request, name: `${request.id}.proto` }, caller)
+      : schema
+  }
+
+  async #list(request: Request<'list-schemas'>, caller: Caller): Answer<'list-schemas'> {
+    const listed = await this.#read((registry) => listVersions(registry, request), caller)
+    if (!listed.ok || request.asDescriptors !== true || request.withTexts !== true)
+      return mapped(listed, (versions) => ({ versions }))
+    const versions: SubjectVersion[] = []
+    for (const one of listed.value) {
+      const whole = await this.#withImports(
+        one.schema,
+        { asDescriptors: true, name: one.subject },
+        caller,
+      )
+      if (!whole.ok) return whole
+      versions.push({ ...one, schema: whole.value.schema })
+    }
+    return done({ versions })
+  }
+
+  async #withImports(
+    schema: SchemaText,
+    { asDescriptors, name }: { readonly asDescriptors: boolean; readonly name: string },
+    caller: Caller,
+  ): Answer<'get-schema'> {
+    const source = await this.#read((registry) => sourceOf(registry, schema), caller)
+    if (!source.ok) return source
+    const { imports } = source.value
+    if (!asDescriptors || schema.type !== 'PROTOBUF') return done({ schema, imports })
+    return mapped(
+      await this.#parts.judge({ type: 'descriptors', schema: source.value, name }),
+      ({ texts }) => ({
+        schema: { ...schema, text: texts.at(-1) ?? '' },
+        imports: imports.map((one, index) => ({ ...one, text: texts[index] ?? '' })),
+      }),
+    )
+  }
+
+  async #read<T>(look: (registry: Registry) => Outcome<T>, caller: Caller): Promise<Outcome<T>> {
+    return this.#parts.seat.ask((registry) => {
+      const outcome = look(registry)
+      return outcome.ok ? decided([], outcome.value) : outcome
+    }, caller)
+  }
+
+  async #change<T>(caller: Caller, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
+    const { clock, whyReadOnly } = this.#parts
+    const busy = refuse('THROTTLED', 'Too many changes of schemas wait: try again shortly.')
+    try {
+      return await this.#changes.run(async () =>
+        clock.nowMs() < caller.deadlineAtMs ? (whyReadOnly() ?? work()) : busy,
+      )
+    } catch (cause) {
+      if (cause instanceof GateFullError) return busy
+      throw cause
+    }
+  }
+
+  #now(): LogLife {
+    return { life: this.#parts.life(), wallMs: this.#parts.clock.wallMs() }
+  }
+}
+
+function done<T>(value: T): Outcome<T> {
+  return { ok: true, value }
+}
+
+function mapped<T, U>(outcome: Outcome<T>, map: (value: T) => U): Outcome<U> {
+  return outcome.ok ? done(map(outcome.value)) : outcome
+}

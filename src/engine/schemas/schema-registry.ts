@@ -1,0 +1,204 @@
+/**
+ * The schema registry on one broker. Once `_schemas` is taken over, each of its replicas runs the machine. The leader answers;
+ * every other broker passes requests on to it, and looks for the next leader until the caller's deadline.
+ */
+import { type NodeId } from '../../base/id.ts'
+import { type Apis } from '../../core/api/apis.ts'
+import {
+  isRetriable,
+  type Outcome,
+  outcomeOf,
+  refuse,
+  type Refusal,
+} from '../../core/api/error-code.ts'
+import { operationOf } from '../../core/api/operations.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import { type RegistryApi, schemasTopic } from '../../core/api/schemas.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { schemasTopicOf, takeoverOf } from '../../core/metadata/schemas-topic.ts'
+import { findingsOf } from '../../core/schema/registry/reads.ts'
+import { registryCodec, type RegistryRecord } from '../../core/schema/registry/records.ts'
+import { Registry } from '../../core/schema/registry/registry.ts'
+import { decided } from '../../core/term/machine.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type RequestOptions } from '../ports/transport.ts'
+import { type Bell } from '../runtime/bell.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type Coordinator } from '../term/coordinator.ts'
+import { type MachinePlan } from '../term/seat.ts'
+import { RegistryDesk, type RegistrySeat } from './registry-desk.ts'
+import { SchemaValidation } from './schema-validation.ts'
+import { refuseCopy } from '../../core/metadata/image/read-only.ts'
+
+type Answer<A extends RegistryApi> = Outcome<Apis[A]['response']>
+type Caller = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
+
+export interface SchemaRegistryParts {
+  readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
+  readonly clusterId: string
+  readonly localId: NodeId
+  /** Aborted when the broker stops. */
+  readonly closing: AbortSignal
+  readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
+  /** Runs the machine on this broker's replica from now on. */
+  readonly coordinate: (
+    plan: MachinePlan<Registry, RegistryRecord>,
+  ) => Coordinator<Registry, RegistryRecord>
+  /** Another broker's answer; undefined when none came. */
+  readonly request: <A extends RegistryApi>(
+    to: NodeId,
+    call: { readonly api: A; readonly request: Apis[A]['request'] },
+    options: RequestOptions,
+  ) => Promise<Answer<A> | undefined>
+}
+
+const retryMs = 50
+/** How long a broker waits for the news of a takeover that another broker has answered already. */
+const newsMs = 300
+/** Leaves time to tell the caller why there is no answer. */
+const answerMarginMs = 100
+
+const registryOff = refuse(
+  'SCHEMA_REGISTRY_OFF',
+  `The schema registry of this cluster is off. Stop any other registry that writes ${schemasTopic}, then run: sluice schema takeover`,
+)
+
+export class SchemaRegistry {
+  /** Checks the records of topics with `sluice.schema.validation`. */
+  readonly validation: SchemaValidation
+  readonly #parts: SchemaRegistryParts
+  readonly #desks = new WeakMap<RegistrySeat, RegistryDesk>()
+  #coordinator: Coordinator<Registry, RegistryRecord> | undefined
+
+  constructor(parts: SchemaRegistryParts) {
+    this.#parts = parts
+    this.validation = new SchemaValidation(parts.ports.clock, async (subject, deadlineAtMs) =>
+      this.handle('list-schemas', { subject }, { deadlineAtMs }),
+    )
+  }
+
+  /** Starts the machine when the registry is turned on, and logs once what is wrong in the records of another registry. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { metadata, ports } = this.#parts
+    if (!(await metadata.published.until(() => this.#isOn(), { signal }))) return
+    const coordinator = this.#machines()
+    await coordinator.changed.until(() => coordinator.seats().length > 0, { signal })
+    const [seat] = coordinator.seats()
+    const found = await seat?.ask((registry) => decided([], findingsOf(registry)), {
+      deadlineAtMs: Infinity,
+    })
+    for (const reason of found?.ok === true ? found.value : [])
+      ports.telemetry.log('warn', 'schemas-are-damaged', { reason })
+  }
+
+  async handle<A extends RegistryApi>(
+    api: A,
+    request: Apis[A]['request'],
+    caller: Caller,
+  ): Promise<Answer<A>> {
+    const { metadata, ports } = this.#parts
+    const { clock } = ports
+    const { isRead = false, isRepeatable = isRead } = operationOf(api)
+    if (!(await metadata.published.until(() => this.#isOn(), { timeout: { clock, ms: newsMs } })))
+      return registryOff
+    let unknown: Refusal | undefined
+    for (;;) {
+      const outcome = await this.#tryOnce(api, request, caller)
+      if (outcome.ok || !isRetriable(outcome.code) || request.isPassedOn === true) return outcome
+      if (outcomeOf(outcome.code) === 'unknown' && !isRead) unknown = outcome
+      const isLate = clock.nowMs() + retryMs + answerMarginMs >= caller.deadlineAtMs
+      const isOver = this.#parts.closing.aborted || caller.signal?.aborted === true
+      if (isLate || isOver || (unknown !== undefined && !isRepeatable)) return unknown ?? outcome
+      await sleep(clock, retryMs, caller.signal)
+    }
+  }
+
+  async #tryOnce<A extends RegistryApi>(
+    api: A,
+    request: Apis[A]['request'],
+    caller: Caller,
+  ): Promise<Answer<A>> {
+    const leader = this.#leader()
+    if (leader === this.#parts.localId) {
+      const desk = this.#desk()
+      return desk.ok ? desk.value.handlers[api](request, caller) : desk
+    }
+    if (leader === undefined || request.isPassedOn === true)
+      return refuse(
+        'COORDINATOR_NOT_AVAILABLE',
+        `${schemasTopic} has no leader now: sluice topic describe ${schemasTopic}`,
+      )
+    return (
+      (await this.#passOn(leader, { api, request: { ...request, isPassedOn: true } }, caller)) ??
+      refuse('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not answer.`)
+    )
+  }
+
+  /** Waits for the leader's answer only as long as it leads. */
+  async #passOn<A extends RegistryApi>(
+    leader: NodeId,
+    call: { readonly api: A; readonly request: Apis[A]['request'] },
+    { deadlineAtMs }: Caller,
+  ): Promise<Answer<A> | undefined> {
+    const { metadata, ports, request } = this.#parts
+    const over = new AbortController()
+    const { signal } = over
+    const timeoutMs = Math.max(1, deadlineAtMs - ports.clock.nowMs() - answerMarginMs)
+    const moved = metadata.published.until(() => this.#leader() !== leader, { signal })
+    try {
+      return await Promise.race([
+        request(leader, call, { timeoutMs, signal }),
+        moved.then(() => undefined),
+      ])
+    } finally {
+      over.abort()
+    }
+  }
+
+  #desk(): Outcome<RegistryDesk> {
+    const { ports, metadata, clusterId } = this.#parts
+    const [seat] = this.#machines().seats()
+    const judge = ports.schemaJudge
+    if (judge === undefined)
+      return refuse('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
+    if (seat === undefined)
+      return refuse(
+        'COORDINATOR_LOAD_IN_PROGRESS',
+        `${schemasTopic} is being loaded: try again shortly.`,
+      )
+    const life = (): string => {
+      const image = metadata.current()
+      const topic = schemasTopicOf(image)
+      return [
+        clusterId,
+        topic?.id,
+        takeoverOf(image),
+        topic?.partitions[0]?.uncleanElectionCount,
+      ].join('/')
+    }
+    const whyReadOnly = (): Refusal | undefined => {
+      const image = metadata.current()
+      const topic = schemasTopicOf(image)
+      return this.#isOn() && topic !== undefined ? refuseCopy(image, topic.id) : registryOff
+    }
+    const desk =
+      this.#desks.get(seat) ??
+      new RegistryDesk({ seat, judge, life, whyReadOnly, clock: ports.clock })
+    this.#desks.set(seat, desk)
+    return { ok: true, value: desk }
+  }
+
+  #machines(): Coordinator<Registry, RegistryRecord> {
+    const plan = { topic: schemasTopic, codec: registryCodec, newMachine: () => new Registry() }
+    this.#coordinator ??= this.#parts.coordinate(plan)
+    return this.#coordinator
+  }
+
+  #isOn(): boolean {
+    return takeoverOf(this.#parts.metadata.current()) !== undefined
+  }
+
+  #leader(): NodeId | undefined {
+    return schemasTopicOf(this.#parts.metadata.current())?.partitions[0]?.leader
+  }
+}

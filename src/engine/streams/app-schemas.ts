@@ -1,0 +1,104 @@
+/**
+ * Registers the schemas of a topology before its first task starts: those of the topics that it writes, and those of its
+ * stores, under the subjects of their changelogs. So a program whose store could not read its old rows is refused at its
+ * start, with the field.
+ */
+import { type StoreSpec } from '../../core/topology/stores/store.ts'
+import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
+import { subjectOf } from '../../core/schema/framing.ts'
+import { type ClusterView } from '../client/cluster-view.ts'
+import { knownSchemas } from '../client/schemas/known-schemas.ts'
+import { type SchemaSides } from '../client/schemas/reading.ts'
+import { hasSchemas, type SchemaUse, useIn } from '../client/schemas/schema-serde.ts'
+import { type Deadline } from '../client/waiting.ts'
+
+export interface AppSchemas {
+  /** The serdes of a topic that is read, by its name in the cluster; undefined when they have no schemas. */
+  readonly ofSource: (topic: string) => SchemaSides | undefined
+  /** Learns the schemas that the application's stores and own topics have had, also those of newer processes. */
+  readonly learnOwn: (signal: AbortSignal | undefined) => Promise<void>
+  /** The application has ended. */
+  readonly release: () => void
+}
+
+interface SchemasParts {
+  readonly cluster: ClusterView
+  readonly applicationId: string
+  readonly fullNameOf: (topic: string) => string
+  readonly deadline: Deadline
+}
+
+/** One schema of a topic or store that is written. */
+interface Written {
+  readonly use: SchemaUse<unknown>
+  readonly subject: string
+  /** The application's own subjects are always registered. */
+  readonly isOwn: boolean
+}
+
+const sides = ['key', 'value'] as const
+const learnMsMax = 60_000
+
+/** Whether `holdSchemas` has anything to do. */
+export function usesSchemas(topology: Topology): boolean {
+  return topology.serdes().some(hasSchemas)
+}
+
+export async function holdSchemas(topology: Topology, parts: SchemasParts): Promise<AppSchemas> {
+  const { cluster, fullNameOf, deadline } = parts
+  const known = knownSchemas(cluster)
+  const written = writtenBy(topology, parts)
+  const ids = new Map<SchemaUse<unknown>, number>()
+  for (const { use, subject, isOwn } of written) {
+    const id = await known.idOf(use.codec, { subject, registers: isOwn || use.registers, deadline })
+    await known.learn(id, deadline)
+    ids.set(use, ids.get(use) ?? id)
+  }
+  const learnOwn: AppSchemas['learnOwn'] = async (signal) => {
+    const until = { atMs: cluster.ports.clock.nowMs() + learnMsMax, ...(signal && { signal }) }
+    for (const { subject, isOwn } of written) if (isOwn) await known.learnSubject(subject, until)
+  }
+  await learnOwn(deadline.signal)
+  const sources = new Map<string, SchemaSides>()
+  for (const { role } of topology.nodes)
+    if (role.type === 'source' && hasSchemas(role.serdes))
+      sources.set(fullNameOf(role.topic), role.serdes)
+  const releases: (() => void)[] = []
+  const release = (): void => {
+    for (const each of releases.splice(0)) each()
+  }
+  try {
+    const all = new Set(
+      topology.serdes().flatMap((pair) => sides.flatMap((side) => useIn(pair[side]) ?? [])),
+    )
+    for (const use of all)
+      releases.push(use.hold({ clusterId: cluster.cache.clusterId, known, id: ids.get(use) }))
+  } catch (cause) {
+    release()
+    throw cause
+  }
+  return { ofSource: (topic) => sources.get(topic), learnOwn, release }
+}
+
+/** The topics of users come first: where a serde gets several ids, it writes with the one that they may validate. */
+function writtenBy(
+  topology: Topology,
+  { applicationId, fullNameOf }: SchemasParts,
+): readonly Written[] {
+  const of = (topic: string, serdes: SchemaSides | undefined, isOwn: boolean): readonly Written[] =>
+    sides.flatMap((side) => {
+      const use = serdes && useIn(serdes[side])
+      if (use === undefined) return []
+      return [{ use, isOwn, subject: isOwn ? subjectOf(topic, side) : use.subjectFor(topic, side) }]
+    })
+  const topics = topology.nodes.flatMap(({ role }) => {
+    if (role.type !== 'sink' || role.topic === undefined) return []
+    const name = fullNameOf(role.topic)
+    return of(name, role.serdes, name !== role.topic)
+  })
+  const stores = new Set<StoreSpec>(topology.nodes.flatMap((node) => node.stores()))
+  const rows = [...stores].flatMap((store) =>
+    of(changelogTopic(applicationId, store), store.written ?? store.serdes, true),
+  )
+  return [...topics, ...rows].sort((one, other) => Number(one.isOwn) - Number(other.isOwn))
+}

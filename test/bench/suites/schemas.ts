@@ -1,0 +1,93 @@
+/** What writing by a registered schema costs beside the format's library alone: processor time for one order, by turns in one process. */
+import { Ajv } from 'ajv'
+import avsc from 'avsc'
+import { type Serde, serde } from '../../../src/app/sdk/index.ts'
+import { present } from '../../../src/base/assert.ts'
+import { descriptorOf } from '../../../src/core/schema/protobuf/write-descriptor.ts'
+import {
+  linkedFile,
+  messageIn,
+  protobufLibrary,
+} from '../../../src/edge/schema/protobuf-library.ts'
+import { useIn } from '../../../src/engine/client/schemas/schema-serde.ts'
+import { type Row, type Suite } from '../row.ts'
+import { rowOf } from '../turns.ts'
+
+const order = {
+  id: 'order-4711',
+  customer: 'ann',
+  items: [
+    { name: 'tea', count: 2, price: 3.5 },
+    { name: 'jam', count: 1, price: 4.25 },
+  ],
+}
+type Order = typeof order
+
+const text = { type: 'string' }
+const avroItem = [
+  { name: 'name', ...text },
+  { name: 'count', type: 'int' },
+  { name: 'price', type: 'double' },
+]
+const avro = {
+  type: 'record',
+  name: 'Order',
+  fields: [
+    { name: 'id', ...text },
+    { name: 'customer', ...text },
+    {
+      name: 'items',
+      type: { type: 'array', items: { type: 'record', name: 'Item', fields: avroItem } },
+    },
+  ],
+}
+const jsonItem = {
+  type: 'object',
+  properties: { name: text, count: { type: 'integer' }, price: { type: 'number' } },
+}
+const json = {
+  type: 'object',
+  properties: { id: text, customer: text, items: { type: 'array', items: jsonItem } },
+}
+const proto = `syntax = "proto3"; message Order { string id = 1; string customer = 2; repeated Item items = 3; }
+  message Item { string name = 1; int32 count = 2; double price = 3; }`
+
+export const schemas: Suite = async ({ isQuick }) => {
+  const type = avsc.Type.forSchema(avro as avsc.Schema)
+  const { create, toBinary } = protobufLibrary()
+  const message = messageIn(
+    linkedFile(descriptorOf({ text: proto, imports: [] }, 'order.proto'), []),
+    'Order',
+  )
+  const fits = new Ajv().compile(json)
+  const compared = (name: string, own: Serde<Order>, alone: (value: Order) => unknown): Row => {
+    // The serde as a producer has it once the id is known.
+    const { serialize } = present(useIn(own), 'its schema').bound(() => 7, [])
+    const turn = () => ({ ours: nanosecondsOf(serialize), theirs: nanosecondsOf(alone) })
+    turn()
+    const pairs = Array.from({ length: isQuick ? 7 : 31 }, turn)
+    return rowOf(
+      { name: `write an order, ${name}`, unit: 'ns', goal: 1 / 1.1, isLessBetter: true },
+      pairs,
+    )
+  }
+  return Promise.resolve([
+    compared('Avro', serde.avro<Order>(avro), (value) => type.toBuffer(value)),
+    compared('Protobuf', serde.protobuf<Order>(proto), (value) =>
+      toBinary(message, create(message, value)),
+    ),
+    compared(
+      'JSON Schema',
+      serde.json<Order>(json, { registry: true }),
+      (value) => fits(value) && Buffer.from(JSON.stringify(value)),
+    ),
+  ])
+}
+
+function nanosecondsOf(write: (value: Order) => unknown): number {
+  const count = 50_000
+  const before = process.cpuUsage()
+  for (let left = count; left > 0; left--) write(order)
+  const { user, system } = process.cpuUsage(before)
+  return ((user + system) * 1000) / count
+}

@@ -1,0 +1,72 @@
+/** Who may do what in the schema registry. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { Authorizer } from '../../../../src/core/access/authorizer.ts'
+import { guards } from '../../../../src/core/access/guards/table.ts'
+import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+
+function accessOf(operation: Acl['operation']): Parameters<(typeof guards)['get-schema']>[0] {
+  const acl: Acl = {
+    principal: 'User:ann',
+    host: '*',
+    permission: 'allow',
+    operation,
+    resourceType: 'topic',
+    name: 'orders',
+    patternType: 'literal',
+  }
+  const image = { ...emptyImage, acls: emptyImage.acls.set('only', acl) }
+  const authorizer = new Authorizer({
+    image: () => image,
+    superUsers: new Set(),
+    allowsUnlisted: false,
+  })
+  return present(authorizer.accessOf('User:ann', '127.0.0.1:1'), 'the rights of a user')
+}
+
+const schema = { type: 'AVRO', text: '"int"', references: [] } as const
+
+test('whoever may write a topic may register its schemas and shared ones, and nothing else', () => {
+  const register = (operation: Acl['operation'], subject: string, more = {}): unknown =>
+    guards['register-schema'](accessOf(operation), { subject, schema, normalize: false, ...more })
+  for (const subject of ['orders-value', 'orders-key', 'shop/money.proto'])
+    expect(register('write', subject)).toBeUndefined()
+  expect(register('write', 'bills-value')).toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
+  expect(register('read', 'orders-value')).toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
+  expect(register('read', 'shop/money.proto')).toMatchObject({
+    code: 'CLUSTER_AUTHORIZATION_FAILED',
+  })
+  expect(register('write', 'orders-value', { id: 7 })).toMatchObject({
+    code: 'CLUSTER_AUTHORIZATION_FAILED',
+  })
+  const writer = accessOf('write')
+  const refused = { ok: false }
+  expect(
+    guards['delete-schemas'](writer, { subject: 'orders-value', isPermanent: false }),
+  ).toMatchObject(refused)
+  expect(
+    guards['configure-schemas'](writer, { subject: 'orders-value', settings: {}, isForced: false }),
+  ).toMatchObject(refused)
+  expect(
+    guards['configure-schemas'](accessOf('all'), { settings: {}, isForced: false }),
+  ).toMatchObject(refused)
+  expect(guards['take-over-schemas'](accessOf('all'), { isUndone: true })).toMatchObject(refused)
+})
+
+test('a reader gets any schema by its id, and lists only the subjects that it may see', () => {
+  const reader = accessOf('read')
+  expect(guards['get-schema'](reader, { id: 1, asDescriptors: false })).toBeUndefined()
+  expect(guards['list-schemas'](reader, { subject: 'bills-value' })).toMatchObject({ ok: false })
+  const versions = ['bills-value', 'money', 'orders-value'].map((subject) => ({
+    subject,
+    version: 1,
+    id: 1,
+    isDeleted: false,
+    schema,
+  }))
+  const ruling = guards['list-schemas'](reader, {})
+  expect(ruling && 'complete' in ruling && ruling.complete({ versions })).toEqual({
+    versions: versions.slice(1),
+  })
+})

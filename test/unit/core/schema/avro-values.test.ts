@@ -1,0 +1,57 @@
+/** Avro's bytes as JSON and back, held against the library that the SDK writes with. */
+import avsc from 'avsc'
+import { expect, test } from 'vitest'
+import { parseAvro } from '../../../../src/core/schema/avro/parse.ts'
+import { type AvroType } from '../../../../src/core/schema/avro/types.ts'
+import { avroFromJson, avroToJson } from '../../../../src/core/schema/avro/values.ts'
+import { Effort } from '../../../../src/core/schema/bounds.ts'
+import { parseJson, printJson } from '../../../../src/core/schema/json-value.ts'
+
+const parsed = (schema: unknown): AvroType =>
+  parseAvro({ text: JSON.stringify(schema), imports: [] }, { effort: new Effort(), isNew: true })
+
+const item = { type: 'record', name: 'Item', fields: [{ name: 'string', type: 'string' }] }
+const order = {
+  type: 'record',
+  name: 'Order',
+  fields: [
+    { name: 'id', type: 'long' },
+    { name: 'reals', type: { type: 'array', items: ['float', 'double', 'int'] } },
+    {
+      name: 'tags',
+      type: { type: 'map', values: ['null', 'string', 'bytes', 'boolean', item] },
+      default: {},
+    },
+    { name: 'kind', type: { type: 'enum', name: 'Kind', symbols: ['A', 'B'] }, default: 'B' },
+    { name: 'hash', type: { type: 'fixed', name: 'Hash', size: 2 }, default: 'ab' },
+  ],
+}
+
+test('what avsc writes comes back from its JSON byte for byte', () => {
+  const [ours, theirs] = [parsed(order), avsc.Type.forSchema(order as avsc.Schema)]
+  for (let count = 0; count < 300; count++) {
+    const bytes = theirs.toBuffer(theirs.random())
+    const json = printJson(avroToJson(ours, bytes))
+    expect(Buffer.from(avroFromJson(ours, parseJson(json))), json).toEqual(bytes)
+  }
+})
+
+test('a long keeps its digits, defaults fill in, and a union is bare where it can be', () => {
+  const json = '{"id":-9223372036854775808,"reals":[0.1,{"int":2}],"tags":{"a":null,"b":"ü"}'
+  const bytes = avroFromJson(parsed(order), parseJson(`${json}}`))
+  expect(printJson(avroToJson(parsed(order), bytes))).toBe(`${json},"kind":"B","hash":"ab"}`)
+})
+
+test.each([
+  ['{"reals":[]}', 'value.id is missing'],
+  ['{"id":1.5,"reals":[]}', 'value.id is 1.5, and has to be long'],
+  ['{"id":1,"reals":["a"]}', 'value.reals[0] is "a", and has to be float or double or int'],
+  ['{"id":1,"reals":[],"knd":"A"}', 'value has "knd", which is no field of Order'],
+])('%s is refused with the field', (json, message) => {
+  expect(() => avroFromJson(parsed(order), parseJson(json))).toThrow(message)
+})
+
+test('a record of a few bytes that claims endless items is given up', () => {
+  const bytes = Uint8Array.of(0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f)
+  expect(() => avroToJson(parsed({ type: 'array', items: 'null' }), bytes)).toThrow('steps')
+})

@@ -1,0 +1,449 @@
+/** The rules of each format by example, when two texts are the same schema, and what is no schema. */
+import { describe, expect, test } from 'vitest'
+import { type SchemaImport, type SchemaType } from '../../../../src/core/api/schemas.ts'
+import { judge } from '../../../../src/core/schema/judge.ts'
+
+const textOf = (schema: unknown): string =>
+  typeof schema === 'string' ? schema : JSON.stringify(schema)
+
+/** What a reader says about a writer's records, or why the reader is no schema. */
+function verdict(
+  type: SchemaType,
+  reader: unknown,
+  writer?: unknown,
+  imports: readonly SchemaImport[] = [],
+): string {
+  const source = { type, text: textOf(writer), imports }
+  const earlier =
+    writer === undefined ? [] : [{ version: 1, source, isRead: true, isReader: false }]
+  const outcome = judge({
+    type: 'compare',
+    schema: { type, text: textOf(reader), imports },
+    earlier,
+  })
+  return outcome.ok ? outcome.value.problems.join('\n') : outcome.message
+}
+
+const record = (...fields: object[]): object => ({ type: 'record', name: 'Order', fields })
+const closed = (properties: object, more = {}): object => ({
+  type: 'object',
+  properties,
+  additionalProperties: false,
+  ...more,
+})
+const open = (properties: object, more = {}): object => ({ type: 'object', properties, ...more })
+const proto = (body: string, rest = ''): string =>
+  `syntax = "proto3"; ${rest} message Order { ${body} }`
+const [text, whole, number] = [{ type: 'string' }, { type: 'integer' }, { type: 'number' }]
+
+test('an answer about Avro names the field, however deep it lies', () => {
+  const order = (price: string): object =>
+    record({
+      name: 'items',
+      type: [
+        'null',
+        {
+          type: 'array',
+          items: { type: 'record', name: 'Item', fields: [{ name: 'price', type: price }] },
+        },
+      ],
+    })
+  expect(verdict('AVRO', order('int'), order('double'))).toBe(
+    'The new schema cannot read records of version 1: Order.items[].price is written as double and read as int.',
+  )
+  expect(
+    verdict(
+      'AVRO',
+      record({ name: 'title', type: 'string' }),
+      record({ name: 'name', type: 'string' }),
+    ),
+  ).toContain('Order.title is read but not written, and has no default')
+})
+
+describe('JSON Schema: the wider schema reads the narrower one, and not the other way round', () => {
+  const tree = (value: object): object => ({
+    $ref: '#/$defs/node',
+    $defs: { node: closed({ value, next: { $ref: '#/$defs/node' } }) },
+  })
+  const tuple = (items: object[], additionalItems: unknown): object => ({
+    type: 'array',
+    items,
+    additionalItems,
+  })
+  test.each<[string, object, object, string]>([
+    ['integer to number', whole, number, '$ is written as number and read as integer'],
+    ['a type more', text, { type: ['string', 'null'] }, 'written as null'],
+    ['a lower minLength', { ...text, minLength: 2 }, { ...text, minLength: 1 }, 'minLength 2'],
+    ['no maxLength', { ...text, maxLength: 2 }, text, 'maxLength 2 and written without'],
+    ['no pattern', { ...text, pattern: '^a' }, text, 'pattern'],
+    ['a lower minimum', { ...number, minimum: 2 }, { ...number, minimum: 1 }, 'minimum 2'],
+    [
+      'a maximum that is included',
+      { ...number, exclusiveMaximum: 2 },
+      { ...number, maximum: 2 },
+      'exclusiveMaximum',
+    ],
+    [
+      'the same in draft 4',
+      { ...number, maximum: 2, exclusiveMaximum: true },
+      { ...number, maximum: 2 },
+      'exclusiveMaximum',
+    ],
+    [
+      'a divisor of multipleOf',
+      { ...number, multipleOf: 0.3 },
+      { ...number, multipleOf: 0.1 },
+      'multipleOf 0.3',
+    ],
+    ['a longer enum', { enum: ['a'] }, { enum: ['a', 'b'] }, '["b"]'],
+    ['const to enum', { const: 1 }, { enum: [1, 2] }, '[2]'],
+    [
+      'a property more in a closed object',
+      closed({ a: text }),
+      closed({ a: text, b: text }),
+      '$.b is written, and',
+    ],
+    [
+      'a property less in an open object',
+      open({ a: text, b: text }),
+      open({ a: text }),
+      '$.b is known only to the reader',
+    ],
+    [
+      'a property that a pattern covered',
+      closed({ s_a: text }),
+      closed({}, { patternProperties: { '^s_': text } }),
+      '$./^s_/',
+    ],
+    [
+      'a property that additionalProperties covers',
+      closed({ a: text }),
+      open({}, { additionalProperties: text }),
+      'additionalProperties',
+    ],
+    [
+      'wider additionalProperties',
+      open({}, { additionalProperties: whole }),
+      open({}, { additionalProperties: number }),
+      '$.*',
+    ],
+    [
+      'not required',
+      closed({ a: text }, { required: ['a'] }),
+      closed({ a: text }),
+      '$.a is required',
+    ],
+    [
+      'a higher maxProperties',
+      open({}, { maxProperties: 1 }),
+      open({}, { maxProperties: 2 }),
+      'maxProperties',
+    ],
+    ['a dependency less', open({}, { dependencies: { a: ['b'] } }), open({}), '$.a needs b'],
+    ['wider items', { type: 'array', items: whole }, { type: 'array', items: number }, '$[]'],
+    ['no uniqueItems', { type: 'array', uniqueItems: true }, { type: 'array' }, 'uniqueItems'],
+    ['a lower minItems', { type: 'array', minItems: 1 }, { type: 'array' }, 'minItems'],
+    ['an item more in a closed tuple', tuple([text], false), tuple([text, whole], false), '$[1]'],
+    ['an item less in an open tuple', tuple([text, whole], true), tuple([text], true), '$[1]'],
+    [
+      'an alternative more',
+      { oneOf: [text, whole] },
+      { oneOf: [text, whole, { type: 'null' }] },
+      'null',
+    ],
+    ['a schema to one of several', text, { anyOf: [whole, text] }, 'integer'],
+    ['a part less in allOf', { allOf: [text, { maxLength: 2 }] }, { allOf: [text] }, 'maxLength'],
+    ['a not that excludes less', { not: number }, { not: whole }, 'excludes more'],
+    [
+      'within a type that contains itself',
+      tree(whole),
+      tree(number),
+      '$.value is written as number',
+    ],
+    [
+      'no if',
+      { ...text, if: { minLength: 3 }, then: { pattern: 'a' } },
+      text,
+      'Cannot say whether',
+    ],
+    ['no contains', { type: 'array', contains: text }, { type: 'array' }, 'Cannot say whether'],
+  ])('%s', (_, narrow, wide, problem) => {
+    expect(verdict('JSON', wide, narrow)).toBe('')
+    expect(verdict('JSON', narrow, wide)).toContain(problem)
+    expect(verdict('JSON', { ...narrow, title: 'again' }, narrow)).toBe('')
+  })
+
+  test('a new required property needs a default', () => {
+    const withB = (b: object): object => closed({ b }, { required: ['b'] })
+    expect(verdict('JSON', withB({ ...text, default: '' }), closed({}))).toBe('')
+    expect(verdict('JSON', withB(text), closed({}))).toContain('$.b is required')
+  })
+
+  test('a $ref leads into the references', () => {
+    const imports = [{ name: 'money.json', text: textOf({ $defs: { cents: whole } }) }]
+    const price = closed({ price: { $ref: 'money.json#/$defs/cents' } })
+    expect(verdict('JSON', price, closed({ price: number }), imports)).toContain(
+      '$.price is written as number',
+    )
+  })
+})
+
+describe('Protobuf', () => {
+  const proto2 = (body: string): string => `message Order { ${body} }`
+  test.each([
+    ['a field is added', proto('int32 a = 1;'), proto('int32 a = 1; string b = 2;'), ''],
+    [
+      'a field is removed',
+      proto('int32 a = 1; string b = 2;'),
+      proto('int32 a = 1; reserved 2;'),
+      '',
+    ],
+    ['a field is renamed', proto('int32 a = 1;'), proto('int32 b = 1;'), ''],
+    ['int32 to bool', proto('int32 a = 1;'), proto('bool a = 1;'), ''],
+    ['an enum to uint64', proto('E a = 1; enum E { X = 0; }'), proto('uint64 a = 1;'), ''],
+    ['sint32 to sint64', proto('sint32 a = 1;'), proto('sint64 a = 1;'), ''],
+    ['fixed32 to sfixed32', proto('fixed32 a = 1;'), proto('sfixed32 a = 1;'), ''],
+    ['a string to repeated bytes', proto('string a = 1;'), proto('repeated bytes a = 1;'), ''],
+    [
+      'one field into a new oneof',
+      proto('int32 a = 1;'),
+      proto('oneof o { int32 a = 1; int32 b = 2; }'),
+      '',
+    ],
+    ['a message is added', proto(''), proto('message Item {}'), ''],
+    [
+      'a number gets another type',
+      proto('int32 a = 1;'),
+      proto('string b = 1;'),
+      'Order.b (number 1) is written as int32 and read as string',
+    ],
+    ['int32 to sint32', proto('int32 a = 1;'), proto('sint32 a = 1;'), 'Order.a'],
+    [
+      'repeated numbers to one',
+      proto('repeated int32 a = 1;'),
+      proto('int32 a = 1;'),
+      'written as repeated int32',
+    ],
+    [
+      'the keys of a map',
+      proto('map<int32, bool> a = 1;'),
+      proto('map<string, bool> a = 1;'),
+      'map<int32, bool>',
+    ],
+    [
+      'another message',
+      proto('A a = 1;', 'message A {} message B {}'),
+      proto('B a = 1;', 'message A {} message B {}'),
+      'written as A and read as B',
+    ],
+    [
+      'a message is removed',
+      proto('message Item {}'),
+      proto(''),
+      'Order.Item is a message that the reader lacks',
+    ],
+    [
+      'another package',
+      proto('', 'package a;'),
+      proto('', 'package b;'),
+      'package is a for the writer',
+    ],
+    [
+      'a field leaves a oneof',
+      proto('oneof o { int32 a = 1; int32 b = 2; }'),
+      proto('oneof o { int32 a = 1; }'),
+      'Order.b is missing',
+    ],
+    [
+      'two fields into a oneof',
+      proto('int32 a = 1; int32 b = 2;'),
+      proto('oneof o { int32 a = 1; int32 b = 2; }'),
+      'together with a',
+    ],
+    [
+      'a field into an old oneof',
+      proto('oneof o { int32 a = 1; } int32 b = 2;'),
+      proto('oneof o { int32 a = 1; int32 b = 2; }'),
+      'together with a',
+    ],
+    [
+      'a required field is added',
+      proto2(''),
+      proto2('required int32 a = 1;'),
+      'Order.a is required only',
+    ],
+    [
+      'a required field is removed',
+      proto2('required int32 a = 1;'),
+      proto2(''),
+      'Order.a is required by the writer',
+    ],
+    [
+      'an extension is removed',
+      `${proto2('extensions 5 to 9;')} extend Order { optional int32 x = 5; }`,
+      proto2(''),
+      'Cannot say',
+    ],
+  ])('%s', (_, before, after, problem) => {
+    if (problem === '') expect(verdict('PROTOBUF', after, before)).toBe('')
+    else expect(verdict('PROTOBUF', after, before)).toContain(problem)
+  })
+
+  test('a field that breaks in an imported file is named', () => {
+    const source = (type: string) => ({
+      type: 'PROTOBUF' as const,
+      text: proto('Money price = 1;', 'import "money.proto";'),
+      imports: [
+        { name: 'money.proto', text: `syntax = "proto3"; message Money { ${type} cents = 1; }` },
+      ],
+    })
+    const earlier = [{ version: 4, source: source('int64'), isRead: false, isReader: true }]
+    expect(judge({ type: 'compare', schema: source('double'), earlier })).toMatchObject({
+      value: {
+        problems: [
+          expect.stringMatching(/^Version 4 cannot read records of the new schema: Money.cents/),
+        ],
+      },
+    })
+  })
+})
+
+describe('two texts are the same schema always, only with normalize, or never', () => {
+  const file = `syntax = "proto3"; package shop; import "google/protobuf/timestamp.proto"; option java_package = "com.shop";
+    message Order { message Item { string unit_name = 1 [json_name = "unit"]; } enum Kind { A = 0; B = -1; }
+      repeated Item items = 1; map<string, Kind> kinds = 2; optional int64 total = 3; oneof pay { string card = 4; bool cash = 5; }
+      google.protobuf.Timestamp at = 6 [deprecated = true]; }`
+  const descriptor = judge({
+    type: 'descriptors',
+    schema: { type: 'PROTOBUF', text: file, imports: [] },
+    name: 'order.proto',
+  })
+  const field = (more: object): object => record({ name: 'a', type: 'long', ...more })
+  test.each<[SchemaType, string, unknown, unknown, string]>([
+    [
+      'AVRO',
+      'spaces',
+      '{"type":"array","items":"int"}',
+      '\uFEFF{ "type": "array",\r\n "items": "int" }',
+      'always',
+    ],
+    [
+      'AVRO',
+      'the order of keys',
+      field({ x: 1, y: 2 }),
+      { fields: [{ y: 2, x: 1, type: 'long', name: 'a' }], name: 'Order', type: 'record' },
+      'always',
+    ],
+    ['AVRO', 'a primitive as an object', '"string"', { type: 'string' }, 'always'],
+    [
+      'AVRO',
+      'a namespace in the name',
+      { ...field({ type: ['null', 'Order'] }), namespace: 'shop' },
+      { ...field({ type: ['null', 'shop.Order'] }), name: 'shop.Order' },
+      'always',
+    ],
+    ['AVRO', 'a doc', field({}), field({ doc: 'why' }), 'never'],
+    [
+      'AVRO',
+      'the last digit of a default',
+      textOf(field({ default: 1 })).replace('1', '9223372036854775807'),
+      textOf(field({ default: 1 })).replace('1', '9223372036854775806'),
+      'never',
+    ],
+    ['AVRO', 'the order of branches', ['null', 'int'], ['int', 'null'], 'never'],
+    ['JSON', 'spaces', '{"type":"string"}', '{ "type" : "string" }', 'always'],
+    [
+      'JSON',
+      'the order of keys',
+      { type: 'string', title: 'a' },
+      { title: 'a', type: 'string' },
+      'normalized',
+    ],
+    ['JSON', 'a description', text, { ...text, description: 'a' }, 'never'],
+    [
+      'PROTOBUF',
+      'comments and spaces',
+      proto('int32 a = 1;'),
+      proto('// why\r\n int32  a=0x1 /* so */ ;'),
+      'always',
+    ],
+    [
+      'PROTOBUF',
+      'the spelling of a type',
+      proto('Order a = 1;', 'package shop;'),
+      proto('.shop.Order a = 1;', 'package shop;'),
+      'always',
+    ],
+    [
+      'PROTOBUF',
+      'a text and its descriptor',
+      file,
+      descriptor.ok ? descriptor.value.texts[0] : '',
+      'always',
+    ],
+    [
+      'PROTOBUF',
+      'the order of fields',
+      proto('int32 a = 1; int32 b = 2;'),
+      proto('int32 b = 2; int32 a = 1;'),
+      'normalized',
+    ],
+    [
+      'PROTOBUF',
+      'the order of messages',
+      proto('message A {} message B {}'),
+      proto('message B {} message A {}'),
+      'never',
+    ],
+  ])('%s, %s', (...[type, , one, other, when]) => {
+    const [left, right] = [one, other].map((schema) => {
+      const outcome = judge({ type: 'identify', schema: { type, text: textOf(schema) } })
+      if (!outcome.ok) throw new Error(outcome.message)
+      return outcome.value.forms[0]
+    })
+    expect([left?.plain === right?.plain, left?.normal === right?.normal]).toEqual([
+      when === 'always',
+      when !== 'never',
+    ])
+  })
+})
+
+test.each<[SchemaType, unknown, string]>([
+  ['AVRO', '{"type":\n"int",}', 'line 2, column 7'],
+  ['AVRO', record({ name: 'a', type: 'Money' }), 'Order.a has the unknown type "Money"'],
+  [
+    'AVRO',
+    record({ name: 'a', type: 'string', default: null }),
+    'Order.a is string, and its default is null',
+  ],
+  ['AVRO', record({ name: 'a-b', type: 'int' }), '"a-b"'],
+  ['AVRO', record({ name: 'a', type: 'Order', default: {} }), 'more than 400 deep'],
+  ['AVRO', '['.repeat(100_000), 'nested more than 128 deep'],
+  ['JSON', { type: 'text' }, '#/type is "text"'],
+  ['JSON', open({ a: 5 }), '#/properties/a is 5'],
+  ['JSON', { $ref: 'http://127.0.0.1:1/order.json' }, 'nothing is fetched'],
+  ['JSON', { $ref: '#/$defs/gone' }, 'leads to no schema'],
+  ['PROTOBUF', proto('int32 a = 1'), 'line 1, column 49 ; should come'],
+  ['PROTOBUF', proto('int32 a = 1; int32 b = 1;'), 'Order.b has the number 1, as a has'],
+  ['PROTOBUF', proto('reserved 1 to 3; int32 a = 2;'), 'reserved'],
+  ['PROTOBUF', proto('Money a = 1;'), 'unknown type Money'],
+  ['PROTOBUF', proto('', 'import "money.proto";'), 'name it in the references'],
+  ['PROTOBUF', 'edition = "2023";', 'only proto2 and proto3'],
+  ['PROTOBUF', 'message A {'.repeat(50_000), 'more than 128 deep'],
+  ['PROTOBUF', '/* '.repeat(100_000), 'no Protobuf'],
+  ['PROTOBUF', 'order', 'The schema is refused'],
+])('%s that is no schema is refused with the place: case %#', (type, schema, message) => {
+  expect(verdict(type, schema)).toContain(message)
+})
+
+test('a comparison that would take too long ends with "cannot say"', () => {
+  const union = (type: string): object[] =>
+    Array.from({ length: 1500 }, (_, index) => ({
+      type: 'fixed',
+      name: `${type}${index}`,
+      size: 1,
+    }))
+  expect(verdict('AVRO', union('A'), union('B'))).toContain(
+    'Cannot say whether it fits version 1: it takes more than',
+  )
+})

@@ -1,0 +1,94 @@
+/** The registry's machine under a seed: whatever is registered, deleted, compacted or lost, an id keeps its one meaning. */
+import { expect, test } from 'vitest'
+import { textOf } from '../../../../src/base/bytes.ts'
+import { offset } from '../../../../src/base/id.ts'
+import { type Random, seededRandom } from '../../../../src/base/random.ts'
+import { type SchemaText } from '../../../../src/core/api/schemas.ts'
+import { decideConfigure, decideDelete } from '../../../../src/core/schema/registry/changes.ts'
+import { listVersions } from '../../../../src/core/schema/registry/reads.ts'
+import { registryCodec, type RegistryRecord } from '../../../../src/core/schema/registry/records.ts'
+import { decideRegister, sameness } from '../../../../src/core/schema/registry/registration.ts'
+import { Registry } from '../../../../src/core/schema/registry/registry.ts'
+import { type Decision, type KeyedRecord } from '../../../../src/core/term/machine.ts'
+
+function replayed(log: readonly KeyedRecord[]): Registry {
+  const registry = new Registry()
+  for (const [at, keyed] of log.entries()) {
+    const record = registryCodec.decode(keyed)
+    if (record !== undefined) registry.replay(record, offset(at))
+  }
+  return registry
+}
+
+/** Keeps the newest record of each key, and no tombstones. */
+function compacted(log: readonly KeyedRecord[]): KeyedRecord[] {
+  const keys = log.map(({ key }) => textOf(key ?? new Uint8Array(0)))
+  return log.filter(
+    ({ value }, at) => value !== undefined && keys.lastIndexOf(keys[at] ?? '') === at,
+  )
+}
+
+function stateOf(registry: Registry): unknown {
+  return [
+    listVersions(registry, { withDeleted: true, withTexts: true }),
+    ['a', 'b'].map((one) => registry.settingsOf(one)),
+  ]
+}
+
+function run(random: Random): number {
+  let log: KeyedRecord[] = []
+  let backup: KeyedRecord[] | undefined
+  let registry = new Registry()
+  let now = { life: 'first', wallMs: Date.UTC(2027, 0) }
+  const meanings = new Map<number, string>()
+  const perform = <T>(decision: Decision<RegistryRecord, T>): T | undefined => {
+    if (!decision.ok) return undefined
+    for (const record of decision.records)
+      registry.replay(record, offset(log.push(registryCodec.encode(record))))
+    return decision.reply(offset(0))
+  }
+  for (let step = 0; step < 150; step++) {
+    const subject = random.chance(0.5) ? 'a' : 'b'
+    const kind = random.below(20)
+    now = { ...now, wallMs: now.wallMs + 2000 }
+    if (kind < 9) {
+      const schema: SchemaText = { type: 'AVRO', text: `"${random.below(30)}"`, references: [] }
+      const isSame = sameness(schema, { formsOf: () => undefined, isNormalized: false })
+      // A restored log cannot know what it has lost, so ids of one's own choice are tried only before that.
+      const chosen = kind === 0 && now.life === 'first' ? { id: 1 + random.below(12) } : {}
+      const id = perform(
+        decideRegister(registry, { subject, schema, isSame }, { ...now, ...chosen }),
+      )?.id
+      if (id === undefined) continue
+      expect(meanings.get(id) ?? schema.text).toBe(schema.text)
+      meanings.set(id, schema.text)
+    } else if (kind < 16) {
+      const version = random.chance(0.5) ? {} : { version: 1 + random.below(4) }
+      perform(decideDelete(registry, { subject, ...version, isPermanent: random.chance(0.6) }, now))
+    } else if (kind === 16) {
+      perform(
+        decideConfigure(registry, {
+          subject,
+          settings: { compatibility: 'FULL' },
+          isForced: false,
+        }),
+      )
+    } else if (kind < 19) {
+      log = compacted(log)
+      const next = replayed(log)
+      expect(stateOf(next)).toEqual(stateOf(registry))
+      registry = next
+    } else if (backup !== undefined) {
+      log = [...backup]
+      registry = replayed(log)
+      now = { ...now, life: `restored at ${step}` }
+    } else if (meanings.size > 0) backup = [...log]
+  }
+  return meanings.size
+}
+
+test('an id never gets a second meaning, and a compacted log gives the same state', () => {
+  const seedCount = Number(process.env['SCHEMA_SEEDS'] ?? 40)
+  const counts = Array.from({ length: seedCount }, (_, seed) => run(seededRandom(seed)))
+  expect(Math.min(...counts)).toBeGreaterThan(10)
+})

@@ -1,0 +1,28 @@
+/** The thread in which a node checks schemas. */
+import { expect, test } from 'vitest'
+import { threadJudge } from '../../../../src/edge/system/schema-thread.ts'
+
+test('a check without end is ended while the event loop goes on, and the next one is answered', async () => {
+  const judge = threadJudge(
+    new URL('../../../../src/app/server/schema-thread.ts', import.meta.url),
+    2000,
+  )
+  const source = (schema: object) =>
+    ({ type: 'JSON', text: JSON.stringify(schema), imports: [] }) as const
+  const schema = source({ patternProperties: { '^(a+)+$': true } })
+  const earlier = [
+    {
+      version: 1,
+      source: source({ properties: { [`${'a'.repeat(60)}!`]: true } }),
+      isRead: true,
+      isReader: false,
+    },
+  ]
+  expect(await judge({ type: 'compare', schema, earlier })).toMatchObject({
+    code: 'INVALID_SCHEMA',
+    message: 'The schema could not be checked: that takes more than 2000 ms.',
+  })
+  expect(
+    await judge({ type: 'identify', schema: { type: 'AVRO', text: ' "int" ' } }),
+  ).toMatchObject({ value: { texts: ['"int"'] } })
+})

@@ -1,0 +1,29 @@
+/** Schemas for the tests of the registry, and a way to ask one certain broker. */
+import { type Client } from '../../../../src/app/sdk/index.ts'
+import { type Apis } from '../../../../src/core/api/apis.ts'
+import { type RegistryApi } from '../../../../src/core/api/schemas.ts'
+import { askAnyBroker } from '../../../../src/engine/client/ask-any-broker.ts'
+
+/** A record with these fields, each an int with a default: any two of them are compatible. */
+export function recordOf(...names: readonly string[]): { readonly text: string } {
+  const fields = names.map((name) => ({ name, type: 'int', default: 0 }))
+  return { text: JSON.stringify({ type: 'record', name: 'Order', fields }) }
+}
+
+export async function askBroker<A extends RegistryApi>(
+  client: Client,
+  to: number,
+  api: A,
+  request: Apis[A]['request'],
+): Promise<Apis[A]['response']> {
+  const cluster = client.connection()
+  return askAnyBroker(cluster, api, request, {
+    to,
+    deadline: { atMs: cluster.ports.clock.nowMs() + 30_000 },
+  })
+}
+
+/** The bytes of a record with the id of a schema. */
+export function withId(id: number): Uint8Array {
+  return Uint8Array.of(0, id >>> 24, id >>> 16, id >>> 8, id, 2)
+}
