@@ -106,6 +106,10 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
     ]),
   })
   if (unreadable.length > 0) throw new CommandError('FAILED', unreadableSentence(unreadable))
+  if (rows.length === 0)
+    shell.note(
+      'No topic is there. Is the address that of the nodes, prefix included, and has a topic remote.storage.enable=true?',
+    )
 }
 
 interface BackupSummary {

@@ -34,10 +34,10 @@ export interface OldRecords {
   readonly read: (query: OldQuery) => OldRead
   /** Grows whenever `read` may give more than before; those who wait for the partition are woken then. */
   readonly arrivalCount: number
-  /** The whole partition, for searches by time. They reject with `ObjectStoreFault`, too. */
-  readonly times: TimedLog
+  /** The whole partition, for searches by time. They reject with `ObjectStoreFault`, too, at the deadline at the latest. */
+  readonly times: (deadlineAtMs: number) => TimedLog
   /** Where an epoch ends that is older than all local records; undefined while that is not known. */
   readonly endOfEpoch: (epoch: Epoch) => EpochEnd | undefined
-  /** Moves the first offset; gives the reason when that is not known to be done. */
-  readonly deleteBefore: (start: Offset) => Promise<string | undefined>
+  /** Moves the first offset; gives the reason when that is not known to be done by the deadline. */
+  readonly deleteBefore: (start: Offset, deadlineAtMs: number) => Promise<string | undefined>
 }

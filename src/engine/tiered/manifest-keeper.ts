@@ -62,10 +62,15 @@ export class ManifestKeeper {
 
   /**
    * Claims the manifest if that is due, and writes what `plan` makes of it, unless that is the same object. Gives the manifest that the bucket
-   * has then. Rejects with `ObjectStoreFault` or `DeposedError`.
+   * has then. Rejects with `ObjectStoreFault` or `DeposedError`, or with what `onTurn` throws before anything is done.
    */
-  async change(leader: Leader, plan: (manifest: Manifest) => Manifest): Promise<Manifest> {
+  async change(
+    leader: Leader,
+    plan: (manifest: Manifest) => Manifest,
+    onTurn?: () => void,
+  ): Promise<Manifest> {
     return this.#changes.run(async () => {
+      onTurn?.()
       const { manifest, version } = await this.#claimed(leader)
       const planned = plan(manifest)
       return planned === manifest

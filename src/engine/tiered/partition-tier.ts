@@ -31,11 +31,15 @@ export interface TierProblem {
   readonly sinceMs: number
 }
 
+/** Later requests on a Kafka client's connection wait behind such a request. */
+const clientWaitMsMax = 10_000
+const clientWaitShare = 0.9
+
 export class PartitionTier implements OldRecords {
-  readonly times: TimedLog
   arrivalCount = 0
   readonly #parts: TierParts
   readonly #hosted: HostedPartition
+  readonly #stored: StoredPartition
   readonly #keeper: ManifestKeeper
   readonly #upkeep: TierUpkeep
   readonly #reader: OldReader
@@ -58,6 +62,7 @@ export class PartitionTier implements OldRecords {
     }
     this.#parts = parts
     this.#hosted = hosted
+    this.#stored = stored
     this.#keeper = keeper
     this.#upkeep = new TierUpkeep({ ...parts, partition: hosted, stored, keeper, arrived })
     this.#reader = new OldReader(parts, stored, arrived)
@@ -66,8 +71,6 @@ export class PartitionTier implements OldRecords {
       { initialMs: 100, maxMs: Math.max(100, intervalMs) },
       parts.ports.entropy,
     )
-    const manifest = (): SearchedManifest => this.#manifest()
-    this.times = new WholeTimes({ log: hosted.log, stored, download: parts.download, manifest })
   }
 
   /** Takes the policy of the newest image. */
@@ -107,6 +110,21 @@ export class PartitionTier implements OldRecords {
     return { ...none, fault: new ObjectStoreFault(this.#whyUnknown()) }
   }
 
+  times(deadlineAtMs: number): TimedLog {
+    return new WholeTimes({
+      log: this.#hosted.log,
+      stored: this.#stored,
+      manifest: () => this.#manifest(),
+      download: async (bytes, work) =>
+        this.#before(deadlineAtMs, async (assertInTime) =>
+          this.#parts.download(bytes, async () => {
+            assertInTime()
+            return work()
+          }),
+        ),
+    })
+  }
+
   endOfEpoch(epoch: Epoch): EpochEnd | undefined {
     const manifest = this.#keeper.current()
     if (manifest === undefined) return undefined
@@ -116,11 +134,13 @@ export class PartitionTier implements OldRecords {
     return { epoch: found?.epoch ?? epoch, endOffset: lesser(endOffset, log.startOffset()) }
   }
 
-  async deleteBefore(start: Offset): Promise<string | undefined> {
+  async deleteBefore(start: Offset, deadlineAtMs: number): Promise<string | undefined> {
     const leader = this.#hosted.state.leader()
     try {
       if (leader === undefined) throw new DeposedError()
-      await this.#keeper.change(leader, (found) => withStart(found, start))
+      await this.#before(deadlineAtMs, async (assertInTime) =>
+        this.#keeper.change(leader, (found) => withStart(found, start), assertInTime),
+      )
       return undefined
     } catch (cause) {
       if (cause instanceof DeposedError) return 'it is not led here any more'
@@ -181,6 +201,33 @@ export class PartitionTier implements OldRecords {
       this.#upkeep.sweeper.suspect()
       return this.#backoff.nextMs()
     }
+  }
+
+  /**
+   * The outcome of work that a client waits for, or a fault shortly before its deadline, so that it hears the reason. The work calls
+   * `assertInTime` when its turn has come: else the requests of clients that ask again would pile up before a store that hangs.
+   */
+  async #before<T>(
+    deadlineAtMs: number,
+    work: (assertInTime: () => void) => Promise<T>,
+  ): Promise<T> {
+    const { ports, bucket } = this.#parts
+    const late = new ObjectStoreFault(`${bucket.url} has not answered in time`)
+    const waitMs = Math.min(clientWaitMsMax, clientWaitShare * (deadlineAtMs - ports.clock.nowMs()))
+    let isLate = false
+    return new Promise((resolve, reject) => {
+      const timer = ports.clock.after(Math.max(0, waitMs), () => {
+        isLate = true
+        reject(late)
+      })
+      work(() => {
+        if (isLate) throw late
+      })
+        .finally(() => {
+          timer.cancel()
+        })
+        .then(resolve, reject)
+    })
   }
 
   #failed(message: string): void {

@@ -6,8 +6,9 @@
  */
 import { writerEpoch } from '../../core/tiered/keys.ts'
 import { type Manifest, namesIn } from '../../core/tiered/manifest.ts'
-import { type StoredPartition } from './stored-partition.ts'
 import { type TierParts } from './tier-parts.ts'
+
+type SweeperParts = Pick<TierParts, 'bucket' | 'errands' | 'ports'>
 
 /** Lists cost money: after a claim or a failure they come at turns 1, 2, 4, …, and at last once in so many turns. */
 const listGapTurnsMax = 4096
@@ -15,16 +16,16 @@ const listGapTurnsMax = 4096
 const removalsPerTurnMax = 64
 
 export class Sweeper {
-  readonly #parts: TierParts
-  readonly #stored: StoredPartition
+  readonly #parts: SweeperParts
+  readonly #prefix: string
   /** When each was first found unnamed, by the monotonic clock, oldest first. */
   readonly #unnamed = new Map<string, number>()
   #gapTurns = 1
   #turnsLeft = 0
 
-  constructor(parts: TierParts, stored: StoredPartition) {
+  constructor(parts: SweeperParts, prefix: string) {
     this.#parts = parts
-    this.#stored = stored
+    this.#prefix = prefix
   }
 
   /** Objects may have been left behind, or may still arrive: looks for them soon. */
@@ -44,7 +45,7 @@ export class Sweeper {
    */
   async sweep(claimed: () => Promise<Manifest>, delayMs: number): Promise<boolean> {
     const { bucket, errands, ports } = this.#parts
-    const { prefix } = this.#stored
+    const prefix = this.#prefix
     if (this.#turnsLeft-- <= 0) {
       this.#note(await errands.run(async () => bucket.list(prefix)), await claimed())
       this.#turnsLeft = this.#gapTurns

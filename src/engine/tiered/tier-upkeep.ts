@@ -53,7 +53,7 @@ export class TierUpkeep {
 
   constructor(parts: TierUpkeepParts) {
     this.#parts = parts
-    this.sweeper = new Sweeper(parts, parts.stored)
+    this.sweeper = new Sweeper(parts, parts.stored.prefix)
     this.#uploader = new Uploader(parts, parts.partition, parts.stored)
   }
 

@@ -40,6 +40,7 @@ const uploadsTogetherMax = 4
 const downloadsTogetherMax = 16
 const errandsTogetherMax = 16
 const lookMsMax = 500
+const tellEveryMs = 60_000
 const growthLookMs = 5000
 const growthMemoryMs = 300_000
 /** The part of the cache that is for indexes. */
@@ -50,7 +51,8 @@ export class Tiers {
   readonly #known = new WeakMap<HostedPartition, KnownReplica>()
   /** Of the work for the whole broker, by its name. */
   readonly #problems = new Map<string, TierProblem>()
-  #wasFailing = false
+  /** When the present failure was last logged. */
+  #toldAtMs = -Infinity
 
   constructor(around: TierSurroundings, check: StoreCheck) {
     const { ports, viewer, background } = around
@@ -188,14 +190,17 @@ export class Tiers {
     return oldest
   }
 
-  /** One line when the store begins to fail and one when it works again, however many partitions there are. */
+  /** One line a minute while the store fails and one when it works again, however many partitions there are. */
   #tellChange(): void {
     const problem = this.#oldestProblem()
-    const { telemetry } = this.#parts.ports
-    if (problem !== undefined && !this.#wasFailing)
+    const { telemetry, clock } = this.#parts.ports
+    if (problem === undefined) {
+      if (this.#toldAtMs > -Infinity) telemetry.log('info', 'object-store-works')
+      this.#toldAtMs = -Infinity
+    } else if (clock.nowMs() - this.#toldAtMs >= tellEveryMs) {
       telemetry.log('warn', 'object-store-failed', { reason: problem.message })
-    if (problem === undefined && this.#wasFailing) telemetry.log('info', 'object-store-works')
-    this.#wasFailing = problem !== undefined
+      this.#toldAtMs = clock.nowMs()
+    }
   }
 }
 

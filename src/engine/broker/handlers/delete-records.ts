@@ -66,7 +66,7 @@ export async function moveStart(
   if (old !== undefined) {
     // The manifest comes first: a log that starts beyond its end would count as a loss.
     const leader = hosted.state.leader()
-    const why = await old.deleteBefore(start)
+    const why = await old.deleteBefore(start, until.deadlineAtMs)
     if (why !== undefined) return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${why}`)
     if (hosted.state.leader() !== leader)
       return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is not led here any more`)

@@ -86,7 +86,7 @@ async function find(
   if (unknown !== undefined)
     return { code: 'LEADER_NOT_AVAILABLE', message: `${nameOf(hosted)}: ${unknown}` }
   if (question.type === 'earliest') return { offset: hosted.firstOffset() }
-  const log = old?.times ?? hosted.log
+  const log = old?.times(deadlineAtMs) ?? hosted.log
   const bound = { upTo, deadlineAtMs }
   try {
     const found =

@@ -3,9 +3,13 @@ import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
-import { nodeId } from '../../../../src/base/id.ts'
+import { nodeId, offset } from '../../../../src/base/id.ts'
+import { objectName } from '../../../../src/core/tiered/keys.ts'
 import { namesIn } from '../../../../src/core/tiered/manifest.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
+import { Gate } from '../../../../src/engine/runtime/gate.ts'
+import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
+import { Sweeper } from '../../../../src/engine/tiered/sweeper.ts'
 import { numbers, onTiers, type TieredStage } from './tiered-stage.ts'
 
 async function doctor(stage: TieredStage): Promise<ReturnType<typeof checkObjectStore>> {
@@ -43,6 +47,35 @@ test('a new leader writes its epoch into the manifest before anything else, and 
     expect(stage.keys('.records').length).toBeGreaterThan(0)
     expect(unnamed(stage)).toEqual([])
     expect(await stage.values()).toEqual(numbers(0, 10))
+  })
+})
+
+test('a leader that does not know that it is deposed removes no object of the next', async () => {
+  await onTiers(3, async (stage) => {
+    await stage.create([1, 2, 3])
+    await stage.send(0, 1)
+    await stage.leftBrokers([1, 2, 3], 1)
+    const stale = present(stage.manifest(), 'a manifest')
+    await stage.failOver(1, 2)
+    await stage.send(1, 3)
+    await stage.leftBrokers([2, 3], 3)
+    const objects = stage.keys('.records')
+    const ports = stage.on.cluster.clientPorts()
+    const store = present(await ports.openObjectStore?.(stage.node(1).settings), 'a store')
+    const { signal } = new AbortController()
+    const bucket = new Bucket({ store, clock: ports.clock, signal, timeoutMs: 1000 })
+    const prefix = objects[0]?.replace(/[^/]*$/, '') ?? ''
+    const own = objectName('records', {
+      base: offset(1),
+      leaderEpoch: stale.leaderEpoch,
+      uuid: 'A'.repeat(22),
+    })
+    stage.store.objects.set(prefix + own, utf8('never named'))
+    const errands = new Gate({ widthMax: 1, queueCountMax: 1 })
+    const sweeper = new Sweeper({ bucket, errands, ports }, prefix)
+    await sweeper.sweep(async () => Promise.resolve(stale), 0)
+    expect(objects.length).toBeGreaterThan(stale.objects.length)
+    expect(stage.keys('.records')).toEqual(objects)
   })
 })
 

@@ -250,3 +250,57 @@ test.each(['copy', 'fetch'])('remote.log.manager.%s.max.bytes.per.second holds',
     { [`remote.log.manager.${way}.max.bytes.per.second`]: '3000' },
   )
 })
+
+test('who asks a store that hangs for a time or a deletion hears why before the deadline, and leaves no requests behind', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      let requestCount = 0
+      stage.store.faults = ({ operation }) => {
+        if (operation === 'read') requestCount += 1
+        return 'hung'
+      }
+      const soon = { timeoutMs: 1000 }
+      const search = async () =>
+        stage.admin.listOffsets('t', { type: 'at-time', timestampMs: 1 }, soon)
+      const searches = await Promise.allSettled(Array.from({ length: 40 }, search))
+      expect(searches.at(-1)).toMatchObject({ status: 'rejected' })
+      await expect(
+        stage.admin.listOffsets('t', { type: 'at-time', timestampMs: 1 }, { timeoutMs: 3000 }),
+      ).rejects.toThrow(/has not answered in time/)
+      await expect(
+        stage.admin.deleteRecords('t', [{ partition: 0, before: 2 }], { timeoutMs: 3000 }),
+      ).rejects.toThrow(/has not answered in time/)
+      await stage.on.sleep(30_000)
+      expect(requestCount).toBe(16)
+    },
+    { 'remote.log.request.timeout.ms': '20000', 'remote.log.manager.task.interval.ms': '1000' },
+  )
+})
+
+test('one fetch brings old records of many partitions, and a batch that is larger than the cache and the answer', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.admin.createTopic('t', { partitions: 14, config: tiered })
+      await using producer = stage.client.producer()
+      const sizes = Array.from({ length: 14 }, (_, partition) => (partition === 9 ? 600_000 : 10))
+      await Promise.all(
+        sizes.map(async (size, partition) =>
+          producer.send('t', { partition, value: 'x'.repeat(size) }),
+        ),
+      )
+      const hosted = [...(stage.on.cluster.partsOf(stage.node(1))?.hosted() ?? [])]
+      await stage.on.until(() => hosted.every(({ log }) => log.startOffset() === 1))
+      const beganAtMs = stage.on.nowMs()
+      expect((await stage.values()).map(({ length }) => length).toSorted()).toEqual(
+        sizes.toSorted(),
+      )
+      expect(stage.on.nowMs() - beganAtMs).toBeLessThan(3000)
+    },
+    { 'remote.log.cache.bytes': '400000' },
+  )
+})

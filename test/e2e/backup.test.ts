@@ -1,0 +1,111 @@
+/** An object store in a folder, with a real node: Kafka's clients read from it, and the commands bring a topic back. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { Kafka, logLevel } from 'kafkajs'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
+import { until } from '../chaos/until.ts'
+import { type Ended, sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+
+let folder: string
+let url: string
+let running: TemporaryCluster
+
+const on = async (...args: readonly string[]): Promise<Ended> =>
+  sluice([...args, '--bootstrap', running.bootstrap])
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'sluice-store-'))
+  url = pathToFileURL(folder).href
+  const quickly = ['remote.log.manager.task.interval.ms=50', 'remote.log.upload.interval.ms=50']
+  const small = ['offsets.topic.num.partitions=1', 'transaction.state.log.num.partitions=1']
+  running = await startTemporaryCluster({
+    nodeCount: 1,
+    set: [`remote.log.storage.url=${url}`, ...quickly, ...small],
+  })
+})
+
+afterAll(async () => {
+  await running[Symbol.asyncDispose]()
+  await rm(folder, { recursive: true, force: true })
+})
+
+/** The committed values that kafkajs reads, up to `last`. */
+async function readByKafka(kafka: Kafka, topic: string): Promise<readonly string[]> {
+  const consumer = kafka.consumer({ groupId: `reader of ${topic}`, maxWaitTimeInMs: 100 })
+  const values: string[] = []
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({
+    autoCommit: false,
+    eachMessage: async ({ message }) => {
+      values.push(String(message.value))
+      return Promise.resolve()
+    },
+  })
+  await until('kafkajs has read all', 60_000, async () =>
+    Promise.resolve(values.includes('last') || undefined),
+  )
+  await consumer.disconnect()
+  return values
+}
+
+test('Kafka’s client reads committed records from the store, and from the topic that was restored after its deletion', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const config = { 'remote.storage.enable': 'true', 'local.retention.bytes': '0' }
+  await client.admin.createTopic('orders', { partitions: 1, config })
+  const producer = client.producer({ transactionalId: 'till' })
+  await producer.transaction(async (kept) => kept.send('orders', { value: 'first' }))
+  const aborting = producer.transaction(async (aborted) => {
+    await aborted.send('orders', { value: 'aborted' })
+    throw new Error('abort')
+  })
+  await expect(aborting).rejects.toThrow('abort')
+  await producer.transaction(async (kept) => kept.send('orders', { value: 'last' }))
+  await client.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })
+  await until('the broker has deleted its records', 60_000, async () => {
+    const [log] = (await client.admin.describeLogDirs(1, { topics: ['orders'] })).flatMap(
+      ({ logs }) => logs,
+    )
+    return (log?.bytes === 0 && log.endOffset === 6) || undefined
+  })
+  const kafka = new Kafka({ brokers: running.bootstrap.split(','), logLevel: logLevel.NOTHING })
+  expect(await readByKafka(kafka, 'orders')).toEqual(['first', 'last'])
+  expect((await on('doctor')).stdout).toMatch(/has \d+ bytes of records, and 0 bytes wait/)
+  expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
+    /orders .* 1 +6 +\d+ bytes +\d+ s ago/,
+  )
+
+  await client.admin.deleteTopic('orders')
+  expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
+    status: 0,
+    stdout: 'Topic again restored: 6 offsets in 1 partition, and the positions of billing.\n',
+  })
+  await client.producer().send('again', { value: 'new' })
+  expect((await readByKafka(kafka, 'again')).slice(0, 2)).toEqual(['first', 'last'])
+  expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(
+      'Topic again exists, and a restore writes over nothing',
+    ) as unknown,
+  })
+})
+
+test.each([
+  [['list'], 2, /Say where the store is/],
+  [['list', '--store', 'records/main'], 2, /An object store is s3:\/\/BUCKET.*not 'records\/main'/],
+  [['list', '--store', 's3://key:marked/secret@records'], 2, /^(?!.*marked).*takes no keys/],
+  [
+    ['list', '--store', 's3://records', '--endpoint', '127.0.0.1:1'],
+    2,
+    /endpoint of an object store is https:/,
+  ],
+  [['restore', '--store', 'URL'], 2, /Name the topics to restore, or say --all/],
+  [['restore', '--all', '--as', 'x', '--store', 'URL'], 2, /--as needs exactly one topic/],
+  [['restore', 'absent', '--store', 'URL'], 1, /The store has no topic absent/],
+])('sluice backup %j is refused', async (args, status, said) => {
+  const ended = await on('backup', ...args.map((word) => (word === 'URL' ? url : word)))
+  expect(ended).toMatchObject({ status, stderr: expect.stringMatching(said) as unknown })
+})
