@@ -14,6 +14,7 @@ import { snapshotMutants } from './snapshots.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
 import { termMutants } from './term.ts'
+import { tieredMutants } from './tiered.ts'
 import { transactionMutants } from './transactions.ts'
 import { voterMutants } from './voters.ts'
 
@@ -32,6 +33,7 @@ export const kinds: readonly (readonly Mutant[])[] = [
   queueMutants,
   transactionMutants,
   streamsMutants,
+  tieredMutants,
   laterMutants,
 ]
 

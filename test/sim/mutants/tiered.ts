@@ -1,0 +1,80 @@
+/** Planted bugs around the object store. */
+import { type Mutant } from './mutant.ts'
+
+const found = { scenario: 'tiered', seedCountMax: 20 } as const
+
+/** Edits of `engine/tiered`, and of the handlers that know of two starts. */
+export const tieredMutants: readonly Mutant[] = [
+  {
+    ...found,
+    name: 'brokers delete records that the store does not have yet',
+    inGate: true,
+    file: 'src/engine/tiered/tier-upkeep.ts',
+    find: 'const highWatermark = lesser(leader.highWatermark(), endOf(manifest))',
+    replacement: 'const highWatermark = leader.highWatermark()',
+  },
+  {
+    ...found,
+    name: 'the manifest names an object whose upload failed',
+    file: 'src/engine/tiered/uploader.ts',
+    find: '[...runs, index])',
+    replacement: '[...runs, index]).catch(() => undefined)',
+  },
+  {
+    ...found,
+    name: 'records of open transactions are uploaded',
+    file: 'src/engine/tiered/uploader.ts',
+    find: 'const upTo = hosted.lastStableOffset()',
+    replacement: 'const upTo = hosted.state.highWatermark()',
+  },
+  {
+    ...found,
+    name: 'old records are shown by the aborted ranges that the log still knows',
+    file: 'src/engine/broker/handlers/fetch.ts',
+    find: 'aborted && isOld ? read.aborted : aborted',
+    replacement: 'aborted',
+  },
+  {
+    ...found,
+    name: 'a manifest is written whatever its version',
+    file: 'src/engine/tiered/stored-partition.ts',
+    find: 'const next = await bucket.swap(prefix + manifestName, encodeManifest(manifest), version)',
+    replacement:
+      "await bucket.put(prefix + manifestName, [encodeManifest(manifest)]); const next = 'any' as string | undefined",
+  },
+  {
+    ...found,
+    name: 'a leader trusts its manifest after a write without an answer',
+    file: 'src/engine/tiered/manifest-keeper.ts',
+    find: 'this.#written = undefined',
+    replacement: '',
+  },
+  {
+    ...found,
+    name: 'a leader that has not seen the manifest takes the local start for the first offset',
+    file: 'src/engine/tiered/partition-tier.ts',
+    find: 'return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())',
+    replacement: 'return this.#hosted.log.startOffset()',
+  },
+  {
+    ...found,
+    name: 'nobody looks for the objects of failed uploads',
+    file: 'src/engine/tiered/sweeper.ts',
+    find: 'if (this.#turnsLeft-- <= 0) {',
+    replacement: 'if (false) {',
+  },
+  {
+    ...found,
+    name: 'a block is not checked',
+    file: 'src/core/tiered/object-index.ts',
+    find: ' && crc32c(bytes) === block.crc',
+    replacement: '',
+  },
+  {
+    ...found,
+    name: 'a deletion of records leaves the manifest as it is',
+    file: 'src/engine/broker/handlers/delete-records.ts',
+    find: 'const why = await old.deleteBefore(start, until.deadlineAtMs)',
+    replacement: 'const why = undefined as string | undefined',
+  },
+]
