@@ -2,7 +2,7 @@
  * `npm run chaos`: clusters of containers that are broken in every way while clients work, and a judge of
  * what the clients saw. Each run prints its plan first; the last line is the verdict.
  *
- *   npm run chaos -- [--process] [--runs N] [--seconds S] [--seed X] [--only kill,cut]
+ *   npm run chaos -- [--process [--store]] [--runs N] [--seconds S] [--seed X] [--only kill,cut]
  *                    [--partitions N] [--members N] [--member-life S]
  */
 import { parseArgs } from 'node:util'
@@ -21,6 +21,7 @@ async function main(): Promise<number> {
     const { values } = parseArgs({
       options: {
         process: { type: 'boolean', default: false },
+        store: { type: 'boolean', default: false },
         runs: { type: 'string', default: '1' },
         seconds: { type: 'string', default: '120' },
         seed: { type: 'string', default: String(Date.now() % 1e9) },
@@ -34,6 +35,8 @@ async function main(): Promise<number> {
     const stranger = only?.find((kind) => faultKinds.every((known) => known !== kind))
     if (stranger !== undefined)
       throw new Error(`--only takes ${faultKinds.join(', ')}, not '${stranger}'`)
+    if (values.store && !values.process)
+      throw new Error('--store needs --process: containers cannot reach a server on 127.0.0.1')
     const say = (line: string): void => {
       console.log(line)
     }
@@ -41,6 +44,7 @@ async function main(): Promise<number> {
       runCount: wholeNumber(values.runs, '--runs'),
       seconds: wholeNumber(values.seconds, '--seconds'),
       seed: values.seed,
+      hasStore: values.store,
       evidenceFolder,
       given: {
         ...(values.partitions !== undefined && {

@@ -28,6 +28,7 @@ import { recovery } from './suites/recovery.ts'
 import { kafkaTools } from './suites/kafka-tools.ts'
 import { startup } from './suites/startup.ts'
 import { streams } from './suites/streams.ts'
+import { tiered } from './suites/tiered.ts'
 import { transactions } from './suites/transactions.ts'
 import { schemas } from './suites/schemas.ts'
 
@@ -74,6 +75,7 @@ const suites: Readonly<Record<string, Suite>> = {
   replicate: aloneSuite(ofProduce(3)),
   partitions,
   fanout,
+  tiered,
   encryption,
   recovery,
   startup,

@@ -8,6 +8,7 @@ import { type FaultKind, faultKinds, planChaos, printPlan } from './plan.ts'
 import { type ChaosResult, runChaos } from './run.ts'
 import { type Docker } from './stage/docker.ts'
 import { type Janitor, startJanitor } from './stage/janitor.ts'
+import { openChaosStore } from './stage/object-store.ts'
 import { openProcessStage, processFaults } from './stage/process-stage.ts'
 import { type Stage, type StageOptions } from './stage/stage.ts'
 
@@ -15,6 +16,8 @@ import { type Stage, type StageOptions } from './stage/stage.ts'
 export interface Campaign {
   /** Where the nodes are containers; absent: they are plain processes. */
   readonly docker?: Docker
+  /** Whether topics keep their old records in a real object store; on processes only. */
+  readonly hasStore?: boolean
   readonly runCount: number
   readonly seconds: number
   /** The seed of a single run. Of several runs, the third has the seed `<seed>.3`. */
@@ -72,6 +75,7 @@ export function lineOf(verdict: CampaignVerdict): string {
 export function commandOf(
   {
     docker,
+    hasStore = false,
     seconds,
     kinds = faultKinds,
     given = {},
@@ -82,6 +86,7 @@ export function commandOf(
   return [
     'npm run chaos --',
     ...(docker === undefined ? ['--process'] : []),
+    ...(hasStore ? ['--store'] : []),
     `--seconds ${seconds} --seed ${seed}`,
     ...(kinds.length < faultKinds.length ? [`--only ${kinds.join()}`] : []),
     ...(partitionCount === undefined ? [] : [`--partitions ${partitionCount}`]),
@@ -108,7 +113,9 @@ async function runOnce(
   const plan = planChaos({ seed, seconds, kinds, isAlwaysProxied: isOnProcesses, given })
   tell(printPlan(plan))
   const struck = new Set(plan.strikes.flatMap((strike) => strike.map(({ kind }) => kind)))
+  await using store = campaign.hasStore === true ? await openChaosStore(seed) : undefined
   const options: StageOptions = {
+    ...(store && { settings: store.settings }),
     name: `${process.pid}-${seed.replaceAll(/[^A-Za-z0-9]/g, '-')}`,
     brokerCount: plan.brokerCount,
     isSplit: plan.isSplit,
@@ -123,7 +130,7 @@ async function runOnce(
       containers === undefined || isOnProcesses
         ? await openProcessStage(options, janitor)
         : await containers.openContainerStage({ ...options, image: docker.image }, janitor)
-    const result = await runChaos(plan, stage, tell)
+    const result = await runChaos(plan, stage, tell, store)
     const { violations } = result
     for (const { rule, message } of violations) tell(`  VIOLATION ${rule}: ${message}`)
     if (violations.length > 0) {

@@ -24,6 +24,7 @@ import {
 import { type ChaosPlan, type FaultKind, type PlannedFault, type Strike } from './plan.ts'
 import { standing, type Standing, workTopic } from './roles.ts'
 import { password } from './stage/lock.ts'
+import { type ChaosStore } from './stage/object-store.ts'
 import { type Stage } from './stage/stage.ts'
 import { LateError, type Until, untilBusy } from './until.ts'
 import { guestTopics } from './clients/guests.ts'
@@ -56,9 +57,10 @@ export async function runChaos(
   plan: ChaosPlan,
   stage: Stage,
   tell: (line: string) => void,
+  store?: ChaosStore,
 ): Promise<ChaosResult> {
   const run = new ChaosRun(plan, stage, tell)
-  return run.whole()
+  return run.whole(store)
 }
 
 interface Aimed {
@@ -109,10 +111,11 @@ class ChaosRun {
     }
   }
 
-  async whole(): Promise<ChaosResult> {
+  async whole(store: ChaosStore | undefined): Promise<ChaosResult> {
     const violations: Violation[] = []
     const work = { name: workTopic, partitionCount: this.#plan.partitionCount }
-    for (const topic of [work, ...guestTopics]) await this.#createTopic(topic)
+    for (const topic of [work, ...guestTopics])
+      await this.#createTopic(topic, store?.topicConfig ?? {})
     await this.#isWhole(startMsMax)
     if (this.#stage.lock !== undefined) await this.#admitWorker()
     if (this.#plan.strikes.flat().some(({ kind }) => kind === 'upgrade')) await this.#lowerLevel()
@@ -123,6 +126,8 @@ class ChaosRun {
         await this.#strike(strike, { number: index + 1, workload })
       violations.push(...(await workload.finish(this.#until)))
       this.#tell(`  ${workload.summary()}`)
+      if (store !== undefined) this.#tell(`  ${store.summary()}`)
+      violations.push(...(store?.violations() ?? []))
     } catch (cause) {
       clientsStanding = await workload.standing()
       violations.push(...workload.checker.violations())
@@ -182,11 +187,15 @@ class ChaosRun {
     )
   }
 
-  async #createTopic({ name, partitionCount }: TextTopic): Promise<void> {
+  async #createTopic(
+    { name, partitionCount }: TextTopic,
+    config: ChaosStore['topicConfig'],
+  ): Promise<void> {
     await this.#until(`${name} is created`, startMsMax, async () =>
       this.#admin.admin.createTopic(name, {
         partitions: partitionCount,
         replicationFactor: 3,
+        config,
         ifNotExists: true,
         timeoutMs: 5000,
       }),

@@ -67,9 +67,11 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
   const shape = { nodeCount: options.brokerCount, isSplit: options.isSplit, ports: 'auto' } as const
   const told = await planNodes(shape)
   const lock = needsLock(options.kinds) ? await Lock.open(parent, []) : undefined
-  const set = Object.entries({ ...stageSettings, ...lock?.settings(lock.folder) }).map(
-    ([key, value]) => `${key}=${value}`,
-  )
+  const set = Object.entries({
+    ...stageSettings,
+    ...options.settings,
+    ...lock?.settings(lock.folder),
+  }).map(([key, value]) => `${key}=${value}`)
   const state = await formatCluster({ dir, nodes: told, set })
   await writeState(dir, state)
   const stage = new ProcessStage(parent, dir, { state, options, lock })

@@ -64,6 +64,8 @@ export interface StageOptions {
   readonly hasProxies: boolean
   /** Some fault of the plan needs a small disk, a clock that can be set, or a lock. */
   readonly kinds: ReadonlySet<FaultKind>
+  /** More settings of every node; processes only. */
+  readonly settings?: Readonly<Record<string, string>>
   /** The last release, where the plan has an upgrade. */
   readonly released: Build | undefined
 }
