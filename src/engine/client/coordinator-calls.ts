@@ -86,6 +86,7 @@ export class CoordinatorCalls {
       if (last !== undefined && clock.nowMs() >= deadline.atMs) return last
       checkDeadline(clock, deadline, { what })
       const coordinator = this.#coordinator ?? (await this.#find(deadline))
+      if (typeof coordinator === 'object') return coordinator
       const { outcome, isUnsure } = await this.#try(coordinator, api, request, deadline)
       if (isUnsure) this.#mayHaveHappened = true
       if (outcome.ok || !isRetriable(outcome.code)) {
@@ -104,7 +105,8 @@ export class CoordinatorCalls {
     }
   }
 
-  async #find(deadline: Deadline): Promise<NodeId> {
+  /** The coordinator, or the refusal of a caller that may not know of it. */
+  async #find(deadline: Deadline): Promise<NodeId | Refusal> {
     const { clock, entropy } = this.#cluster.ports
     const backoff = new Backoff(retryPauses, entropy)
     const sinceMs = clock.nowMs()
@@ -112,6 +114,8 @@ export class CoordinatorCalls {
       const request = { type: this.#of.type, keys: [this.key] }
       const found = await askAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
       const { nodeId, error } = found.coordinators[0] ?? {}
+      if (error?.code.endsWith('AUTHORIZATION_FAILED') === true)
+        return refuse(error.code, error.message)
       const isKnown = this.#cluster.cache.brokers.some(({ id }) => id === nodeId)
       if (nodeId !== undefined && isKnown) {
         this.#coordinator = nodeId
