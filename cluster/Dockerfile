@@ -1,11 +1,24 @@
 # The `sluice` command in an image; without arguments it runs a node that is a whole cluster.
 #
 #   docker build -f cluster/Dockerfile -t sluice .
-#   docker run -p 127.0.0.1:7092:7092 -v sluice:/data sluice
+#   docker run -p 127.0.0.1:7092:7092 -p 127.0.0.1:7080:7080 -v sluice:/data sluice
 #
 # Any Linux with Node 24 and a shell can be the base. Where no registry can be reached,
 # scripts/build-image does it with a base made from the files of this machine.
 ARG BASE=node:24-slim
+ARG PAGES=pages
+
+# The pages of the console are built by tools that the image itself does without.
+# scripts/build-image names an image that has them ready.
+FROM ${BASE} AS pages
+WORKDIR /sluice
+COPY package.json package-lock.json tsconfig.json .npmrc ./
+COPY src/console src/console
+COPY scripts/entry scripts/entry
+RUN [ -d node_modules ] || { npm ci --ignore-scripts && node scripts/entry/pages.js; }
+
+FROM ${PAGES} AS built
+
 FROM ${BASE}
 
 WORKDIR /sluice
@@ -16,6 +29,7 @@ COPY proto proto
 COPY src src
 COPY scripts/entry scripts/entry
 COPY cluster/container cluster/container
+COPY --from=built /sluice/dist/console dist/console
 
 # Group 0 may write there, since some platforms run images as any user of that group.
 RUN node -e "for (const path of ['/data', '/sluice/.compiled']) { fs.mkdirSync(path); fs.chownSync(path, 1000, 0); fs.chmodSync(path, 0o775) }"

@@ -35,6 +35,10 @@ const steps: readonly Step[] = [
     name: 'types of base, core, engine and sim without a host',
     command: [tool('typescript-7/bin/tsc'), '-p', `${lint}/tsconfig.pure.json`],
   },
+  {
+    name: 'types of the console',
+    command: [tool('typescript-7/bin/tsc'), '-p', 'src/console/tsconfig.json'],
+  },
   { name: 'format', command: [tool('oxfmt/bin/oxfmt'), '--check', '.'] },
   {
     name: 'layers, cycles and orphans',

@@ -1,7 +1,7 @@
 // Script `prepare`, never run at users of the published package. npm runs it in two cases:
 // - it makes a package, for `npm pack` as for who installs from a git URL: dist/ is built;
 // - `npm ci` in a checkout, which is usable without a build step then: `npx sluice` finds the command,
-//   `import 'sluice'` and `require('sluice')` the sources.
+//   `import 'sluice'` and `require('sluice')` the sources, a node the pages of the console.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
@@ -19,6 +19,8 @@ if (process.env.npm_lifecycle_event === 'prepare' && process.env.npm_package_res
 } else {
   linkCommand()
   linkEntries()
+  if (existsSync(new URL('node_modules/rolldown', root)))
+    await (await import('./pages.js')).buildPages()
   fillCompileCache()
 }
 

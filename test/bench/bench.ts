@@ -15,6 +15,7 @@ import { append } from './suites/append.ts'
 import { clients } from './suites/clients.ts'
 import { codecs } from './suites/codecs.ts'
 import { compact } from './suites/compact.ts'
+import { consoleSuite } from './suites/console.ts'
 import { encryption } from './suites/encryption.ts'
 import { failover } from './suites/failover.ts'
 import { floor } from './suites/floor.ts'
@@ -69,6 +70,7 @@ const suites: Readonly<Record<string, Suite>> = {
   codec: codecs,
   schemas,
   compact,
+  console: consoleSuite,
   produce: aloneSuite(ofProduce(1)),
   consume: aloneSuite(ofSuite('consume')),
   latency: aloneSuite([...ownRates, ...ofSuite('latency')]),

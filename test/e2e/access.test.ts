@@ -10,8 +10,10 @@ import { noTopicId } from '../../src/core/wire/apis/step.ts'
 import { listOffsetsApi } from '../../src/core/wire/schemas/log.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
 import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
+import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
 
 const guarded = [
   'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
@@ -69,6 +71,108 @@ test('a user with rights on one topic can do exactly that', async () => {
   expect(await codeOf(ann.admin.acls.list())).toBe('CLUSTER_AUTHORIZATION_FAILED')
   expect(await codeOf(ann.admin.users.set('ann', 'x'))).toBe('CLUSTER_AUTHORIZATION_FAILED')
 })
+
+test('over HTTP a user may do exactly the same, whichever node leads or coordinates', async () => {
+  const address = running.status.nodes[0]?.http ?? ''
+  const [ann, root] = [
+    new WebApi(address, `ann:${passwords.ann}`),
+    new WebApi(address, `admin:${passwords.admin}`),
+  ]
+  await expect(new WebApi(address).ask('GET /topics')).rejects.toThrow('401 LOGIN_REQUIRED')
+  await expect(new WebApi(address, 'ann:wrong').ask('GET /topics')).rejects.toThrow('401')
+  for (const [group, topic] of [
+    ['readers', 'bills'],
+    ['others', 'orders'],
+  ] as const)
+    await admin.admin.groups.resetOffsets(group, 'earliest', { topic })
+  await root.ask('GET /groups/{group}', { name: 'others' })
+
+  expect(await ann.ask('GET /topics')).toMatchObject([{ name: 'orders', bytes: null, readers: [] }])
+  expect(await ann.ask('GET /groups')).toMatchObject([{ group: 'readers', topics: [] }])
+  expect((await ann.ask('GET /brokers')).map(({ directories }) => directories)).toEqual([
+    null,
+    null,
+    null,
+  ])
+  expect((await ann.ask('GET /topics/{topic}/records', { name: 'orders' })).records).toMatchObject([
+    { value: 'one' },
+  ])
+  const timeline = await ann.ask('GET /why')
+  expect(timeline.events.filter(({ name }) => !['orders', 'readers'].includes(name))).toEqual([])
+  const records = [{ value: 'no' }]
+  const refused = [
+    async () => ann.ask('GET /topics/{topic}', { name: 'bills' }),
+    async () => ann.ask('GET /topics/{topic}/records', { name: 'bills' }),
+    async () => ann.ask('GET /topics/{topic}/queue', { name: 'bills' }),
+    async () => ann.ask('POST /topics/{topic}/records', { name: 'bills', asked: { records } }),
+    async () => ann.ask('DELETE /topics/{topic}', { name: 'orders', dryRun: true }),
+    async () =>
+      ann.ask('PATCH /topics/{topic}/config', { name: 'orders', asked: { 'retention.ms': '1' } }),
+    async () => ann.ask('GET /groups/{group}', { name: 'others' }),
+    async () => ann.ask('GET /why', { asked: { type: 'group', name: 'others' } }),
+    async () => ann.ask('GET /history', { asked: { group: 'others', topic: 'orders' } }),
+    async () => ann.ask('POST /groups/{group}/reset', { name: 'others', asked: { to: 'latest' } }),
+    async () => ann.ask('DELETE /groups/{group}', { name: 'readers' }),
+    async () => ann.ask('PUT /users/{user}', { name: 'admin', asked: { password: 'mine' } }),
+    ...(['doctor', 'history', 'quorum', 'metadata', 'users', 'acls', 'quotas'] as const).map(
+      (name) => async () => ann.ask(`GET /${name}`),
+    ),
+  ]
+  for (const ask of refused)
+    await expect(ask(), String(ask)).rejects.toThrow(/^403 \w+_AUTHORIZATION_FAILED/)
+
+  // Records for later are checked by the leader of their partition, whichever node is asked.
+  await using sender = admin.producer()
+  await sender.send('bills', { value: 'later', delayMs: 3_600_000 })
+  const { scheduleId: id } = await sender.send('orders', { value: 'later', delayMs: 3_600_000 })
+  for (const { http } of running.status.nodes) {
+    const there = new WebApi(http, `ann:${passwords.ann}`)
+    await expect
+      .poll(async () => there.ask('GET /queues'), { timeout: 60_000 })
+      .toMatchObject([{ topic: 'orders' }])
+    await expect(
+      there.ask('POST /topics/{topic}/queue/delete', { name: 'orders', asked: { id } }),
+    ).rejects.toThrow('lacks the right delete')
+  }
+  await root.ask('POST /topics/{topic}/queue/delete', { name: 'orders', asked: { id } })
+
+  const asked = {
+    principal: 'User:ann',
+    permission: 'allow',
+    operation: 'describe',
+    resourceType: 'topic',
+    patternType: 'prefixed',
+    name: 'bi',
+    host: '*',
+  } as const
+  await root.ask('POST /acls', { asked })
+  expect(await root.ask('GET /acls')).toContainEqual(asked)
+  await root.ask('POST /acls/remove', { asked })
+  for (const name of ['readers', 'others']) await root.ask('DELETE /groups/{group}', { name })
+})
+
+test.runIf(hasBrowser)(
+  'the console asks for a login, which the link of sluice console has, once',
+  async () => {
+    await using browser = await launchBrowser()
+    const page = await browser.newPage()
+    const args = ['console', '--no-open', '--dir', running.dir, '--user', 'admin']
+    const link = (await sluice(args, { env: { SLUICE_PASSWORD: passwords.admin } })).stdout.trim()
+    await page.goto(link)
+    await page.getByText('User:admin').waitFor()
+    await page.getByRole('button', { name: 'Log out' }).click()
+    await page.getByLabel('User').waitFor()
+    await Promise.all([page.waitForResponse(/v1\/node/), page.goto(link)])
+    await page.getByLabel('User').fill('ann')
+    await page.getByLabel('Password').fill('wrong')
+    await page.keyboard.press('Enter')
+    await page.getByText('the password is wrong').waitFor()
+    await page.getByLabel('Password').fill(passwords.ann)
+    await page.keyboard.press('Enter')
+    await page.getByRole('link', { name: /^topics$/i }).click()
+    await page.getByText('1 topic').waitFor()
+  },
+)
 
 test('the start of a run names every right that it lacks, with a command that grants it', async () => {
   await admin.admin.users.set('bob', passwords.bob)

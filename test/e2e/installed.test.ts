@@ -48,9 +48,14 @@ beforeAll(() => {
   const fields = JSON.parse(readFileSync(path, 'utf8')) as {
     devDependencies: Record<string, string>
   }
-  const tools = ['typescript-7', '@types/node', 'rolldown'].map(
-    (tool) => [tool, fields.devDependencies[tool]] as const,
-  )
+  const tools = [
+    'typescript-7',
+    '@types/node',
+    'rolldown',
+    'preact',
+    '@preact/signals',
+    'uplot',
+  ].map((tool) => [tool, fields.devDependencies[tool]] as const)
   const devDependencies = Object.fromEntries<string | undefined>(tools)
   writeFileSync(path, JSON.stringify({ ...fields, devDependencies }))
   run(checkout, 'git', ['init', '--quiet'])

@@ -12,9 +12,9 @@ const files = spawnSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd:
   .stdout.toString()
   .split('\n')
   .filter((file) => file !== '' && existsSync(join(root, file)))
-const ours = files.filter((file) => /\.(ts|js|cjs|sh|md|proto|properties|yaml|json)$/.test(file))
+const ours = files.filter((file) => /\.(tsx?|js|cjs|sh|md|proto|properties|yaml|json)$/.test(file))
 const generated = 'src/edge/grpc/messages.ts'
-const sources = ours.filter((file) => file.endsWith('.ts') && file !== generated)
+const sources = ours.filter((file) => /\.tsx?$/.test(file) && file !== generated)
 
 function textOf(file: string): string {
   return readFileSync(join(root, file), 'utf8')
@@ -35,7 +35,7 @@ test('no file or folder has a name that says nothing', () => {
 
 test('file names are kebab-case', () => {
   const names = sources.filter(
-    (file) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z]+)*\.ts$/.test(basename(file)),
+    (file) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z]+)*\.tsx?$/.test(basename(file)),
   )
   expect(names).toEqual([])
 })

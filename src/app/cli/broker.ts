@@ -147,7 +147,7 @@ function print(broker: BrokerDescription, cluster: MetadataResponse): PrintedBro
   }
 }
 
-function stateOf(broker: BrokerDescription): PrintedBroker['state'] {
+export function stateOf(broker: BrokerDescription): PrintedBroker['state'] {
   if (broker.isFenced) return 'fenced'
   if (broker.inControlledShutdown) return 'stopping'
   return broker.isDraining === true ? 'draining' : 'running'

@@ -34,6 +34,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'a local cluster of real processes',
     load: async () => import('./cluster.ts'),
   },
+  console: {
+    summary: 'open the console of a node in the browser',
+    load: async () => import('./console.ts'),
+  },
   topic: {
     summary: 'create, list, describe, alter, delete topics',
     load: async () => import('./topic.ts'),

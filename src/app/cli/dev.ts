@@ -12,6 +12,7 @@ import { StartFailure } from '../../engine/node/start-failure.ts'
 import { removeCluster, requireClusterOrEmpty } from '../local-cluster/cluster-dir.ts'
 import { openState } from '../local-cluster/relocate.ts'
 import { type LocalClusterState, writeState } from '../local-cluster/state-file.ts'
+import { type HttpPort } from '../server/http-port.ts'
 import { prepareProcess } from '../server/prepare-process.ts'
 import { CommandError, exitStatus } from './failure.ts'
 import { collect, Shell, wholeNumber } from './shell.ts'
@@ -54,10 +55,11 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
   await requireClusterOrEmpty(dir)
   if (options.fresh === true) await removeEarlier(dir)
   const nodes: Node[] = []
+  const ports: HttpPort[] = []
   try {
     const state = (await openState(dir)) ?? (await create(dir, options))
     await Promise.all(
-      state.nodes.map(async ({ dir: own }) => nodes.push(await startNode(own, signal))),
+      state.nodes.map(async ({ dir: own }) => nodes.push(await startNode(own, signal, ports))),
     )
     await Promise.race([interrupted, Promise.all(nodes.map(async (node) => node.ready()))])
     const bootstrap = state.nodes
@@ -68,12 +70,15 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
         { bootstrap, clusterId: state.clusterId, dir, brokers: state.nodes.length },
         `sluice ready dev brokers=${state.nodes.length} bootstrap=${bootstrap} dir=${dir}`,
       )
+    const http = ports.map(({ address }) => address).toSorted()[0]
+    if (!signal.aborted && http !== undefined) shell.note(`The console: http://${http}/`)
     await interrupted
     await Promise.all(nodes.map(async (node) => node.shutdown()))
   } catch (cause) {
     // The command was told to stop before all nodes had started. Those that run are closed below.
     if (!(cause instanceof StartFailure) || cause.code !== 'CLOSED') throw cause
   } finally {
+    await Promise.all(ports.map(async (port) => port.close()))
     await Promise.all(nodes.map(async (node) => node.close()))
     if (options.memory === true) await rm(dir, { recursive: true, force: true })
   }
@@ -116,7 +121,9 @@ async function create(dir: string, options: DevOptions): Promise<LocalClusterSta
   return state
 }
 
-async function startNode(dir: string, signal: AbortSignal): Promise<Node> {
+/** The node's HTTP port is added to `ports`. */
+async function startNode(dir: string, signal: AbortSignal, ports: HttpPort[]): Promise<Node> {
+  const { HttpPort } = await import('../server/http-port.ts')
   const { readConfig } = await import('../config/read-config.ts')
   const { configFileOf } = await import('../local-cluster/node-process.ts')
   const { startSystemNode } = await import('../server/system-node.ts')
@@ -124,6 +131,8 @@ async function startNode(dir: string, signal: AbortSignal): Promise<Node> {
   const isChosen = sourced.some(({ key, source }) => key === 'log.level' && source !== 'default')
   // On a terminal only warnings are shown, unless the user sets another level.
   const quiet = isChosen ? settings : { ...settings, 'log.level': 'warn' as const }
+  const http = await HttpPort.open(quiet)
+  if (http !== undefined) ports.push(http)
   const started = await startSystemNode(quiet, {
     signal,
     onFailure: (cause) => {
@@ -131,6 +140,7 @@ async function startNode(dir: string, signal: AbortSignal): Promise<Node> {
       process.exit(exitStatus.failed)
     },
   })
+  http?.serve(started)
   return started.node
 }
 

@@ -2,19 +2,13 @@
 import { type Command } from 'commander'
 import { parseAddresses } from '../../core/client/address.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
-import { type Admin } from '../../engine/client/admin.ts'
-import { type ClusterFacts } from '../doctor/check-cluster.ts'
+import { askMs, gatherCluster } from '../doctor/gather-cluster.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { tell } from './findings.ts'
 import { Shell } from './shell.ts'
 import type { SourceOptions } from './source-options.ts'
 import { clientTls } from './tls.ts'
-
-/** How long one address may take to answer. */
-const askMs = 3000
-/** A transaction that is open for longer holds readers back. */
-const hangingMs = 60_000
 
 const help = `
 Examples:
@@ -59,27 +53,6 @@ async function diagnose(
   if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
   const { checkCluster } = await import('../doctor/check-cluster.ts')
   tell(shell, checkCluster(await withClient(shell, async ({ admin }) => gatherCluster(admin))))
-}
-
-async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
-  const metadata = await admin.describeCluster({ topics: 'all' })
-  const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
-  const silent: number[] = []
-  const [quorum, hanging, ...directories] = await Promise.all([
-    admin.describeQuorum({ timeoutMs: askMs }).catch(() => undefined),
-    admin.transactions
-      .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
-      .catch(() => undefined),
-    ...live.map(async ({ id }) => {
-      const found = await admin.describeLogDirs(id, { topics: [], timeoutMs: askMs }).catch(() => {
-        silent.push(id)
-        return []
-      })
-      return found.map((directory) => ({ ...directory, broker: id }))
-    }),
-  ])
-  const ids = hanging?.map(({ transactionalId }) => transactionalId)
-  return { metadata, quorum, hanging: ids, directories: directories.flat(), silent }
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {

@@ -184,7 +184,7 @@ function wholeNumber(json: unknown, name: string): number | undefined {
 }
 
 /** The bytes as text, null for null, and `{base64}` for bytes that are not UTF-8, so that no byte is lost. */
-function jsonBytes(bytes: Uint8Array | undefined): JsonBytes {
+export function jsonBytes(bytes: Uint8Array | undefined): JsonBytes {
   if (bytes === undefined) return null
   try {
     return decoder.decode(bytes)

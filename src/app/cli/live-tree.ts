@@ -7,6 +7,14 @@ import { type FeatureDescription } from '../../core/api/features.ts'
 import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { type MetadataNode } from '../../core/metadata/describe.ts'
+import { type Admin } from '../../engine/client/admin.ts'
+import { mapBounded } from '../../engine/runtime/gate.ts'
+import { quotaResource } from '../../core/config/client-quotas.ts'
+import { entityOf } from '../../engine/client/quota-admin.ts'
+import { isUnreachable } from './connect.ts'
+
+/** Requests for settings that are in flight at once. */
+const atOnceMax = 32
 
 /** The answers of brokers from which the tree is made. */
 export interface ClusterAnswers {
@@ -17,7 +25,47 @@ export interface ClusterAnswers {
   readonly configs: ReadonlyMap<string, readonly Pick<ConfigEntry, 'key' | 'value'>[]>
 }
 
-export function liveTree({ metadata, quorum, features, configs }: ClusterAnswers): MetadataNode {
+/** Asks a cluster for its tree. Settings take a request for each topic and broker: without `hasConfigs` they are left out. */
+export async function readLiveTree(
+  admin: Admin,
+  how: {
+    readonly hasConfigs: boolean
+    /** How long one broker may take to tell its settings; `onSilent` hears of those that do not. */
+    readonly timeoutMs: number
+    readonly onSilent: (broker: string) => void
+  },
+): Promise<MetadataNode> {
+  const [metadata, quorum] = await Promise.all([
+    admin.describeCluster({ topics: 'all' }),
+    admin.describeQuorum(),
+  ])
+  const resources = [
+    { type: 'cluster', name: '' } as const,
+    ...metadata.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
+    ...metadata.topics.map(({ name }) => ({ type: 'topic', name }) as const),
+  ]
+  const configs = await mapBounded(atOnceMax, how.hasConfigs ? resources : [], async (resource) => {
+    const options = resource.type === 'broker' ? { timeoutMs: how.timeoutMs } : {}
+    const entries = await admin.describeConfig(resource, options).catch((cause: unknown) => {
+      // Only a broker itself knows its settings, and those of a broker that is down are not in force.
+      if (resource.type !== 'broker' || !isUnreachable(cause)) throw cause
+      how.onSilent(resource.name)
+      return []
+    })
+    const path = resource.name === '' ? resource.type : `${resource.type}/${resource.name}`
+    return [path, entries.filter(({ source }) => source === resource.type)] as const
+  })
+  // Brokers of an earlier version know neither quotas nor features.
+  const quotas = await admin.quotas.list().catch(() => [])
+  const features = await admin.describeFeatures().catch(() => [])
+  const owned = quotas.map(({ quotas: set, ...owner }) => {
+    const entries = Object.entries(set).map(([key, value]) => ({ key, value: String(value) }))
+    return [quotaResource(entityOf(owner)), entries] as const
+  })
+  return liveTree({ metadata, quorum, features, configs: new Map([...configs, ...owned]) })
+}
+
+function liveTree({ metadata, quorum, features, configs }: ClusterAnswers): MetadataNode {
   const { brokers, topics } = metadata
   const settings = (type: string): readonly MetadataNode[] =>
     [...configs]

@@ -3,18 +3,12 @@
  * ZooKeeper's shell did.
  */
 import { type Command } from 'commander'
-import { mapBounded } from '../../engine/runtime/gate.ts'
-import { quotaResource } from '../../core/config/client-quotas.ts'
-import { entityOf } from '../../engine/client/quota-admin.ts'
 import { findNode, type MetadataNode } from '../../core/metadata/describe.ts'
-import { askedAsOneOfMany, isUnreachable, withClient } from './connect.ts'
+import { askedAsOneOfMany, withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
-import { liveTree } from './live-tree.ts'
+import { readLiveTree } from './live-tree.ts'
 import { Shell } from './shell.ts'
 import { drawTree, jsonTree, listNames, pathsBelow, printValue } from './tree.ts'
-
-/** Requests for settings that are in flight at once. */
-const atOnceMax = 32
 
 interface Options {
   readonly offline?: string
@@ -82,36 +76,11 @@ function sub(
 }
 
 async function readLive(shell: Shell): Promise<MetadataNode> {
-  return withClient(shell, async ({ admin }) => {
-    const [metadata, quorum] = await Promise.all([
-      admin.describeCluster({ topics: 'all' }),
-      admin.describeQuorum(),
-    ])
-    const resources = [
-      { type: 'cluster', name: '' } as const,
-      ...metadata.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
-      ...metadata.topics.map(({ name }) => ({ type: 'topic', name }) as const),
-    ]
-    const configs = await mapBounded(atOnceMax, resources, async (resource) => {
-      const options = resource.type === 'broker' ? askedAsOneOfMany(shell) : {}
-      const entries = await admin.describeConfig(resource, options).catch((cause: unknown) => {
-        // Only a broker itself knows its settings, and those of a broker that is down are not in force.
-        if (resource.type !== 'broker' || !isUnreachable(cause)) throw cause
-        shell.note(`Broker ${resource.name} does not answer: its settings are left out.`)
-        return []
-      })
-      const path = resource.name === '' ? resource.type : `${resource.type}/${resource.name}`
-      return [path, entries.filter(({ source }) => source === resource.type)] as const
-    })
-    // Brokers of an earlier version know neither quotas nor features.
-    const quotas = await admin.quotas.list().catch(() => [])
-    const features = await admin.describeFeatures().catch(() => [])
-    const owned = quotas.map(({ quotas: set, ...owner }) => {
-      const entries = Object.entries(set).map(([key, value]) => ({ key, value: String(value) }))
-      return [quotaResource(entityOf(owner)), entries] as const
-    })
-    return liveTree({ metadata, quorum, features, configs: new Map([...configs, ...owned]) })
-  })
+  const onSilent = (broker: string): void => {
+    shell.note(`Broker ${broker} does not answer: its settings are left out.`)
+  }
+  const how = { ...askedAsOneOfMany(shell), hasConfigs: true, onSilent }
+  return withClient(shell, async ({ admin }) => readLiveTree(admin, how))
 }
 
 async function readOffline(directory: string): Promise<MetadataNode> {

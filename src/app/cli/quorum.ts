@@ -138,7 +138,7 @@ async function change(
   )
 }
 
-interface PrintedReplica {
+export interface PrintedReplica {
   readonly id: number
   readonly directoryId: string
   readonly logEndOffset: number
@@ -209,7 +209,8 @@ function roleOf(replica: QuorumReplica, quorum: DescribeQuorumResponse): string 
   return replica.nodeId === quorum.leaderId ? 'leader' : 'follower'
 }
 
-function print(replica: QuorumReplica, quorum: DescribeQuorumResponse): PrintedReplica {
+/** A replica of the metadata log as `--json` has it. */
+export function print(replica: QuorumReplica, quorum: DescribeQuorumResponse): PrintedReplica {
   const leader = quorum.voters.find((one) => one.nodeId === quorum.leaderId)
   return {
     id: replica.nodeId,

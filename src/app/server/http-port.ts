@@ -1,6 +1,6 @@
 /**
  * The HTTP port of a node on this host. It opens before the node does, for health alone, and gets the node once that has started.
- * The door and its routes (`app/web`) are loaded by the first request that needs them.
+ * The door and its routes (`app/web`) are loaded by the first request that needs them, or after a minute.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
@@ -14,12 +14,15 @@ import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
 
 const starting = 'This node reads its directories.'
+/** The history begins so long after the start unless somebody looks before: a start has enough to do. */
+const historyAfterMs = 60_000
 
 export class HttpPort {
   readonly #host: string
   #server: HealthServer | undefined
   #started: SystemNode | undefined
   #web: Promise<Web> | undefined
+  #timer: NodeJS.Timeout | undefined
   #key = newKey()
 
   private constructor(host: string) {
@@ -27,7 +30,7 @@ export class HttpPort {
   }
 
   /** Undefined when the settings ask for none. Throws `StartFailure`. */
-  static async open(settings: Settings, further: FurtherBrokers): Promise<HttpPort | undefined> {
+  static async open(settings: Settings, further?: FurtherBrokers): Promise<HttpPort | undefined> {
     const listener = settings['http.listener']
     if (listener === '') return undefined
     const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(listener) ?? []
@@ -45,10 +48,12 @@ export class HttpPort {
         whyNotReady: () =>
           http.#started === undefined
             ? starting
-            : (http.#started.node.whyNotServing() ?? further.whyNotServing()),
+            : (http.#started.node.whyNotServing() ?? further?.whyNotServing()),
         metrics: async () => {
           if (http.#started === undefined) throw new Error(starting)
-          return (await Promise.all([http.#started.node.metrics(), further.metrics()])).flat()
+          return (
+            await Promise.all([http.#started.node.metrics(), further?.metrics() ?? []])
+          ).flat()
         },
         door: async (request, response) => http.#answer(request, response),
         tls: () => http.#started && httpProtection(http.#started).tls,
@@ -68,9 +73,28 @@ export class HttpPort {
   /** From now on the port answers for this node. */
   serve(started: SystemNode): void {
     this.#started = started
+    this.#timer = setTimeout(() => {
+      this.#webOf(started).catch((cause: unknown) => {
+        started.ports.telemetry.log('error', 'http-routes-not-loaded', { cause })
+      })
+    }, historyAfterMs).unref()
+  }
+
+  /**
+   * Prints the link with the key, where other machines can reach the port and have no other way in: in a container, whose host is another
+   * machine to it. It is printed anew when it was used.
+   */
+  invite(): void {
+    const rules = this.#started && httpProtection(this.#started).rules
+    if (rules === undefined || rules.needsLogin || rules.needsCertificate || rules.opensToOthers)
+      return
+    if (/^(127\.|localhost$|\[?::1\]?$)/.test(this.#host)) return
+    const address = this.address.replace(/^(0\.0\.0\.0|\[?::\]?):(?=\d+$)/, '127.0.0.1:')
+    process.stdout.write(`This link opens the console, once: http://${address}/#key=${this.#key}\n`)
   }
 
   async close(): Promise<void> {
+    clearTimeout(this.#timer)
     await this.#server?.close()
     await (await this.#web)?.close()
   }
@@ -82,16 +106,21 @@ export class HttpPort {
       response.end(`not ready: ${starting}\n`)
       return
     }
+    await (await this.#webOf(started)).answer(request, response)
+  }
+
+  async #webOf(started: SystemNode): Promise<Web> {
     this.#web ??= import('../web/web.ts').then(({ openWeb }) =>
       openWeb(started, { takeKey: (key) => this.#takeKey(key) }),
     )
-    await (await this.#web).answer(request, response)
+    return this.#web
   }
 
   #takeKey(key: string): boolean {
     const [given, own] = [Buffer.from(key), Buffer.from(this.#key)]
     if (given.length !== own.length || !timingSafeEqual(given, own)) return false
     this.#key = newKey()
+    this.invite()
     return true
   }
 }

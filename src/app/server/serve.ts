@@ -71,6 +71,7 @@ export async function serve(
     // Collects garbage before the address is printed, so that no client waits for it.
     releaseStartMemory()
     process.stdout.write(`${readyLine(settings, node, running.http)}\n`)
+    running.http?.invite()
   } catch (cause) {
     await running.http?.close()
     await further.stop()

@@ -25,9 +25,9 @@ const families: readonly FamilyRow[] = [
   },
 ]
 
-/** A path that no family has gets the API's 404. */
+/** The pages have `/`, and say of other paths that no family has that there is nothing. */
 export async function familyOf(path: string): Promise<RouteFamily<Reach>> {
   const root = path.split('/')[1] ?? ''
   const row = families.find(({ roots }) => roots.includes(root))
-  return row === undefined ? (await import('./api/api.ts')).api : row.load()
+  return row === undefined ? (await import('./pages.ts')).pages : row.load()
 }

@@ -3,12 +3,19 @@
  * answers what it can; the rest is checked here and passed on to other brokers, over connections that all requests share.
  */
 import { present } from '../../base/assert.ts'
+import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
 import { operationOf } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
+import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
 import { addressText } from '../../core/client/address.ts'
 import { HttpRefusal, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
+import { type DoorRules } from '../../core/web/admission.ts'
+import { type WebLogins } from '../../edge/http/web-logins.ts'
+import { partitionLeaders } from '../../engine/client/door-client.ts'
+import { refusalOf } from '../../engine/client/errors.ts'
+import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
 import { ownAddress, transportWithin } from '../../engine/client/own-node.ts'
 import { type Channel, type ListenOptions, type Transport } from '../../engine/ports/transport.ts'
 import { Client } from '../sdk/client.ts'
@@ -19,15 +26,27 @@ const requestTimeoutMs = 10_000
 /** Stands for this node in a bootstrap list; nobody looks it up. */
 const ownHost = 'own-node.invalid'
 
+interface NodePart {
+  readonly close: () => Promise<void>
+}
+
 /** The part of reaching the cluster that all requests of a node share. */
 export class NodeReach {
+  /** Begins and ends sessions. */
+  readonly logins: WebLogins
+  readonly rules: DoorRules
   readonly started: SystemNode
   /** The listener over which brokers reach each other; of a node that is only a controller, its first one. */
   readonly listen: ListenOptions
   readonly transport: Transport
+  /** The way of the plain gRPC door to the leaders of partitions. */
+  readonly leaders: PartitionLeaders
   readonly #channels = new Map<string, Channel>()
+  readonly #parts = new Map<unknown, NodePart>()
 
-  constructor(started: SystemNode) {
+  constructor(started: SystemNode, door: Pick<NodeReach, 'logins' | 'rules'>) {
+    this.logins = door.logins
+    this.rules = door.rules
     const { listeners, ports } = started
     const all = listeners.map(({ listen }) => listen)
     const listen = all.find((each) => each.endpoint.listener === each.interBrokerListener) ?? all[0]
@@ -48,9 +67,21 @@ export class NodeReach {
       connect,
     }
     this.transport = transportWithin(this.listen, { transport, clock: ports.clock })
+    this.leaders = partitionLeaders({ ...ports, transport })(this.listen)
+  }
+
+  /** The node's one instance of a class, made by the first call and closed with the port. */
+  part<P extends NodePart>(Part: new (shared: NodeReach) => P): P {
+    const known = this.#parts.get(Part)
+    if (known instanceof Part) return known
+    const part = new Part(this)
+    this.#parts.set(Part, part)
+    return part
   }
 
   async close(): Promise<void> {
+    await Promise.all(Array.from(this.#parts.values(), async (part) => part.close()))
+    await this.leaders.close()
     await Promise.all(Array.from(this.#channels.values(), async (channel) => channel.close()))
   }
 }
@@ -69,13 +100,8 @@ export class Reach {
 
   /** A client that may do what the caller may. It is closed when the request ends. Throws `HttpRefusal` on a node that is no broker. */
   client(): Client {
-    const { ports, node } = this.shared.started
-    if (this.shared.listen.topics === undefined)
-      throw new HttpRefusal(
-        421,
-        'NOT_A_BROKER',
-        `Node ${node.status().nodeId} is only a controller: ask the HTTP port of a broker.`,
-      )
+    const { ports } = this.shared.started
+    this.requireBroker()
     if (this.#client !== undefined) return this.#client
     this.#signal.throwIfAborted()
     const { clientId } = this.#caller
@@ -103,6 +129,30 @@ export class Reach {
     return handler.handle(api, request, this.context(timeoutMs))
   }
 
+  /** Asks one broker, once. That it does not answer is a refusal too. */
+  async askBroker<A extends ApiName>(
+    id: NodeId,
+    call: { readonly api: A; readonly request: Apis[A]['request'] },
+    timeoutMs: number,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    const cluster = this.client().connection()
+    try {
+      if (!cluster.cache.brokers.some((broker) => broker.id === id))
+        await cluster.refresh({ atMs: cluster.ports.clock.nowMs() + timeoutMs })
+      return await cluster.request(id, call.api, call.request, { timeoutMs })
+    } catch (cause) {
+      if (!cluster.isClosed) cluster.refreshSoon()
+      return refusalOf(cause, `broker ${id}`)
+    }
+  }
+
+  /** Throws `HttpRefusal` on a node that is only a controller. */
+  requireBroker(): void {
+    if (this.shared.listen.topics !== undefined) return
+    const message = `Node ${this.shared.listen.nodeId} is only a controller: ask the HTTP port of a broker.`
+    throw new HttpRefusal(421, 'NOT_A_BROKER', message)
+  }
+
   /** The context of a request that the caller makes now. */
   context(timeoutMs = requestTimeoutMs): RequestContext {
     return {
@@ -111,6 +161,27 @@ export class Reach {
       deadlineAtMs: this.shared.started.ports.clock.nowMs() + timeoutMs,
       signal: this.#signal,
     }
+  }
+
+  /**
+   * The leader of `__scheduled` checks the rights on each record itself, and another broker would check this node's. So the caller needs
+   * here what a record of anybody takes.
+   */
+  async #refusalToChange({
+    topic: name,
+    action,
+  }: ChangeScheduledRequest): Promise<Refusal | undefined> {
+    if (name === undefined) return refuse('INVALID_REQUEST', 'Name the topic of the records.')
+    const operations = action === 'retry' ? (['delete', 'write'] as const) : (['delete'] as const)
+    const rights = operations.map((operation) => ({
+      operation,
+      resourceType: 'topic' as const,
+      name,
+    }))
+    const outcome = await this.ask('check-rights', { rights })
+    if (!outcome.ok) return outcome
+    const error = outcome.value.results.find((result) => result.error !== undefined)?.error
+    return error && refuse(error.code, error.message)
   }
 
   /** Names the caller in every request: without a name the node would take it for its own, which may do everything. */
@@ -124,10 +195,18 @@ export class Reach {
         return {
           ...channel,
           request: async (api, request, how) => {
+            const refusal =
+              api === 'change-scheduled'
+                ? await this.#refusalToChange(request as ChangeScheduledRequest)
+                : undefined
+            if (refusal !== undefined) return refusal
             // This node passes it on to the controller as well as any other, and its audit and quotas know the caller.
             const taker = operationOf(api).viaBrokers === true ? own : channel
-            const signal = how.signal ? AbortSignal.any([how.signal, this.#signal]) : this.#signal
-            return taker.request(api, request, { ...how, signal, caller: this.#caller })
+            return taker.request(api, request, {
+              signal: this.#signal,
+              ...how,
+              caller: this.#caller,
+            })
           },
         }
       },

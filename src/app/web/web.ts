@@ -4,10 +4,12 @@ import { type WebRefusal } from '../../core/web/admission.ts'
 import { WebDoor } from '../../edge/http/web-door.ts'
 import { WebLogins } from '../../edge/http/web-logins.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
+import { CommandError, describeFailure } from '../cli/failure.ts'
 import { httpProtection } from '../server/http-protection.ts'
 import { type SystemNode } from '../server/system-node.ts'
 import { familyOf } from './families.ts'
 import { NodeReach, Reach } from './reach.ts'
+import { Surveyor } from './survey/surveyor.ts'
 
 export interface Web {
   readonly answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>
@@ -21,7 +23,8 @@ export function openWeb(
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
   const logins = new WebLogins({ clock, logins: protection.logins, takeKey })
-  const shared = new NodeReach(started)
+  const shared = new NodeReach(started, { logins, rules: protection.rules })
+  if (shared.listen.topics !== undefined) shared.part(Surveyor)
   const door = new WebDoor({
     rules: protection.rules,
     logins,
@@ -48,8 +51,10 @@ const statuses: readonly (readonly [RegExp, number])[] = [
 ]
 
 function refusalOf(cause: unknown): WebRefusal | undefined {
+  if (cause instanceof CommandError)
+    return { status: 400, code: 'INVALID_ARGUMENT', message: cause.message }
   if (!(cause instanceof SluiceError)) return undefined
-  const { code, message, isRetriable } = cause
+  const { code, message, isRetriable } = describeFailure(cause)
   const status = statuses.find(([codes]) => codes.test(code))?.[1] ?? (isRetriable ? 503 : 400)
   return { status, code, message }
 }

@@ -113,7 +113,7 @@ export class WebDoor<Reach> {
     if (audience === 'page') return ''
     const authorization = headerOf(request, 'authorization')
     throwIf(refusalOfCaller(rules, visit, audience === 'all' || logins.isInvited(authorization)))
-    const principal = await logins.identify(authorization)
+    const principal = await logins.identify(authorization, peerOf(request.socket))
     return rules.needsLogin ? principal : (principalOf(request.socket) ?? principal)
   }
 

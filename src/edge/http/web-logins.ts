@@ -46,7 +46,7 @@ export class WebLogins {
   }
 
   /** The caller's principal. Throws `HttpRefusal`. */
-  async identify(authorization: string): Promise<string> {
+  async identify(authorization: string, peer: string): Promise<string> {
     const { logins } = this.#options
     if (logins === undefined) return anonymous
     const given = partsOf(authorization)
@@ -54,9 +54,9 @@ export class WebLogins {
       given.scheme === 'session' ? partsOf(this.#session(given.value)?.authorization ?? '') : given
     const login =
       scheme === 'basic'
-        ? logins.beginByPassword?.()
+        ? logins.beginByPassword?.(peer)
         : scheme === 'bearer'
-          ? logins.begin('OAUTHBEARER')
+          ? logins.begin('OAUTHBEARER', peer)
           : undefined
     if (login === undefined) {
       const token = logins.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
@@ -69,10 +69,15 @@ export class WebLogins {
     throw new HttpRefusal(status, outcome.code, outcome.message)
   }
 
-  /** Begins a session for a caller that was let in with this header, and returns its token. */
-  begin(authorization: string): string {
-    const { scheme, value } = partsOf(authorization)
-    if (scheme === 'session') return value
+  /**
+   * Begins a session for a caller that was let in with this header, and returns its token. A session is traded for a new one, so a link
+   * with a token opens once.
+   */
+  begin(header: string): string {
+    const { scheme, value } = partsOf(header)
+    const authorization =
+      scheme === 'session' ? (this.#session(value)?.authorization ?? '') : header
+    this.end(header)
     const token = randomBytes(24).toString('base64url')
     this.#sessions.set(hashOf(token), { authorization, usedAtMs: this.#options.clock.nowMs() })
     const [oldest = ''] = this.#sessions.keys()

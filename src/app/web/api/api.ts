@@ -1,6 +1,37 @@
-/** The JSON API below `/api/v1`, as a family of routes. */
-import { type RouteFamily } from '../../../edge/http/routes.ts'
+/**
+ * The JSON API below `/api/v1`: a route for each row of the table of endpoints. Here a request is checked against its row and against the
+ * two settings that hide records and forbid changes, so no handler can forget either.
+ */
+import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
+import { flag, object, queryObject, type Schema, wrongWith } from '../../../core/web/json-schema.ts'
+import {
+  HttpRefusal,
+  type Method,
+  type RouteFamily,
+  type WebAnswer,
+  type WebRequest,
+} from '../../../edge/http/routes.ts'
 import { type Reach } from '../reach.ts'
+import { followRecords } from '../records/following.ts'
+import { Surveyor } from '../survey/surveyor.ts'
+import { accessHandlers } from './access.ts'
+import { clusterHandlers } from './cluster.ts'
+import { groupHandlers } from './groups.ts'
+import { type Handlers, type PlannedChange } from './handlers.ts'
+import { queueHandlers } from './queues.ts'
+import { topicHandlers } from './topics.ts'
+
+const handlers: Handlers = {
+  ...clusterHandlers,
+  ...topicHandlers,
+  ...groupHandlers,
+  ...queueHandlers,
+  ...accessHandlers,
+}
+
+/** Records in base64 and JSON are larger than in a batch. */
+const recordsBodyBytesMax = 8 * 1024 * 1024
+const changeQuery = object({}, { dryRun: flag })
 
 export const api: RouteFamily<Reach> = {
   audience: 'near',
@@ -8,13 +39,61 @@ export const api: RouteFamily<Reach> = {
   errorBody: ({ status, code, message }) => ({
     error: { code, message, isRetriable: [429, 503, 504].includes(status) },
   }),
-  routes: [
-    {
-      method: 'GET',
-      path: '/api/v1/topics',
-      answer: async (_request, reach) => ({
-        json: { topics: await reach.client().admin.listTopics() },
-      }),
-    },
-  ],
+  routes: (Object.keys(endpoints) as EndpointName[]).map((name) => {
+    const [method, path] = name.split(' ') as [Method, string]
+    return {
+      method,
+      path: `/api/v1${path}`,
+      ...(name === 'POST /topics/{topic}/records' && { bodyBytesMax: recordsBodyBytesMax }),
+      answer: async (request, reach) => answer(name, request, reach),
+    }
+  }),
+}
+
+async function answer(
+  endpoint: EndpointName,
+  request: WebRequest,
+  reach: Reach,
+): Promise<WebAnswer> {
+  const { takes, kind }: Endpoint = endpoints[endpoint]
+  const { settings } = reach.shared.started
+  if (kind === 'records' && !settings['http.records.enable'])
+    throw new HttpRefusal(
+      403,
+      'RECORDS_HIDDEN',
+      'This node shows no records over HTTP: http.records.enable is false.',
+    )
+  if (kind === 'change' && !settings['http.changes.enable'])
+    throw new HttpRefusal(
+      403,
+      'CHANGES_FORBIDDEN',
+      'This node changes nothing over HTTP: http.changes.enable is false.',
+    )
+  const isGet = endpoint.startsWith('GET')
+  const inQuery = isGet ? takes : kind === 'change' ? changeQuery : object({})
+  // A misspelt dryRun must not make the change.
+  const query = checked(inQuery, queryObject(inQuery, request.query), 'query')
+  const asked = isGet ? query : checked(takes, request.json() ?? {}, 'body')
+  const [name = ''] = Object.values(request.params)
+  if (asked['follow'] === true && kind === 'records')
+    return followRecords(reach, name, asked, request)
+  const handler: (call: never) => Promise<unknown> = handlers[endpoint]
+  const given = await handler({ reach, name, asked, request } as never) // decoder: `asked` is as its row says
+  if (kind !== 'change') return { json: given }
+  const { run, ...plan } = given as PlannedChange
+  if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }
+  const done = await run()
+  // Records come all the time, and are no reason for a survey.
+  if (done?.records === undefined) reach.shared.part(Surveyor).changed()
+  return { json: { isDone: true, ...plan, ...done } }
+}
+
+function checked(schema: Schema, value: unknown, what: string): Readonly<Record<string, unknown>> {
+  const wrong = wrongWith(schema, value, what)
+  if (wrong === undefined) return value as Readonly<Record<string, unknown>>
+  throw new HttpRefusal(
+    400,
+    'INVALID_ARGUMENT',
+    `The ${wrong}. /api/v1/openapi.json describes this API.`,
+  )
 }

@@ -434,7 +434,8 @@ function unknownTopic(topic: string): SluiceError {
   return new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
 }
 
-function tasksOf(sets: TaskSets): readonly GroupTask[] {
+/** The tasks of a member, each with its role. */
+export function tasksOf(sets: TaskSets): readonly GroupTask[] {
   return (['active', 'standby', 'warmup'] as const).flatMap((role) =>
     sets[role].flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition) => ({ task: `${subtopologyId}_${partition}`, role })),

@@ -1,0 +1,124 @@
+/** The endpoints of users, their rights and their quotas. */
+import { aclKey, type Acl } from '../../../core/security/acl.ts'
+import { commandLine } from '../../../core/web/command-line.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { entityOf } from '../../../engine/client/quota-admin.ts'
+import { requireRight } from '../survey/seen-survey.ts'
+import { counted, doing, type Handlers } from './handlers.ts'
+import { settingChanges } from './topics.ts'
+
+export const accessHandlers = {
+  'GET /users': async ({ reach }) => reach.client().admin.users.list(),
+
+  'PUT /users/{user}': async ({ reach, name, asked: { password } }) => {
+    if (password === '')
+      throw new SluiceError('INVALID_ARGUMENT', 'A password has at least one letter.')
+    await requireRight(reach, 'alter', 'cluster')
+    const { users } = reach.client().admin
+    const isKnown = (await users.list()).some((user) => user.name === name)
+    return {
+      summary: isKnown ? `Gives the user ${name} another password.` : `Makes the user ${name}.`,
+      command: commandLine('user set', [name]),
+      run: doing(async () => users.set(name, password)),
+    }
+  },
+
+  'DELETE /users/{user}': async ({ reach, name }) => {
+    await requireRight(reach, 'alter', 'cluster')
+    return {
+      summary: `Takes the user ${name} away: nobody can log in by this name any more. Its rights stay.`,
+      command: commandLine('user remove', [name]),
+      run: doing(async () => reach.client().admin.users.remove(name)),
+    }
+  },
+
+  'GET /acls': async ({ reach }) => reach.client().admin.acls.list(),
+
+  'POST /acls': async ({ reach, asked }) => {
+    await requireRight(reach, 'alter', 'cluster')
+    return {
+      summary: `Adds an entry: ${sentenceOf(asked)}.`,
+      command: aclCommand('add', asked),
+      run: doing(async () => reach.client().admin.acls.add([asked])),
+    }
+  },
+
+  'POST /acls/remove': async ({ reach, asked }) => {
+    await requireRight(reach, 'alter', 'cluster')
+    const { acls } = reach.client().admin
+    // The command has no word for "only those that allow", nor for "not by prefix".
+    const { permission, patternType, ...others } = asked
+    const alike = await acls.list({
+      ...others,
+      ...(permission === 'deny' && { permission }),
+      ...(patternType === 'prefixed' && { patternType }),
+    })
+    const moreCount = alike.filter((acl) => aclKey(acl) !== aclKey(asked)).length
+    if (moreCount === alike.length)
+      throw new SluiceError(
+        'RESOURCE_NOT_FOUND',
+        `There is no entry that says: ${sentenceOf(asked)}.`,
+      )
+    const more =
+      moreCount === 0 ? '' : ` The command would remove ${counted(moreCount, 'similar one')} too.`
+    return {
+      summary: `Removes the entry: ${sentenceOf(asked)}.${more}`,
+      command: aclCommand('remove', asked),
+      run: doing(async () => acls.remove(asked)),
+    }
+  },
+
+  'GET /quotas': async ({ reach }) => reach.client().admin.quotas.list(),
+
+  'PATCH /quotas': async ({ reach, asked: { quotas, ...owner } }) => {
+    entityOf(owner) // refuses what owns no quotas
+    if (Object.keys(quotas).length === 0)
+      throw new SluiceError('INVALID_ARGUMENT', 'Name at least one quota.')
+    await requireRight(reach, 'alter-configs', 'cluster')
+    const words = Object.entries({
+      user: owner.user,
+      client: owner.clientId,
+      ip: owner.ip,
+    }).flatMap(([type, name]) =>
+      name === undefined ? [] : name === '' ? [`${type}s`] : [type, name],
+    )
+    const values = Object.fromEntries(
+      Object.entries(quotas).map(([key, value]) => [key, value ?? undefined]),
+    )
+    return {
+      ...settingChanges('quota', words, quotas),
+      run: doing(async () => reach.client().admin.quotas.set(owner, values)),
+    }
+  },
+} satisfies Partial<Handlers>
+
+function sentenceOf({
+  principal,
+  permission,
+  operation,
+  resourceType,
+  patternType,
+  name,
+  host,
+}: Acl): string {
+  const named =
+    patternType === 'prefixed'
+      ? `every ${resourceType} that begins with ${name}`
+      : `the ${resourceType} ${name}`
+  const right = `${permission === 'allow' ? 'has' : 'is denied'} the right ${operation}`
+  return `${principal} ${right} on ${resourceType === 'cluster' ? 'the cluster' : named}${host === '*' ? '' : ` from ${host}`}`
+}
+
+function aclCommand(
+  verb: string,
+  { principal, permission, operation, resourceType, patternType, name, host }: Acl,
+): string {
+  return commandLine(`acl ${verb}`, [], {
+    principal,
+    operation,
+    [resourceType]: resourceType === 'cluster' || name,
+    prefixed: patternType === 'prefixed',
+    host: verb === 'add' && host === '*' ? undefined : host,
+    deny: permission === 'deny',
+  })
+}

@@ -1,0 +1,198 @@
+/** The endpoints that tell of the cluster as a whole: this node, its health, its brokers, its quorum and its past. */
+import { type ExplainRequest } from '../../../core/api/explain.ts'
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import { findNode } from '../../../core/metadata/describe.ts'
+import { openApiDocument } from '../../../core/web/openapi.ts'
+import { type EventView } from '../../../core/web/views.ts'
+import { HttpRefusal } from '../../../edge/http/routes.ts'
+import { mapBounded } from '../../../engine/runtime/gate.ts'
+import { describeFailure } from '../../cli/failure.ts'
+import { readLiveTree } from '../../cli/live-tree.ts'
+import { print } from '../../cli/quorum.ts'
+import { wholeNumber } from '../../cli/shell.ts'
+import { listNames } from '../../cli/tree.ts'
+import { checkCluster } from '../../doctor/check-cluster.ts'
+import { gatherCluster } from '../../doctor/gather-cluster.ts'
+import { topicOf, valueOf } from '../known-topics.ts'
+import { brokerMsMax } from '../partition-offsets.ts'
+import { type Reach } from '../reach.ts'
+import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
+import { seriesName, Surveyor } from '../survey/surveyor.ts'
+import { type Handlers } from './handlers.ts'
+
+/** Each topic of a timeline costs a pass over the metadata log, each group a request: beyond these they are asked one by one. */
+const timelineCountMax = 30
+const timelineLogLengthMax = 10_000
+const eventCountMax = 500
+
+export const clusterHandlers = {
+  'GET /openapi.json': async () => Promise.resolve(openApiDocument()),
+
+  'GET /node': async ({ reach: { shared }, request }) => {
+    const { node, settings } = shared.started
+    const { nodeId, clusterId, roles } = node.status()
+    const brokers = roles.includes('broker')
+      ? []
+      : [...node.parts().metadata.current().brokers.values()]
+    const hosts = brokers.flatMap(({ isFenced, endpoints }) =>
+      isFenced ? [] : endpoints.map(({ host }) => host),
+    )
+    return Promise.resolve({
+      nodeId,
+      clusterId,
+      roles,
+      principal: request.caller.principal,
+      hasLogins: shared.rules.needsLogin,
+      showsRecords: settings['http.records.enable'],
+      allowsChanges: settings['http.changes.enable'],
+      brokerHosts: [...new Set(hosts)],
+    })
+  },
+
+  'POST /session': async ({ reach, request }) =>
+    Promise.resolve({ token: reach.shared.logins.begin(request.header('authorization')) }),
+
+  'DELETE /session': async ({ reach, request }) => {
+    reach.shared.logins.end(request.header('authorization'))
+    return Promise.resolve({})
+  },
+
+  'GET /doctor': async ({ reach }) => {
+    // Without the right, the quorum would seem to be silent.
+    await requireRight(reach, 'describe', 'cluster')
+    const findings = checkCluster(await gatherCluster(reach.client().admin))
+    return {
+      ok: findings.every(({ isOk }) => isOk),
+      findings: findings.map(({ check, isOk: ok, message }) => ({ check, ok, message })),
+    }
+  },
+
+  'GET /brokers': async ({ reach }) => (await SeenSurvey.of(reach)).brokers(),
+
+  'GET /history': async ({ reach, asked }) => {
+    const { topic, group, range = 'day' } = asked
+    if (group !== undefined) await requireRight(reach, 'describe', 'group', [group])
+    else if (topic !== undefined) await topicOf(reach, topic)
+    else await requireRight(reach, 'describe', 'cluster')
+    const { clock } = reach.shared.started.ports
+    const { history } = reach.shared.part(Surveyor)
+    const nowMs = clock.nowMs()
+    const [rateName, lagName] = [seriesName('rate', asked), seriesName('lag', asked)]
+    const { startMs, stepMs, points } = history.read(rateName, range, nowMs)
+    return {
+      startMs: Math.round(startMs + clock.wallMs() - nowMs),
+      stepMs,
+      rate: group === undefined ? points : [],
+      lag:
+        group !== undefined || topic === undefined
+          ? history.read(lagName, range, nowMs).points
+          : [],
+      isKept: history.isKept(group === undefined ? rateName : lagName),
+    }
+  },
+
+  'GET /quorum': async ({ reach }) => {
+    const { clusterId, quorum: own } = reach.shared.started.node.status()
+    const outcome = await reach.ask('describe-quorum', {}, brokerMsMax)
+    if (!outcome.ok && outcome.code === 'NOT_CONTROLLER') {
+      const { leaderId = null, epoch, highWatermark } = own
+      return {
+        clusterId,
+        leaderId,
+        epoch,
+        highWatermark,
+        logStartOffset: null,
+        snapshot: null,
+        voters: [],
+        observers: [],
+      }
+    }
+    const quorum = valueOf(outcome)
+    const { leaderId, epoch, highWatermark, logStartOffset, snapshot = null } = quorum
+    const voters = quorum.voters.map((one) => print(one, quorum))
+    const observers = quorum.observers.map((one) => print(one, quorum))
+    return {
+      clusterId,
+      leaderId,
+      epoch,
+      highWatermark,
+      logStartOffset,
+      snapshot,
+      voters,
+      observers,
+    }
+  },
+
+  'GET /metadata': async ({ reach, asked: { path = '/' } }) => {
+    const silent: string[] = []
+    const how = {
+      hasConfigs: /^\/*configs\b/.test(path),
+      timeoutMs: brokerMsMax,
+      onSilent: (id: string) => silent.push(id),
+    }
+    const node = findNode(await readLiveTree(reach.client().admin, how), path)
+    if (node !== undefined && !silent.some((id) => path.endsWith(`/broker/${id}`)))
+      return { value: node.value ?? null, children: listNames(node) }
+    if (node === undefined) throw new HttpRefusal(404, 'NOT_FOUND', `There is nothing at ${path}.`)
+    throw new HttpRefusal(
+      503,
+      'BROKER_UNREACHABLE',
+      'That broker does not answer, and only it knows its settings.',
+    )
+  },
+
+  'GET /why': async ({ reach, asked: { type, name = '' } }) => {
+    if (type === undefined) return timelineOf(reach)
+    if (type === 'broker') wholeNumber(name, { what: 'The name of a broker', max: 0x7fffffff })
+    return { events: await eventsOf(reach, { type, name }), leftOut: [] }
+  },
+} satisfies Partial<Handlers>
+
+async function eventsOf(reach: Reach, subject: ExplainRequest): Promise<readonly EventView[]> {
+  const events = await reach.client().admin.explain(subject, { timeoutMs: 2 * brokerMsMax })
+  return events.map(({ atMs, what, why = null }) => ({
+    at: new Date(atMs).toISOString(),
+    what,
+    why,
+    ...subject,
+  }))
+}
+
+async function timelineOf(
+  reach: Reach,
+): Promise<{ readonly events: readonly EventView[]; readonly leftOut: readonly string[] }> {
+  const { cluster, groups } = await SeenSurvey.of(reach)
+  const leftOut = new Set<string>()
+  const few = (
+    type: 'topic' | 'group',
+    names: readonly string[],
+    isCheap: boolean,
+  ): readonly ExplainRequest[] => {
+    if (isCheap && names.length <= timelineCountMax) return names.map((name) => ({ type, name }))
+    leftOut.add(
+      `The events of ${type}s are too many for one timeline: ask for those of one ${type}.`,
+    )
+    return []
+  }
+  const topics = cluster.topics.map(({ name }) => name).filter((name) => !isInternalTopic(name))
+  const subjects: readonly ExplainRequest[] = [
+    { type: 'controller', name: '' },
+    ...cluster.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
+    ...few('topic', topics, cluster.metadataOffset <= timelineLogLengthMax),
+    ...few(
+      'group',
+      groups.map(({ described }) => described.groupId),
+      true,
+    ),
+  ]
+  const found = await mapBounded(8, subjects, async (subject) =>
+    eventsOf(reach, subject).catch((cause: unknown) => {
+      leftOut.add(describeFailure(cause).message)
+      return []
+    }),
+  )
+  const events = found.flat().toSorted((one, other) => one.at.localeCompare(other.at))
+  if (events.length > eventCountMax)
+    leftOut.add(`${events.length - eventCountMax} older events are left out.`)
+  return { events: events.slice(-eventCountMax), leftOut: [...leftOut] }
+}

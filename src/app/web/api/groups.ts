@@ -1,0 +1,140 @@
+/** The endpoints of groups, of applications that process streams, and of transactions. */
+import { commandLine } from '../../../core/web/command-line.ts'
+import { type ChangeView, type GroupView, type TransactionView } from '../../../core/web/views.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { type GroupDetail } from '../../../engine/client/group/group-admin.ts'
+import { mapBounded } from '../../../engine/runtime/gate.ts'
+import { targetOf } from '../../cli/group.ts'
+import { hangingMs } from '../../doctor/gather-cluster.ts'
+import { type Reach } from '../reach.ts'
+import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
+import { Surveyor } from '../survey/surveyor.ts'
+import { counted, doing, type Handlers } from './handlers.ts'
+
+export const groupHandlers = {
+  'GET /groups': async ({ reach }) => {
+    const seen = await SeenSurvey.of(reach)
+    return seen.groups.map((group) => seen.groupRow(group))
+  },
+
+  'GET /groups/{group}': async ({ reach, name }) => groupOf(reach, name),
+
+  'DELETE /groups/{group}': async ({ reach, name }) => {
+    await requireRight(reach, 'delete', 'group', [name])
+    const { partitions } = await emptyGroupOf(reach, name)
+    return {
+      summary: `Forgets the group ${name} and where it is in ${counted(partitions.length, 'partition')}.`,
+      command: commandLine('group delete', [name]),
+      run: doing(async () => reach.client().admin.groups.delete(name)),
+    }
+  },
+
+  'POST /groups/{group}/reset': async ({ reach, name, asked }) => {
+    const { to, shift, topic, partition } = asked
+    if (partition !== undefined && topic === undefined)
+      throw new SluiceError('INVALID_ARGUMENT', 'A partition needs a topic.')
+    if ((to === undefined) === (shift === undefined))
+      throw new SluiceError('INVALID_ARGUMENT', 'Say where the group goes on: either to or shift.')
+    const target = targetOf(to === undefined ? { shift: String(shift) } : { to })
+    await requireRight(reach, 'read', 'group', [name])
+    await emptyGroupOf(reach, name)
+    const { groups } = reach.client().admin
+    const reset = async (dryRun: boolean): Promise<NonNullable<ChangeView['offsets']>> => {
+      const which = {
+        ...(topic !== undefined && { topic }),
+        ...(partition !== undefined && { partitions: [partition] }),
+      }
+      const resets = await groups.resetOffsets(name, target, { ...which, dryRun })
+      return resets.map(({ from = null, ...one }) => ({ ...one, from }))
+    }
+    const offsets = await reset(true)
+    if (offsets.length === 0)
+      throw new SluiceError(
+        'INVALID_ARGUMENT',
+        `Group ${name} has committed nothing: name a topic.`,
+      )
+    const sumOf = (sign: number): number =>
+      offsets.reduce((sum, one) => sum + Math.max(0, sign * (one.to - (one.from ?? one.to))), 0)
+    return {
+      summary: `${name} will read ${counted(sumOf(-1), 'record')} again, and skip ${sumOf(1).toLocaleString('en')}.`,
+      command: commandLine('group reset-offsets', [name], { topic, partition, to, shift }),
+      offsets,
+      run: async () => ({ offsets: await reset(false) }),
+    }
+  },
+
+  'GET /streams': async ({ reach }) => {
+    const seen = await SeenSurvey.of(reach)
+    return seen.groups
+      .filter(({ described }) => described.type === 'streams')
+      .map((group) => seen.group(group))
+  },
+
+  'GET /transactions': async ({ reach }) => {
+    const { transactions } = reach.client().admin
+    const { clock } = reach.shared.started.ports
+    const all = await mapBounded(
+      16,
+      await transactions.list(),
+      async (listed): Promise<TransactionView> => {
+        const { transactionalId, state, producerId, producerEpoch } = listed
+        const open = state === 'ongoing' ? await transactions.describe(transactionalId) : undefined
+        const { startedAtMs = null, timeoutMs = null, topics = [] } = open ?? {}
+        const isHanging = startedAtMs !== null && clock.wallMs() - startedAtMs > hangingMs
+        const partitions = topics.flatMap((one) =>
+          one.partitions.map((each) => `${one.topic}-${each}`),
+        )
+        return {
+          transactionalId,
+          state,
+          producerId,
+          producerEpoch,
+          startedAtMs,
+          timeoutMs,
+          isHanging,
+          partitions,
+        }
+      },
+    )
+    const never = Number.MAX_SAFE_INTEGER
+    return all.toSorted((one, other) => (one.startedAtMs ?? never) - (other.startedAtMs ?? never))
+  },
+
+  'POST /transactions/{id}/abort': async ({ reach, name }) => {
+    const { transactions } = reach.client().admin
+    await requireRight(reach, 'write', 'transactional-id', [name])
+    const { state } = await transactions.describe(name)
+    if (state !== 'ongoing')
+      throw new SluiceError('INVALID_TXN_STATE', `${name} has no open transaction.`)
+    return {
+      summary: `Aborts the open transaction of ${name}: its records never count, and its producer has to begin anew.`,
+      command: commandLine('transaction abort', [name]),
+      run: doing(async () => transactions.abort(name)),
+    }
+  },
+} satisfies Partial<Handlers>
+
+/** Throws `SluiceError` for a group that does not exist, or that the caller may not know of. */
+async function groupOf(reach: Reach, name: string): Promise<GroupView> {
+  await requireRight(reach, 'describe', 'group', [name])
+  const find = async (): Promise<GroupView | undefined> => {
+    const seen = await SeenSurvey.of(reach)
+    const group = seen.groups.find(({ described }) => described.groupId === name)
+    return group && seen.group(group)
+  }
+  const known = await find()
+  if (known !== undefined) return known
+  // It may be newer than the survey. Its coordinator says so at less cost than another survey would.
+  await reach.client().admin.explain({ type: 'group', name })
+  reach.shared.part(Surveyor).changed()
+  const found = await find()
+  if (found !== undefined) return found
+  throw new SluiceError('GROUP_ID_NOT_FOUND', `There is no group ${name}.`)
+}
+
+async function emptyGroupOf(reach: Reach, name: string): Promise<GroupDetail> {
+  const group = await reach.client().admin.groups.describe(name)
+  if (group.members.length === 0) return group
+  const message = `Group ${name} has ${counted(group.members.length, 'member')}: stop its consumers first.`
+  throw new SluiceError('NON_EMPTY_GROUP', message)
+}

@@ -1,0 +1,131 @@
+/** The endpoints of records that wait for their time, and of dead letters. */
+import { commandLine } from '../../../core/web/command-line.ts'
+import {
+  type DeadLetterChoice,
+  type DeadLetterList,
+} from '../../../engine/client/dead-letter-admin.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { jsonBytes } from '../../cli/json-record.ts'
+import { type Reach } from '../reach.ts'
+import { refusalsTo } from '../survey/seen-survey.ts'
+import { type Call, counted, type Handlers, type PlannedChange } from './handlers.ts'
+
+/** Letters are counted by reading them, on the broker's own thread: so long at most. */
+const countingMsMax = 5000
+const listedCountMax = 100
+
+export const queueHandlers = {
+  'GET /queues': async ({ reach }) => {
+    // Other brokers leave out what this node may not know of, which is nothing.
+    const counts = await reach.client().admin.scheduled.counts()
+    const refusals = await refusalsTo(
+      reach,
+      'describe',
+      'topic',
+      counts.map(({ topic }) => topic),
+    )
+    return counts.filter((_, index) => refusals[index] === undefined)
+  },
+
+  'GET /topics/{topic}/queue': async ({ reach, name, asked: { reason } }) => {
+    const { scheduled } = reach.client().admin
+    const [counts, waiting, dead] = await Promise.all([
+      scheduled.counts(),
+      scheduled.list(name, { countMax: listedCountMax }),
+      lettersOf(reach, name, { reason }),
+    ])
+    const records = waiting.map(
+      ({ scheduleId, deliverAtMs, partition, key, value, valueBytes }) => {
+        return {
+          scheduleId,
+          deliverAtMs,
+          partition,
+          key: jsonBytes(key),
+          value: jsonBytes(value),
+          valueBytes,
+        }
+      },
+    )
+    const letters = dead.letters.map(({ group = null, key, value, ...letter }) => {
+      return { ...letter, group, key: jsonBytes(key), value: jsonBytes(value) }
+    })
+    const count = counts.find(({ topic }) => topic === name)?.waitingCount ?? 0
+    return { topic: name, waiting: { count, records }, dead: { ...dead, letters } }
+  },
+
+  'POST /topics/{topic}/queue/retry': async (call) => planLetters('retry', call),
+  'POST /topics/{topic}/queue/delete': async (call) => planLetters('delete', call),
+} satisfies Partial<Handlers>
+
+async function planLetters(
+  verb: 'retry' | 'delete',
+  { reach, name, asked }: Omit<Call<'POST /topics/{topic}/queue/retry'>, 'request'>,
+): Promise<PlannedChange> {
+  const { id, reason, all = false } = asked
+  if ([id !== undefined, reason !== undefined, all].filter(Boolean).length !== 1 || reason === '')
+    throw new SluiceError('INVALID_ARGUMENT', 'Say which, in one way: by id, by reason, or all.')
+  const { deadLetters, scheduled } = reach.client().admin
+  const choice = { reason, ids: id === undefined ? undefined : [id] }
+  const { count, letters } = await lettersOf(reach, name, choice)
+  const command = commandLine(`queue ${verb}`, [name, ...(choice.ids ?? [])], { reason, all })
+  if (count === 0 && id?.includes('-') === true) {
+    const run = async (): Promise<undefined> => {
+      if (await scheduled[verb === 'retry' ? 'deliverNow' : 'cancel'](id, { topic: name }))
+        return undefined
+      throw new SluiceError(
+        'RESOURCE_NOT_FOUND',
+        `The record ${id} does not wait: it was delivered or deleted before.`,
+      )
+    }
+    return {
+      summary:
+        verb === 'retry' ? `Delivers the record ${id} now.` : `The record ${id} never arrives.`,
+      command,
+      run,
+    }
+  }
+  if (count === 0) throw new SluiceError('RESOURCE_NOT_FOUND', `${name} has no such dead letter.`)
+  const origins = [...new Set(letters.map(({ topic }) => topic))].join(', ')
+  const which = counted(count, 'dead letter')
+  return {
+    summary:
+      verb === 'retry'
+        ? `Puts ${which} back, into ${origins}${count > letters.length ? ' or wherever they came from' : ''}. Every group that reads there gets them.`
+        : `Gives ${which} up.`,
+    command,
+    run: async () => {
+      if (verb === 'delete')
+        return {
+          summary: `Gave ${counted(await deadLetters.delete(name, choice), 'dead letter')} up.`,
+        }
+      const done = await deadLetters.retry(name, choice)
+      const summary = `Put ${counted(done.count, 'dead letter')} back.`
+      if (done.incompleteCount === 0) return { summary }
+      throw new SluiceError(
+        'MESSAGE_TOO_LARGE',
+        `${summary} ${done.incompleteCount} stay: they have only the place of their record, which was too large for ${name}.`,
+      )
+    },
+  }
+}
+
+async function lettersOf(
+  reach: Reach,
+  topic: string,
+  choice: DeadLetterChoice,
+): Promise<DeadLetterList> {
+  const signal = AbortSignal.timeout(countingMsMax)
+  try {
+    return await reach
+      .client()
+      .admin.deadLetters.list(topic, { ...choice, countMax: listedCountMax, signal })
+  } catch (cause) {
+    if (!signal.aborted) throw cause
+    const command = commandLine('queue list', [topic])
+    throw new SluiceError(
+      'TIMED_OUT',
+      `The dead letters of ${topic} were not counted within ${countingMsMax / 1000} s. This takes its time: ${command}`,
+      { cause },
+    )
+  }
+}

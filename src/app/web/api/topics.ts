@@ -1,0 +1,247 @@
+/** The endpoints of topics: what they are and hold, their settings, and their records. */
+import { utf8 } from '../../../base/bytes.ts'
+import { commandLine, shellWord } from '../../../core/web/command-line.ts'
+import { type Takes } from '../../../core/web/endpoints.ts'
+import { publish } from '../../../edge/grpc/plain/publish.ts'
+import { type PlainRecord } from '../../../edge/grpc/messages.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { sleep } from '../../../engine/runtime/sleep.ts'
+import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { recordOfJson } from '../../cli/json-record.ts'
+import { topicOf, valueOf } from '../known-topics.ts'
+import { type Reach } from '../reach.ts'
+import { readRecords } from '../records/reading.ts'
+import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
+import { counted, doing, type Handlers } from './handlers.ts'
+
+type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
+
+/** The command of a produce has its records in it up to this length; more are read from a file. */
+const inlineLengthMax = 2000
+
+export const topicHandlers = {
+  'GET /topics': async ({ reach, asked }) => {
+    const seen = await SeenSurvey.of(reach)
+    return seen.cluster.topics
+      .map((topic) => seen.topicRow(topic))
+      .filter(({ isInternal }) => asked.internal === true || !isInternal)
+      .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+  },
+
+  'POST /topics': async ({ reach, asked: { name, ...options } }) => {
+    const { admin } = reach.client()
+    await admin.createTopic(name, { ...options, validateOnly: true })
+    const { partitions, replicationFactor, config = {} } = options
+    const size =
+      partitions === undefined
+        ? 'as many partitions as the cluster gives'
+        : counted(partitions, 'partition')
+    return {
+      summary: `Creates the topic ${name} with ${size}.`,
+      command: commandLine('topic create', [name], {
+        partitions,
+        'replication-factor': replicationFactor,
+        config: pairsOf(config),
+      }),
+      run: doing(async () => {
+        await admin.createTopic(name, options)
+        await untilKnown(reach, name)
+      }),
+    }
+  },
+
+  'GET /topics/{topic}': async ({ reach, name }) => {
+    const topic = await topicOf(reach, name)
+    return (await SeenSurvey.of(reach)).topic(topic)
+  },
+
+  'DELETE /topics/{topic}': async ({ reach, name }) => {
+    const topic = await topicOf(reach, name)
+    await requireRight(reach, 'delete', 'topic', [name])
+    const { recordCount, readers } = (await SeenSurvey.of(reach)).topicRow(topic)
+    const records = recordCount === null ? 'records' : counted(recordCount, 'record')
+    const read = readers.length === 0 ? '' : ` It is read by ${counted(readers.length, 'group')}.`
+    return {
+      summary: `Deletes the topic ${name} and its ${records}, for good.${read}`,
+      command: commandLine('topic delete', [name]),
+      run: doing(async () => reach.client().admin.deleteTopic(name)),
+    }
+  },
+
+  'POST /topics/{topic}/partitions': async ({ reach, name, asked: { partitions } }) => {
+    const before = (await topicOf(reach, name)).partitions.length
+    const request = { topics: [{ name, partitionCount: partitions }], validateOnly: true }
+    throwItem(valueOf(await reach.ask('create-partitions', request)).topics)
+    return {
+      summary: `Takes ${name} from ${before} to ${partitions} partitions, for good. New records of a key may go to another partition than its old ones.`,
+      command: commandLine('topic alter', [name], { partitions }),
+      run: doing(async () => reach.client().admin.createPartitions(name, partitions)),
+    }
+  },
+
+  'POST /topics/{topic}/elect': async ({ reach, name }) => {
+    const { partitions } = await topicOf(reach, name)
+    await requireRight(reach, 'alter', 'cluster')
+    const moving = partitions
+      .filter(
+        ({ leader, replicas: [first], isr }) =>
+          first !== undefined && first !== leader && isr.includes(first),
+      )
+      .map(({ partition }) => ({ topic: name, partition }))
+    return {
+      summary: `Gives ${counted(moving.length, 'partition')} of ${name} back to their first replica, which is in sync.`,
+      command: commandLine('elect preferred', [], { topic: name }),
+      run: doing(async () => {
+        const elected = moving.length === 0 ? [] : await reach.client().admin.electLeaders(moving)
+        throwItem(elected.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED'))
+      }),
+    }
+  },
+
+  'GET /topics/{topic}/config': async ({ reach, name }) => {
+    await topicOf(reach, name)
+    const { resources } = valueOf(
+      await reach.ask('describe-configs', { resources: [{ type: 'topic', name }] }),
+    )
+    throwItem(resources)
+    return (resources[0]?.entries ?? []).map(({ key, value, source, isReadOnly, doc }) => ({
+      key,
+      value,
+      source,
+      isReadOnly,
+      doc,
+    }))
+  },
+
+  'PATCH /topics/{topic}/config': async ({ reach, name, asked }) => {
+    await topicOf(reach, name)
+    const changes = Object.entries(asked).map(([key, value]) => ({
+      key,
+      ...(value !== null && { value }),
+    }))
+    if (changes.length === 0)
+      throw new SluiceError('INVALID_ARGUMENT', 'Name at least one setting.')
+    const alter = async (validateOnly: boolean): Promise<void> => {
+      const resources = [{ resource: { type: 'topic', name } as const, changes }]
+      throwItem(valueOf(await reach.ask('alter-configs', { resources, validateOnly })).resources)
+    }
+    await alter(true)
+    return {
+      ...settingChanges('config', ['topic', name], asked),
+      run: doing(async () => alter(false)),
+    }
+  },
+
+  'GET /topics/{topic}/records': async ({ reach, name, asked }) => readRecords(reach, name, asked),
+  'POST /topics/{topic}/search': async ({ reach, name, asked }) => readRecords(reach, name, asked),
+
+  'POST /topics/{topic}/records': async ({ reach, name, asked: { records } }) => {
+    const { partitions } = await topicOf(reach, name)
+    await requireRight(reach, 'write', 'topic', [name])
+    const wrong = records.find(({ partition = 0 }) => partition >= partitions.length)
+    if (wrong !== undefined || records.length === 0) {
+      const message = `Topic ${name} has partitions 0 to ${partitions.length - 1}, not ${wrong?.partition ?? ''}.`
+      throw new SluiceError(
+        'INVALID_ARGUMENT',
+        wrong === undefined ? 'There is no record.' : message,
+      )
+    }
+    const lines = records.map((record) => JSON.stringify(record))
+    const plain = lines.map(plainRecordOf)
+    const isInline = lines.reduce((sum, line) => sum + line.length, 0) <= inlineLengthMax
+    const produce = commandLine('produce', isInline ? [name] : [name, 'records.jsonl'], {
+      format: 'json',
+    })
+    return {
+      summary: `Writes ${counted(records.length, 'record')} to ${name}.`,
+      command: isInline ? `printf '%s\\n' ${lines.map(shellWord).join(' ')} | ${produce}` : produce,
+      run: async () => ({ records: await write(reach, name, records, plain) }),
+    }
+  },
+} satisfies Partial<Handlers>
+
+/** The sentence and the commands of a change of settings or quotas; null unsets. */
+export function settingChanges(
+  command: 'config' | 'quota',
+  owner: readonly string[],
+  values: Readonly<Record<string, string | number | null>>,
+): { readonly summary: string; readonly command: string } {
+  const set = pairsOf(values)
+  const unset = Object.keys(values).filter((key) => values[key] === null)
+  const steps = [
+    ['set', 'Sets', set],
+    ['unset', 'Unsets', unset],
+  ] as const
+  const needed = steps.filter(([, , words]) => words.length > 0)
+  return {
+    summary: needed
+      .map(([, verb, words]) => `${verb} ${words.join(', ')} for ${owner.join(' ')}.`)
+      .join(' '),
+    command: needed
+      .map(([verb, , words]) => commandLine(`${command} ${verb}`, [...owner, ...words]))
+      .join(' && '),
+  }
+}
+
+function pairsOf(values: Readonly<Record<string, string | number | null>>): readonly string[] {
+  return Object.entries(values).flatMap(([key, value]) => (value === null ? [] : `${key}=${value}`))
+}
+
+function plainRecordOf(line: string, index: number): PlainRecord {
+  const bufferOf = (bytes: Uint8Array): Buffer =>
+    Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  try {
+    const { key, value, headers, timestampMs } = recordOfJson(utf8(line))
+    return {
+      ...(key && { keyBytes: bufferOf(key) }),
+      ...(value && { valueBytes: bufferOf(value) }),
+      headers: (headers as readonly RecordHeader[]).map(({ name, value: bytes }) => ({
+        name,
+        ...(bytes && { valueBytes: bufferOf(bytes) }),
+      })),
+      ...(timestampMs !== undefined && { timestampMs }),
+    }
+  } catch (cause) {
+    if (!(cause instanceof SluiceError)) throw cause
+    throw new SluiceError(cause.code, `records[${index}]: ${cause.message}`)
+  }
+}
+
+/** Writes as the plain gRPC door does, whose requests name one partition or none: so there is one for each partition that is named. */
+async function write(
+  reach: Reach,
+  topic: string,
+  asked: NewRecords,
+  plain: readonly PlainRecord[],
+): Promise<readonly { readonly partition: number; readonly offset: number }[]> {
+  const places: { readonly partition: number; readonly offset: number }[] = []
+  for (const partition of new Set(asked.map((record) => record.partition))) {
+    const indexes = asked.flatMap((record, index) => (record.partition === partition ? index : []))
+    const records = indexes.flatMap((index) => plain[index] ?? [])
+    const request = {
+      topic,
+      records,
+      acks: 'ACKS_ALL',
+      ...(partition !== undefined && { partition }),
+    } as const
+    const { records: written = [] } = valueOf(
+      await publish(reach.shared.leaders, request, reach.context()),
+    )
+    for (const [at, index] of indexes.entries())
+      places[index] = { partition: written[at]?.partition ?? 0, offset: written[at]?.offset ?? 0 }
+  }
+  return places
+}
+
+/** This node hears of a new topic a moment after the controller has answered; the caller's next request should find it. */
+async function untilKnown({ shared }: Reach, name: string): Promise<void> {
+  for (let tries = 0; tries < 100 && shared.listen.topics?.idOf(name) === undefined; tries++)
+    await sleep(shared.started.ports.clock, 20)
+}
+
+function throwItem(
+  items: readonly { readonly error?: Pick<SluiceError, 'code' | 'message'> }[],
+): void {
+  const error = items.find((item) => item.error !== undefined)?.error
+  if (error !== undefined) throw new SluiceError(error.code, error.message)
+}

@@ -1,0 +1,74 @@
+/** Serves the files of the console, which the build has put into `dist/console`. They tell nothing of the cluster, so they need no login. */
+import { execFile } from 'node:child_process'
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { extname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { HttpRefusal, type RouteFamily, type WebAnswer } from '../../edge/http/routes.ts'
+import { type Reach } from './reach.ts'
+
+/** Sources and bundles lie equally deep. */
+const root = fileURLToPath(new URL('../../../', import.meta.url))
+const folder = join(root, 'dist/console')
+const types: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+}
+
+/** The build that is under way, in a checkout. */
+let building: Promise<void> | undefined
+
+export const pages: RouteFamily<Reach> = {
+  audience: 'page',
+  contentType: 'application/json',
+  errorBody: ({ code, message }) => ({ error: { code, message, isRetriable: false } }),
+  routes: [
+    {
+      method: 'GET',
+      path: '/',
+      answer: async () => {
+        building ??= buildIfOld().finally(() => {
+          building = undefined
+        })
+        await building
+        return fileOf('index.html')
+      },
+    },
+    {
+      method: 'GET',
+      path: '/assets/{name}',
+      answer: async ({ params: { name = '' } }) => {
+        if (!/^console-[\da-f]+\.(js|css)$/.test(name)) throw missing(name)
+        // Its name changes with its content.
+        return {
+          ...(await fileOf(name)),
+          headers: { 'cache-control': 'max-age=31536000, immutable' },
+        }
+      },
+    },
+  ],
+}
+
+async function fileOf(name: string): Promise<WebAnswer> {
+  const bytes = await readFile(join(folder, name)).catch(async () => Promise.reject(missing(name)))
+  return { bytes, type: types[extname(name)] ?? '' }
+}
+
+/** Only a checkout has the sources of the pages together with what builds them. */
+async function buildIfOld(): Promise<void> {
+  const changedAtMs = async (path: string): Promise<number> =>
+    (await stat(path).catch(() => undefined))?.mtimeMs ?? 0
+  if ((await changedAtMs(join(root, 'node_modules/rolldown'))) === 0) return
+  const sources = join(root, 'src/console')
+  const names = await readdir(sources, { recursive: true }).catch(() => [])
+  const times = await Promise.all(names.map(async (name) => changedAtMs(join(sources, name))))
+  if (Math.max(0, ...times) <= (await changedAtMs(join(folder, 'index.html')))) return
+  await promisify(execFile)(process.execPath, [join(root, 'scripts/entry/pages.js')], {
+    timeout: 60_000,
+  })
+}
+
+function missing(name: string): HttpRefusal {
+  return new HttpRefusal(404, 'NOT_FOUND', `The console has no file ${name.slice(0, 100)} here.`)
+}

@@ -1,0 +1,52 @@
+/** Asks the leaders of many partitions for an offset each: one request a leader, and one try, so that a dead broker holds up nothing. */
+import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Isolation } from '../../core/api/fetch.ts'
+import { type OffsetQuestion } from '../../core/api/list-offsets.ts'
+import { type Reach } from './reach.ts'
+
+/** How long one broker of many may take, in ms. */
+export const brokerMsMax = 2000
+
+/** A partition with its leader. */
+export interface LedPartition {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly leader: NodeId | undefined
+}
+
+export const noLeader = refuse(
+  'LEADER_NOT_AVAILABLE',
+  'It has no leader: start the brokers that hold it.',
+)
+
+/** An outcome for each partition, in order. Where no record is as late as a time, that is the high watermark. */
+export async function offsetsAt(
+  reach: Reach,
+  places: readonly LedPartition[],
+  question: OffsetQuestion,
+  isolation: Isolation = 'uncommitted',
+): Promise<readonly Outcome<number>[]> {
+  const outcomes = places.map((): Outcome<number> => noLeader)
+  const byLeader = new Map<NodeId, (readonly [number, LedPartition])[]>()
+  for (const [index, place] of places.entries()) {
+    if (place.leader === undefined) continue
+    const led = byLeader.get(place.leader) ?? []
+    byLeader.set(place.leader, led)
+    led.push([index, place])
+  }
+  const asking = Array.from(byLeader, async ([leader, led]) => {
+    const partitions = led.map(([, { topicId, partition }]) => ({ topicId, partition, question }))
+    const call = { api: 'list-offsets', request: { isolation, partitions } } as const
+    const outcome = await reach.askBroker(leader, call, brokerMsMax)
+    for (const [at, [index]] of led.entries()) {
+      const answer = outcome.ok ? outcome.value.partitions[at] : undefined
+      if (!outcome.ok) outcomes[index] = outcome
+      else if (answer?.error !== undefined) outcomes[index] = { ok: false, ...answer.error }
+      else if (answer !== undefined)
+        outcomes[index] = { ok: true, value: answer.offset ?? answer.highWatermark }
+    }
+  })
+  await Promise.all(asking)
+  return outcomes
+}

@@ -1,0 +1,143 @@
+/**
+ * Reads the range of one partition during a step, piece by piece, from its oldest record on or from its newest. A log is read only
+ * forwards, so the newest come by windows: the last 100 offsets, then the 400 before them, and so on, up to about a megabyte each.
+ */
+import { concatBytes } from '../../../base/bytes.ts'
+import { offset } from '../../../base/id.ts'
+import { isRetriable, outcomeOf, refuse, type Refusal } from '../../../core/api/error-code.ts'
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
+import { errorOfRefusal } from '../../../engine/client/errors.ts'
+import { brokerMsMax, type LedPartition, noLeader } from '../partition-offsets.ts'
+import { type Reach } from '../reach.ts'
+import { Scanner } from '../scanner.ts'
+import { type FoundRecord, type Scanned, type ScanOrder } from './scan.ts'
+
+/** The same for all partitions of a step. */
+export interface Search extends Pick<ScanOrder, 'topic' | 'terms' | 'countMax' | 'order'> {
+  readonly reach: Reach
+  readonly isolation: Isolation
+}
+
+/** Most reads want a few records only, so the first fetch is small. */
+const firstFetchBytes = 64 * 1024
+const fetchBytes = 1024 * 1024
+/** A window that takes more fetches than this is begun again, smaller. */
+const windowFetchCountMax = 4
+const nothingCame = refuse(
+  'REQUEST_TIMED_OUT',
+  'Its leader has given no records yet: go on from the cursor.',
+)
+
+export class PartitionSearch {
+  /** In the order of the search. */
+  readonly found: FoundRecord[] = []
+  readonly problems: string[] = []
+  /** Bytes that were fetched or inflated, whichever is more. */
+  readBytes = 0
+  readonly #search: Search
+  readonly #place: LedPartition
+  readonly #range: OffsetRange
+  /** What was not looked at yet. */
+  #left: OffsetRange
+  #windowCount: number
+  #hasFailed = false
+
+  constructor(search: Search, place: LedPartition, range: OffsetRange) {
+    this.#search = search
+    this.#place = place
+    this.#range = range
+    this.#left = range
+    this.#windowCount = search.terms.length === 0 ? search.countMax : 256
+  }
+
+  wantsMore(): boolean {
+    return (
+      !this.#hasFailed &&
+      this.#left.from < this.#left.to &&
+      this.found.length < this.#search.countMax
+    )
+  }
+
+  /** Reads one more piece. */
+  async advance(): Promise<void> {
+    if (this.#search.order === 'newest') return this.#readWindow()
+    const scanned = await this.#read(this.#left)
+    if (scanned === undefined) return
+    this.found.push(...scanned.found)
+    this.#left = { ...this.#left, from: scanned.reached }
+  }
+
+  /** The range that is left once the caller has so many of the records found. */
+  leftAfter(takenCount: number): OffsetRange {
+    const next = this.found[takenCount]?.record.offset
+    if (next === undefined) return this.#left
+    return this.#search.order === 'newest'
+      ? { ...this.#range, to: next + 1 }
+      : { ...this.#range, from: next }
+  }
+
+  async #readWindow(): Promise<void> {
+    const { countMax, terms } = this.#search
+    const { partition, to } = this.#left
+    const start = Math.max(this.#left.from, to - this.#windowCount)
+    const pieces: Scanned[] = []
+    for (let from = start; from < to; from = pieces.at(-1)?.reached ?? to) {
+      if (pieces.length === windowFetchCountMax) {
+        this.#windowCount = Math.ceil((to - start) / 8)
+        return this.#readWindow()
+      }
+      const scanned = await this.#read({ partition, from, to })
+      if (scanned === undefined) return
+      pieces.push(scanned)
+    }
+    const found = pieces
+      .flatMap((piece) => piece.found)
+      .slice(-countMax)
+      .toReversed()
+    this.found.push(...found)
+    // Where as many fit as are wanted, there may be more before them in the window.
+    const end = found.length < countMax ? start : (found.at(-1)?.record.offset ?? start)
+    this.#left = { ...this.#left, to: end }
+    const plainBytes = pieces.reduce((sum, piece) => sum + piece.plainBytes, 1)
+    const growth = Math.min(terms.length === 0 ? 4 : 16, (0.9 * fetchBytes) / plainBytes)
+    this.#windowCount = Math.ceil((to - start) * growth)
+  }
+
+  /** Undefined when the partition cannot be read now. Throws `SluiceError` for what waiting does not mend. */
+  async #read(range: OffsetRange): Promise<Scanned | undefined> {
+    const { reach, isolation, ...order } = this.#search
+    const { topicId, partition, leader } = this.#place
+    const bytesMax = this.readBytes === 0 ? firstFetchBytes : fetchBytes
+    const partitions = [{ topicId, partition, fetchOffset: offset(range.from), bytesMax }]
+    const request = { waitMsMax: 500, bytesMin: 1, bytesMax, isolation, partitions }
+    const outcome =
+      leader === undefined
+        ? noLeader
+        : await reach.askBroker(leader, { api: 'fetch', request }, brokerMsMax)
+    const { error, records = [] } = outcome.ok
+      ? (outcome.value.partitions[0] ?? {})
+      : { error: outcome }
+    // A copy, since the thread takes the memory.
+    const bytes = new Uint8Array(concatBytes(records))
+    const fetchedBytes = bytes.length
+    const scanned =
+      fetchedBytes === 0
+        ? undefined
+        : await reach.shared.part(Scanner).scan({ ...order, range, bytes })
+    this.readBytes += Math.max(fetchedBytes, scanned?.plainBytes ?? 0)
+    this.problems.push(...(scanned?.damages ?? []))
+    if (scanned !== undefined && scanned.reached > range.from) return scanned
+    this.problems.push(passingProblem(error === undefined ? nothingCame : { ok: false, ...error }))
+    this.#hasFailed = true
+    return undefined
+  }
+}
+
+/** The sentence of a refusal that concerns one partition for now. Throws any other, such as a missing right. */
+export function passingProblem(refusal: Refusal): string {
+  const { code, message } = refusal
+  if (isRetriable(code) || outcomeOf(code) === 'unknown' || code === 'OFFSET_OUT_OF_RANGE')
+    return message
+  throw errorOfRefusal(refusal)
+}

@@ -1,0 +1,160 @@
+/** Reads and searches a topic for the API: turns what was asked into ranges of offsets, and takes steps through them. */
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { type Takes } from '../../../core/web/endpoints.ts'
+import {
+  cursorOf,
+  offsetCountOf,
+  type OffsetRange,
+  rangesIn,
+} from '../../../core/web/offset-ranges.ts'
+import { parseFilter } from '../../../core/web/record-filter.ts'
+import { type StepView } from '../../../core/web/views.ts'
+import { HttpRefusal } from '../../../edge/http/routes.ts'
+import { positionOf, type StartPosition } from '../../cli/positions.ts'
+import { placesOf, type SeenTopic, topicOf, valueOf } from '../known-topics.ts'
+import { type LedPartition, offsetsAt } from '../partition-offsets.ts'
+import { type Reach } from '../reach.ts'
+import { requireRight } from '../survey/seen-survey.ts'
+import { passingProblem, type Search } from './partition-search.ts'
+import { takeStep } from './step.ts'
+
+type Asked = Takes<'GET /topics/{topic}/records'>
+
+interface Ranges {
+  readonly ranges: readonly OffsetRange[]
+  /** Of the partitions whose offsets are not known. */
+  readonly problems: StepView['problems']
+}
+
+const stepBounds = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
+
+/** One step. */
+export async function readRecords(reach: Reach, name: string, asked: Asked): Promise<StepView> {
+  const { search, topic } = await searchOf(reach, name, asked)
+  const from = positionOf(asked.from ?? 'earliest', 'from')
+  const until = positionOf(asked.until ?? 'latest', 'until')
+  const given = asked.cursor === undefined ? undefined : cursorIn(asked.cursor, topic)
+  const wanted =
+    given?.map(({ partition }) => partition) ??
+    (asked.partition === undefined ? undefined : [asked.partition])
+  const known = await rangesOf(
+    search,
+    chosen(topic, wanted),
+    given === undefined ? { from, until } : {},
+  )
+  const ranges = given === undefined ? known.ranges : within(given, known.ranges)
+  const step = await takeStep(search, topic, ranges, stepBounds)
+  const left = step.left.filter((range) => range.from < range.to)
+  const leftCount = offsetCountOf(left)
+  const problems = [...(given === undefined ? known.problems : []), ...step.problems]
+  const cursor = left.length === 0 ? null : cursorOf(left)
+  return {
+    records: step.records,
+    cursor,
+    passedCount: offsetCountOf(given ?? ranges) - leftCount,
+    leftCount,
+    problems,
+  }
+}
+
+export async function searchOf(
+  reach: Reach,
+  name: string,
+  asked: Asked,
+): Promise<{ readonly search: Search; readonly topic: SeenTopic }> {
+  const terms = valueOf(parseFilter(asked.where ?? ''))
+  const topic = await topicOf(reach, name)
+  await requireRight(reach, 'read', 'topic', [name])
+  const { max: countMax = 100, order = 'oldest', isolation = 'committed' } = asked
+  return { search: { reach, topic: name, terms, countMax, order, isolation }, topic }
+}
+
+export function chosen(
+  topic: SeenTopic,
+  partitions: readonly number[] | undefined,
+): readonly LedPartition[] {
+  const places = placesOf(topic)
+  return (
+    partitions?.map((partition) => {
+      const place = places[partition]
+      if (place !== undefined) return place
+      throw invalid(
+        `Topic ${topic.name} has partitions 0 to ${places.length - 1}, not ${partition}.`,
+      )
+    }) ?? places
+  )
+}
+
+/** The ranges between two positions, never beyond what the partitions have now. */
+export async function rangesOf(
+  { reach, isolation }: Search,
+  places: readonly LedPartition[],
+  {
+    from = 'earliest',
+    until = 'latest',
+  }: { readonly from?: StartPosition; readonly until?: StartPosition },
+): Promise<Ranges> {
+  const times = async (position: StartPosition): Promise<readonly Outcome<number>[]> =>
+    typeof position === 'object' && 'timestampMs' in position
+      ? offsetsAt(reach, places, { type: 'at-time', ...position })
+      : []
+  const answers = await Promise.all([
+    offsetsAt(reach, places, { type: 'earliest' }),
+    offsetsAt(reach, places, { type: 'latest' }, isolation),
+    times(from),
+    times(until),
+  ])
+  const ranges: OffsetRange[] = []
+  const problems: StepView['problems'][number][] = []
+  for (const [index, { partition }] of places.entries()) {
+    const own = answers.map((outcomes) => outcomes[index])
+    const refusal = own.find((outcome) => outcome?.ok === false)
+    const [start = 0, end = 0, fromTime, untilTime] = own.map((outcome) =>
+      outcome?.ok === true ? outcome.value : undefined,
+    )
+    const offsetOf = (
+      position: StartPosition,
+      atTime: number | undefined,
+      least: number,
+    ): number => {
+      const named = position === 'earliest' ? start : position === 'latest' ? end : position
+      const wanted =
+        typeof named === 'number'
+          ? named
+          : 'beforeEnd' in named
+            ? end - named.beforeEnd
+            : (atTime ?? end)
+      return Math.max(least, Math.min(wanted, end))
+    }
+    const first = offsetOf(from, fromTime, start)
+    if (refusal === undefined)
+      ranges.push({ partition, from: first, to: offsetOf(until, untilTime, first) })
+    else problems.push({ partition, message: passingProblem(refusal) })
+  }
+  return { ranges, problems }
+}
+
+/** Retention may have taken records since the cursor was given. A partition that does not answer keeps its range. */
+function within(
+  given: readonly OffsetRange[],
+  known: readonly OffsetRange[],
+): readonly OffsetRange[] {
+  const bounds = new Map(known.map((range) => [range.partition, range]))
+  return given.map((range) => {
+    const { from, to } = bounds.get(range.partition) ?? range
+    const end = Math.min(range.to, to)
+    return { ...range, from: Math.min(Math.max(range.from, from), end), to: end }
+  })
+}
+
+export function cursorIn(cursor: string, topic: SeenTopic): readonly OffsetRange[] {
+  const ranges = rangesIn(cursor, topic.partitions.length)
+  if (ranges !== undefined) return ranges
+  throw invalid(
+    `That is no cursor of the topic ${topic.name}: give the one of the answer before, or none.`,
+  )
+}
+
+export function invalid(message: string): HttpRefusal {
+  return new HttpRefusal(400, 'INVALID_ARGUMENT', message)
+}

@@ -1,0 +1,110 @@
+/** Looks through the batches of one fetch for the records of a range that fit a search. Runs in the search thread. */
+import { MalformedBytesError } from '../../../base/bytes.ts'
+import {
+  baseOffset,
+  batchBytes,
+  batchHeaderBytes,
+  compression,
+  isControl,
+  nextOffset,
+  verifyBatch,
+} from '../../../core/record/batch-header.ts'
+import { RecordCursor, type RecordView as Read } from '../../../core/record/batch-reader.ts'
+import { inflatedBytesMax } from '../../../core/record/compression.ts'
+import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
+import { matches, type Term } from '../../../core/web/record-filter.ts'
+import { type RecordView } from '../../../core/web/views.ts'
+import { type Compressor } from '../../../engine/ports/compressor.ts'
+import { StorageFault } from '../../../engine/ports/fault.ts'
+import { jsonOf } from '../../cli/json-record.ts'
+
+export interface ScanOrder {
+  readonly topic: string
+  readonly range: OffsetRange
+  /** Whole batches. */
+  readonly bytes: Uint8Array<ArrayBuffer>
+  readonly terms: readonly Term[]
+  readonly countMax: number
+  /** Which ones are wanted when more fit. */
+  readonly order: 'oldest' | 'newest'
+}
+
+/** A record with the size of its key, value and headers. */
+export interface FoundRecord {
+  readonly record: RecordView
+  readonly bytes: number
+}
+
+export interface Scanned {
+  /** By offset. */
+  readonly found: readonly FoundRecord[]
+  /** Everything before this offset was looked at. */
+  readonly reached: number
+  /** The bytes that were looked at, after inflating. */
+  readonly plainBytes: number
+  /** Sentences on batches that could not be read, and were passed over. */
+  readonly damages: readonly string[]
+}
+
+/** No further batch is begun after so many bytes: a megabyte of compressed batches may hold gigabytes. */
+const plainBytesMax = 8 * 1024 * 1024
+
+export async function scan(order: ScanOrder, compressor: Compressor): Promise<Scanned> {
+  const { bytes, range, countMax } = order
+  const damages: string[] = []
+  let kept: Read[] = []
+  let reached = range.from
+  let plainBytes = 0
+  const isEnough = (): boolean => order.order === 'oldest' && kept.length >= countMax
+  const keepFrom = (cursor: RecordCursor): void => {
+    while (!isEnough() && cursor.next() && cursor.offset < range.to) {
+      const record = cursor.offset >= range.from ? cursor.view() : undefined
+      if (record === undefined || !matches(order.terms, record)) continue
+      record.headers() // throws here, where it is known which batch is at fault
+      kept.push(record)
+      if (kept.length > 2 * countMax) kept = kept.slice(-countMax)
+    }
+  }
+  for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
+    if (reached >= range.to || plainBytes > plainBytesMax || isEnough()) break
+    const wrong = verifyBatch(bytes, at)
+    if (wrong !== undefined) throw new MalformedBytesError(`a batch of the leader: ${wrong}`)
+    try {
+      const cursor = await cursorAt(bytes, at, compressor)
+      plainBytes += cursor?.bytes === bytes ? batchBytes(bytes, at) : (cursor?.bytes.length ?? 0)
+      if (cursor !== undefined) keepFrom(cursor)
+    } catch (cause) {
+      if (!(cause instanceof MalformedBytesError || cause instanceof StorageFault)) throw cause
+      const offsets = `${baseOffset(bytes, at)} to ${nextOffset(bytes, at) - 1}`
+      damages.push(`The records at offsets ${offsets} cannot be read: ${cause.message}.`)
+    }
+    const next = isEnough() ? (kept.at(-1)?.offset ?? 0) + 1 : nextOffset(bytes, at)
+    reached = Math.min(range.to, Math.max(reached, next))
+  }
+  const found = kept.slice(-countMax).map((record) => foundOf(order, record))
+  return { found, reached, plainBytes, damages }
+}
+
+/** Undefined for the marker of a transaction. */
+async function cursorAt(
+  bytes: Uint8Array,
+  at: number,
+  compressor: Compressor,
+): Promise<RecordCursor | undefined> {
+  if (isControl(bytes, at)) return undefined
+  const codec = compression(bytes, at)
+  if (codec === 'none') return new RecordCursor().open(bytes, at)
+  const packed = bytes.subarray(at + batchHeaderBytes, at + batchBytes(bytes, at))
+  const plain = await compressor.decompress(codec, packed, inflatedBytesMax)
+  return new RecordCursor().openInflated(bytes, at, plain)
+}
+
+function foundOf({ topic, range: { partition } }: ScanOrder, read: Read): FoundRecord {
+  const { offset, timestampMs } = read
+  const [key, value, headers] = [read.key(), read.value(), read.headers()]
+  const parts = [key, value, ...headers.flatMap((header) => [header.name, header.value])]
+  return {
+    record: jsonOf({ topic, partition, offset, timestampMs, key, value, headers }) as RecordView,
+    bytes: parts.reduce((sum, part) => sum + (part?.length ?? 0), 0),
+  }
+}

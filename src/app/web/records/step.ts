@@ -1,0 +1,108 @@
+/**
+ * One step of reading or searching a topic. It ends after its time or its bytes, or when it has enough records, and says what is left.
+ * Each record is in exactly one step of a search, and those of one partition keep their order; partitions are merged by time.
+ */
+import { Heap } from '../../../base/heap.ts'
+import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
+import { type RecordView, type StepView } from '../../../core/web/views.ts'
+import { mapBounded } from '../../../engine/runtime/gate.ts'
+import { placesOf, type SeenTopic } from '../known-topics.ts'
+import { Scanner } from '../scanner.ts'
+import { PartitionSearch, type Search } from './partition-search.ts'
+import { type FoundRecord } from './scan.ts'
+
+export interface StepBounds {
+  readonly msMax: number
+  readonly bytesMax: number
+}
+
+export interface Step {
+  readonly records: readonly RecordView[]
+  /** A range for each one that was given, maybe an empty one. Those that had the fewest turns are first. */
+  readonly left: readonly OffsetRange[]
+  readonly problems: StepView['problems']
+}
+
+/** Partitions that are read at once. */
+const atOnceMax = 8
+/** Records that a step holds before it chooses among them. */
+const heldCountMax = 50_000
+/** An answer ends with the record that takes it beyond so many bytes of keys, values and headers. */
+const answerBytesMax = 4 * 1024 * 1024
+
+export async function takeStep(
+  search: Search,
+  topic: SeenTopic,
+  ranges: readonly OffsetRange[],
+  bounds: StepBounds,
+): Promise<Step> {
+  const places = placesOf(topic)
+  const searches = ranges.flatMap((range) => {
+    const place = places[range.partition]
+    return place === undefined ? [] : new PartitionSearch(search, place, range)
+  })
+  await search.reach.shared.part(Scanner).steps.run(async () => readAll(search, searches, bounds))
+  const { records, takenCounts } = merged(search, searches)
+  const inTurn = searches.toSorted((one, other) => one.readBytes - other.readBytes)
+  const left = inTurn.map((each) => each.leftAfter(takenCounts.get(each) ?? 0))
+  const problems = searches.flatMap((each) => {
+    const { partition } = each.leftAfter(0)
+    return [...new Set(each.problems)].map((message) => ({ partition, message }))
+  })
+  return { records, left, problems }
+}
+
+async function readAll(
+  { reach, terms, countMax }: Search,
+  searches: readonly PartitionSearch[],
+  { msMax, bytesMax }: StepBounds,
+): Promise<void> {
+  const { clock } = reach.shared.started.ports
+  const { deadlineAtMs, signal } = reach.context(msMax)
+  let readBytes = 0
+  let heldCount = 0
+  // Without a search every partition is asked, so that the records are the newest or oldest of all.
+  const enoughCount = terms.length === 0 ? heldCountMax : countMax
+  const isOver = (): boolean =>
+    readBytes >= bytesMax ||
+    heldCount >= enoughCount ||
+    clock.nowMs() >= deadlineAtMs ||
+    signal?.aborted === true
+  for (let open = searches; open.length > 0 && !isOver();) {
+    open = open.filter((each) => each.wantsMore())
+    await mapBounded(atOnceMax, open, async (each) => {
+      if (isOver()) return
+      const [bytesBefore, countBefore] = [each.readBytes, each.found.length]
+      await each.advance()
+      readBytes += each.readBytes - bytesBefore
+      heldCount += each.found.length - countBefore
+    })
+  }
+}
+
+function merged(
+  { order, countMax }: Search,
+  searches: readonly PartitionSearch[],
+): {
+  readonly records: readonly RecordView[]
+  readonly takenCounts: ReadonlyMap<PartitionSearch, number>
+} {
+  const takenCounts = new Map<PartitionSearch, number>()
+  const nextOf = (each: PartitionSearch): FoundRecord | undefined =>
+    each.found[takenCounts.get(each) ?? 0]
+  const sign = order === 'oldest' ? 1 : -1
+  const timeOf = (each: PartitionSearch): number => sign * (nextOf(each)?.record.timestampMs ?? 0)
+  const heads = new Heap<PartitionSearch>((one, other) => timeOf(one) < timeOf(other))
+  for (const each of searches) if (each.found.length > 0) heads.push(each)
+  const records: RecordView[] = []
+  let bytes = 0
+  for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
+    const next = nextOf(head)
+    if (next === undefined || records.length >= countMax || bytes >= answerBytesMax) break
+    records.push(next.record)
+    bytes += next.bytes
+    takenCounts.set(head, (takenCounts.get(head) ?? 0) + 1)
+    if (nextOf(head) !== undefined) heads.push(head)
+  }
+  return { records, takenCounts }
+}

@@ -1,0 +1,91 @@
+/**
+ * Takes the marker of a transaction out of a group's lag. Many clients commit the offset behind their last record, and the marker behind
+ * that has an offset too: such a group would seem to be one record behind, and to stand still, for ever.
+ */
+import { concatBytes } from '../../../base/bytes.ts'
+import { offset as offsetOf } from '../../../base/id.ts'
+import {
+  forEachBatch,
+  isControl,
+  nextOffset,
+  recordCount,
+} from '../../../core/record/batch-header.ts'
+import { mapBounded } from '../../../engine/runtime/gate.ts'
+import { type SeenTopic } from '../known-topics.ts'
+import { brokerMsMax } from '../partition-offsets.ts'
+import { type Reach } from '../reach.ts'
+import { type GroupPlace, type Survey } from './surveyed.ts'
+
+/** A few markers, and records that were aborted, may follow each other. */
+const lagMax = 16
+/** Fetches of one survey; the rest waits for the next. */
+const fetchCountMax = 200
+
+/**
+ * For each short lag that has stayed, whether it holds no record. What an earlier survey found is not asked again, so a cluster at rest
+ * costs no fetch.
+ */
+export async function markersAtEnds(
+  reach: Reach,
+  of: Pick<Survey, 'groups' | 'atMs'> & {
+    readonly topics: readonly SeenTopic[]
+    readonly before: Survey['markers'] | undefined
+  },
+): Promise<Survey['markers']> {
+  const markers = new Map<string, boolean>()
+  const open = new Map<string, GroupPlace>()
+  for (const { described, places } of of.groups.values())
+    for (const place of places.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
+      const known = of.before?.get(keyOf(place))
+      const hasStayed = described.members.length === 0 || place.stillSinceMs < of.atMs
+      if (known !== undefined) markers.set(keyOf(place), known)
+      else if (hasStayed && open.size < fetchCountMax) open.set(keyOf(place), place)
+    }
+  const topics = new Map(of.topics.map((topic) => [topic.id, topic]))
+  const silent = new Set<number>()
+  await mapBounded(8, [...open], async ([key, { topicId, partition: index, offset, lag = 0 }]) => {
+    const { leader, partition } = topics.get(topicId)?.partitions[index] ?? {}
+    if (leader === undefined || partition === undefined || silent.has(leader)) return
+    const partitions = [{ topicId, partition, fetchOffset: offsetOf(offset), bytesMax: 4096 }]
+    const request = {
+      waitMsMax: 0,
+      bytesMin: 1,
+      bytesMax: 4096,
+      isolation: 'committed',
+      partitions,
+    } as const
+    const outcome = await reach.askBroker(leader, { api: 'fetch', request }, brokerMsMax)
+    if (!outcome.ok) silent.add(leader)
+    const bytes = concatBytes((outcome.ok ? outcome.value.partitions[0]?.records : undefined) ?? [])
+    if (bytes.length > 0) markers.set(key, emptyUpTo(bytes, offset) >= offset + lag)
+  })
+  return markers
+}
+
+export function withoutMarkers(
+  groups: Survey['groups'],
+  markers: Survey['markers'],
+): Survey['groups'] {
+  const mended = (place: GroupPlace): GroupPlace =>
+    markers.get(keyOf(place)) === true
+      ? { ...place, offset: place.offset + (place.lag ?? 0), lag: 0 }
+      : place
+  return new Map(
+    Array.from(groups, ([name, group]) => [name, { ...group, places: group.places.map(mended) }]),
+  )
+}
+
+/** The offset before which the batches have no record for readers of committed ones, who get empty batches for those aborted. */
+function emptyUpTo(bytes: Uint8Array, from: number): number {
+  let end = from
+  let hasRecord = false
+  forEachBatch(bytes, (at) => {
+    hasRecord ||= !isControl(bytes, at) && recordCount(bytes, at) > 0
+    if (!hasRecord) end = nextOffset(bytes, at)
+  })
+  return end
+}
+
+function keyOf({ topicId, partition, offset, lag = 0 }: GroupPlace): string {
+  return `${topicId} ${partition} ${offset} ${lag}`
+}

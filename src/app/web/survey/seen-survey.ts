@@ -1,0 +1,272 @@
+/**
+ * A survey as one caller may see it, in the words of the API. The node took it with all rights, so nothing of it leaves but through here:
+ * topics that the caller may describe, groups that it may describe with only such topics, and disks if it may describe the cluster.
+ */
+import { type TopicId } from '../../../base/id.ts'
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import { type Refusal } from '../../../core/api/error-code.ts'
+import { type AskedOperation, clusterName, type ResourceType } from '../../../core/security/acl.ts'
+import { type DayHistory } from '../../../core/web/day-history.ts'
+import { type Progress, standstillOf } from '../../../core/web/standstill.ts'
+import {
+  type BrokerView,
+  type GroupRow,
+  type GroupView,
+  type TopicRow,
+  type TopicView,
+} from '../../../core/web/views.ts'
+import { tasksOf } from '../../../engine/client/group/group-admin.ts'
+import { stateOf } from '../../cli/broker.ts'
+import { clusterOf, type SeenTopic, valueOf } from '../known-topics.ts'
+import { type Reach } from '../reach.ts'
+import { type GroupPlace, type Survey, type SurveyedGroup } from './surveyed.ts'
+import { seriesName, Surveyor } from './surveyor.ts'
+
+/** For each name, why the caller may not do this with it; undefined where it may. */
+export async function refusalsTo(
+  reach: Reach,
+  operation: AskedOperation,
+  resourceType: ResourceType,
+  names: readonly string[] = [clusterName],
+): Promise<readonly (Refusal | undefined)[]> {
+  reach.requireBroker()
+  const rights = names.map((name) => ({ operation, resourceType, name }))
+  const { results } = valueOf(await reach.ask('check-rights', { rights }))
+  return results.map(({ error }) => error && { ok: false, ...error })
+}
+
+/** Throws `SluiceError` unless the caller may do this. */
+export async function requireRight(...asked: Parameters<typeof refusalsTo>): Promise<void> {
+  for (const refusal of await refusalsTo(...asked)) if (refusal !== undefined) valueOf(refusal)
+}
+
+type Cluster = Awaited<ReturnType<typeof clusterOf>>
+
+export class SeenSurvey {
+  readonly cluster: Cluster
+  /** By name. */
+  readonly groups: readonly SurveyedGroup[]
+  readonly #survey: Survey
+  readonly #seesDisks: boolean
+  readonly #history: DayHistory
+  readonly #names: ReadonlyMap<TopicId, string>
+  #readers: Map<TopicId, Map<string, number>> | undefined
+
+  private constructor(
+    cluster: Cluster,
+    survey: Survey,
+    groups: readonly SurveyedGroup[],
+    { seesDisks, history }: { readonly seesDisks: boolean; readonly history: DayHistory },
+  ) {
+    this.#history = history
+    this.cluster = cluster
+    this.groups = groups
+    this.#survey = survey
+    this.#seesDisks = seesDisks
+    this.#names = new Map(cluster.topics.map(({ id, name }) => [id, name]))
+  }
+
+  static async of(reach: Reach): Promise<SeenSurvey> {
+    const [ofCluster] = await refusalsTo(reach, 'describe', 'cluster')
+    const surveyor = reach.shared.part(Surveyor)
+    const survey = await surveyor.recent()
+    const names = [...survey.groups.keys()].toSorted()
+    const refusals = await refusalsTo(reach, 'describe', 'group', names)
+    const groups = names.flatMap((name, index) =>
+      refusals[index] ? [] : (survey.groups.get(name) ?? []),
+    )
+    return new SeenSurvey(await clusterOf(reach), survey, groups, {
+      seesDisks: ofCluster === undefined,
+      history: surveyor.history,
+    })
+  }
+
+  brokers(): readonly BrokerView[] {
+    const { brokers, topics, controllerId } = this.cluster
+    const partitions = topics.flatMap((topic) => topic.partitions)
+    return brokers.map((broker) => {
+      const { id, epoch, rack = null, endpoints } = broker
+      const directories =
+        this.#seesDisks && !broker.isFenced ? this.#survey.directories.get(id) : undefined
+      return {
+        id,
+        state: stateOf(broker),
+        epoch,
+        rack,
+        endpoints,
+        isController: controllerId === id,
+        leaderCount: partitions.filter(({ leader }) => leader === id).length,
+        replicaCount: partitions.filter(({ replicas }) => replicas.includes(id)).length,
+        directories:
+          directories?.map(({ path, state, bytes, disk }) => ({
+            path,
+            state,
+            bytes,
+            freeBytes: disk?.freeBytes ?? null,
+            totalBytes: disk?.totalBytes ?? null,
+          })) ?? null,
+      }
+    })
+  }
+
+  topicRow(topic: SeenTopic): TopicRow {
+    const { partitions } = topic
+    return {
+      ...this.#topicFacts(topic),
+      partitions: partitions.length,
+      trend: this.#history.trend(seriesName('rate', { topic: topic.name }), this.#survey.atMs),
+      leaderlessCount: partitions.filter(({ leader }) => leader === undefined).length,
+      outOfSyncCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+    }
+  }
+
+  topic(topic: SeenTopic): TopicView {
+    const surveyed = this.#survey.topics.get(topic.id)?.partitions
+    const partitions = topic.partitions.map((described) => {
+      const { partition, leader = null, leaderEpoch, replicas, isr, elr } = described
+      const { start = null, end = null, stable = null, bytes = null } = surveyed?.[partition] ?? {}
+      return {
+        partition,
+        leader,
+        leaderEpoch,
+        replicas,
+        isr,
+        elr,
+        addingReplicas: described.addingReplicas ?? [],
+        removingReplicas: described.removingReplicas ?? [],
+        startOffset: start,
+        highWatermark: end,
+        lastStableOffset: stable === null ? null : Math.min(stable, end ?? stable),
+        bytes: this.#seesDisks ? bytes : null,
+      }
+    })
+    return { ...this.#topicFacts(topic), partitions }
+  }
+
+  groupRow(group: SurveyedGroup): GroupRow {
+    const { groupId, protocolType, members } = group.described
+    const trend = this.#history.trend(seriesName('lag', { group: groupId }), this.#survey.atMs)
+    const topics = new Set(group.places.flatMap(({ topicId }) => this.#names.get(topicId) ?? []))
+    return {
+      ...this.#groupFacts(group),
+      protocolType,
+      memberCount: members.length,
+      trend,
+      topics: [...topics].toSorted(),
+    }
+  }
+
+  group(group: SurveyedGroup): GroupView {
+    const { assignor: protocol, members, topology } = group.described
+    const partitions = this.#progressOf(group).map(
+      ({ topic, partition, place, end = null, stillMs }) => {
+        const { committed = null, lag = null, memberId: member = null, shared = null } = place
+        return { topic, partition, committed, end, lag, member, stillMs, shared }
+      },
+    )
+    const seen = new Set(this.#names.values())
+    const named = (topics: readonly (string | { readonly name: string })[]): readonly string[] =>
+      topics
+        .map((each) => (typeof each === 'string' ? each : each.name))
+        .filter((name) => seen.has(name))
+    return {
+      ...this.#groupFacts(group),
+      protocol,
+      members: members.map(({ memberId: id, clientId, host, assignment, streams }) => ({
+        id,
+        clientId,
+        host,
+        assignment: assignment.flatMap(({ topicId, partitions: own }) => {
+          const topic = this.#names.get(topicId)
+          return topic === undefined ? [] : own.map((partition) => ({ topic, partition }))
+        }),
+        tasks: streams === undefined ? [] : tasksOf(streams.tasks),
+      })),
+      partitions: partitions.toSorted((one, other) =>
+        one.topic === other.topic
+          ? one.partition - other.partition
+          : one.topic.localeCompare(other.topic),
+      ),
+      topology: (topology?.subtopologies ?? []).map((part) => ({
+        id: part.id,
+        reads: [
+          ...named([...part.sourceTopics, ...part.repartitionSourceTopics]),
+          ...part.sourcePatterns,
+        ],
+        writes: named(part.repartitionSinkTopics),
+        changelogs: named(part.changelogTopics),
+      })),
+    }
+  }
+
+  #topicFacts({ id, name, partitions }: SeenTopic): Omit<TopicView, 'partitions'> {
+    const surveyed = this.#survey.topics.get(id)
+    const sumOf = (values: readonly (number | undefined)[] = [undefined]): number | null =>
+      values.includes(undefined) ? null : values.reduce<number>((sum, value = 0) => sum + value, 0)
+    return {
+      name,
+      id,
+      isInternal: isInternalTopic(name),
+      replicationFactor: partitions[0]?.replicas.length ?? 0,
+      recordCount: sumOf(
+        surveyed?.partitions.map(({ start = 0, end }) => (end === undefined ? end : end - start)),
+      ),
+      bytes: this.#seesDisks ? sumOf(surveyed?.partitions.map(({ bytes }) => bytes)) : null,
+      rate: surveyed?.rate ?? null,
+      readers: Array.from(this.#readersByTopic().get(id) ?? [], ([group, lag]) => ({ group, lag })),
+    }
+  }
+
+  #readersByTopic(): ReadonlyMap<TopicId, ReadonlyMap<string, number>> {
+    if (this.#readers !== undefined) return this.#readers
+    this.#readers = new Map()
+    for (const { described, places } of this.groups)
+      for (const { topicId, lag = 0 } of places) {
+        const lags = this.#readers.get(topicId) ?? new Map<string, number>()
+        this.#readers.set(
+          topicId,
+          lags.set(described.groupId, (lags.get(described.groupId) ?? 0) + lag),
+        )
+      }
+    return this.#readers
+  }
+
+  #groupFacts(
+    group: SurveyedGroup,
+  ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
+    const { groupId, type, state, members } = group.described
+    const progress = this.#progressOf(group)
+    const sumOf = (count: (place: GroupPlace) => number | undefined): number =>
+      progress.reduce((sum, { place }) => sum + (count(place) ?? 0), 0)
+    const shared =
+      type === 'share'
+        ? {
+            inFlight: sumOf((place) => place.shared?.inFlight),
+            retrying: sumOf((place) => place.shared?.retrying),
+            dead: sumOf((place) => place.shared?.dead),
+          }
+        : null
+    const facts = { group: groupId, type, lag: sumOf((place) => place.lag), shared }
+    if (group.isOld === true) return { ...facts, state: 'Unknown', standstill: null }
+    const standstill = standstillOf({ state, memberCount: members.length }, progress) ?? null
+    return { ...facts, state, standstill }
+  }
+
+  #progressOf({
+    described,
+    places,
+  }: SurveyedGroup): readonly (Progress & { readonly place: GroupPlace })[] {
+    const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
+    return places.flatMap((place) => {
+      const { topicId, partition, offset, memberId = '', stillSinceMs } = place
+      const topic = this.#names.get(topicId)
+      const { end, stable: lastStableOffset } =
+        this.#survey.topics.get(topicId)?.partitions[partition] ?? {}
+      const stillMs = Math.round(this.#survey.atMs - stillSinceMs)
+      const owner = clients.get(memberId)
+      return topic === undefined
+        ? []
+        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, place }
+    })
+  }
+}

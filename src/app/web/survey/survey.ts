@@ -1,0 +1,220 @@
+/**
+ * One look at the whole cluster: where every partition starts and ends, what the disks hold, and where every group is. It takes five
+ * requests to each broker, and one for each group. Rates and standstills come from the difference to the look before.
+ */
+import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
+import { mapBounded } from '../../../engine/runtime/gate.ts'
+import { clusterOf, placesOf, type SeenTopic } from '../known-topics.ts'
+import { brokerMsMax, offsetsAt } from '../partition-offsets.ts'
+import { type Reach } from '../reach.ts'
+import {
+  type GroupPlace,
+  type Survey,
+  type SurveyedGroup,
+  type SurveyedPartition,
+  type SurveyedTopic,
+} from './surveyed.ts'
+import { markersAtEnds, withoutMarkers } from './markers.ts'
+
+type FoundPlace = Pick<GroupPlace, 'topicId' | 'partition' | 'committed' | 'shared'> &
+  Partial<Pick<GroupPlace, 'lag'>>
+
+interface FoundGroup {
+  readonly described: DescribedGroup
+  readonly offsets: readonly FoundPlace[]
+}
+
+/** Requests for the offsets of groups that are in flight to one broker. */
+const atOnceMax = 32
+
+export async function takeSurvey(
+  reach: Reach,
+  atMs: number,
+  before: Survey | undefined,
+): Promise<Survey> {
+  const cluster = await clusterOf(reach)
+  const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
+  // Groups first: an offset that was committed after the ends were asked would lie beyond them.
+  const found = await Promise.all(live.map(async (id) => groupsAt(reach, id)))
+  const [topics, disks] = await Promise.all([
+    surveyTopics(reach, cluster.topics, { atMs, before }),
+    Promise.all(
+      live.map(async (id) => {
+        const outcome = await reach.askBroker(
+          id,
+          { api: 'describe-log-dirs', request: {} },
+          brokerMsMax,
+        )
+        return outcome.ok ? [[id, outcome.value.directories] as const] : []
+      }),
+    ),
+  ])
+  const byName = new Map(Array.from(topics.values(), (topic) => [topic.name, topic]))
+  const sized = ({ logs, ...directory }: DescribedLogDir): typeof directory & { bytes: number } => {
+    for (const { topic, partition, bytes } of logs) {
+      const surveyed = byName.get(topic)?.partitions[partition]
+      if (surveyed !== undefined) surveyed.bytes = Math.max(surveyed.bytes ?? 0, bytes)
+    }
+    return { ...directory, bytes: logs.reduce((sum, { bytes }) => sum + bytes, 0) }
+  }
+  const directories = new Map(disks.flat().map(([id, own]) => [id, own.map(sized)]))
+  const groups = new Map<string, SurveyedGroup>()
+  if (found.includes(undefined))
+    for (const [name, group] of before?.groups ?? []) groups.set(name, { ...group, isOld: true })
+  for (const group of found.flatMap((each) => each ?? [])) {
+    const { groupId } = group.described
+    const places = placesOfGroup(group, topics, { atMs, before: before?.groups.get(groupId) })
+    groups.set(groupId, { described: group.described, places })
+  }
+  const markers = await markersAtEnds(reach, {
+    topics: cluster.topics,
+    groups,
+    atMs,
+    before: before?.markers,
+  })
+  return { atMs, topics, groups: withoutMarkers(groups, markers), directories, markers }
+}
+
+async function surveyTopics(
+  reach: Reach,
+  topics: readonly SeenTopic[],
+  { atMs, before }: { readonly atMs: number; readonly before: Survey | undefined },
+): Promise<ReadonlyMap<TopicId, SurveyedTopic>> {
+  const places = topics.flatMap(placesOf)
+  // In this order, a stable offset below the end means an open transaction, and not records that came in between.
+  const ends = await offsetsAt(reach, places, { type: 'latest' })
+  const [starts, stables] = await Promise.all([
+    offsetsAt(reach, places, { type: 'earliest' }),
+    offsetsAt(reach, places, { type: 'latest' }, 'committed'),
+  ])
+  const known = (outcome: Outcome<number> | undefined): number | undefined =>
+    outcome?.ok === true ? outcome.value : undefined
+  let index = -1
+  const surveyed = topics.map(({ id, name, partitions: all }) => {
+    const partitions = all.map((): SurveyedPartition => {
+      index += 1
+      return {
+        start: known(starts[index]),
+        stable: known(stables[index]),
+        end: known(ends[index]),
+        bytes: undefined,
+      }
+    })
+    const earlier = before?.topics.get(id)?.partitions
+    // A partition that is new began at its start; one that had no leader then counts from now on.
+    const written = partitions.reduce((sum, { start, end = 0 }, at) => {
+      const was = earlier?.[at] === undefined ? start : earlier[at].end
+      return sum + Math.max(0, end - (was ?? end))
+    }, 0)
+    const rate = before && (written * 1000) / Math.max(1, atMs - before.atMs)
+    return [id, { name, partitions, rate }] as const
+  })
+  return new Map(surveyed)
+}
+
+/** The groups that a broker coordinates; undefined when it does not say. */
+async function groupsAt(reach: Reach, id: NodeId): Promise<readonly FoundGroup[] | undefined> {
+  const listed = await reach.askBroker(
+    id,
+    { api: 'list-groups', request: { knowsShareGroups: true } },
+    brokerMsMax,
+  )
+  if (!listed.ok) return undefined
+  const groupIds = listed.value.groups.map(({ groupId }) => groupId)
+  if (groupIds.length === 0) return []
+  const described = await reach.askBroker(
+    id,
+    { api: 'describe-groups', request: { groupIds } },
+    brokerMsMax,
+  )
+  if (!described.ok) return undefined
+  const failures: unknown[] = []
+  const groups = described.value.groups.filter(({ error }) => error === undefined)
+  const found = await mapBounded(atOnceMax, groups, async (group): Promise<FoundGroup> => {
+    const outcome = failures.length > 0 ? undefined : await offsetsOf(reach, id, group)
+    if (outcome?.ok === false && outcome.code !== 'GROUP_ID_NOT_FOUND') failures.push(outcome)
+    return { described: group, offsets: outcome?.ok === true ? outcome.value : [] }
+  })
+  return failures.length > 0 ? undefined : found
+}
+
+async function offsetsOf(
+  reach: Reach,
+  id: NodeId,
+  { groupId, type }: DescribedGroup,
+): Promise<Outcome<readonly FoundPlace[]>> {
+  if (type === 'share') {
+    const outcome = await reach.askBroker(
+      id,
+      { api: 'describe-share-offsets', request: { groupId } },
+      brokerMsMax,
+    )
+    if (!outcome.ok) return outcome
+    const value = outcome.value.partitions.map(
+      ({ topicId, partition, startOffset: committed, lag, ...counts }) => {
+        const shared = {
+          inFlight: counts.inFlightCount,
+          retrying: counts.retryCount,
+          dead: counts.deadCount,
+        }
+        return { topicId, partition, committed, lag, shared }
+      },
+    )
+    return { ok: true, value }
+  }
+  const request = { groupId, partitions: 'all', isStableRequired: false } as const
+  const outcome = await reach.askBroker(id, { api: 'fetch-offsets', request }, brokerMsMax)
+  if (!outcome.ok) return outcome
+  const value = outcome.value.partitions.map(({ topicId, partition, committed }) => ({
+    topicId,
+    partition,
+    committed: committed?.offset,
+  }))
+  return { ok: true, value }
+}
+
+function placesOfGroup(
+  { described, offsets }: FoundGroup,
+  topics: Survey['topics'],
+  { atMs, before }: { readonly atMs: number; readonly before: SurveyedGroup | undefined },
+): readonly GroupPlace[] {
+  const keyOf = (place: Pick<GroupPlace, 'topicId' | 'partition'>): string =>
+    `${place.topicId}${place.partition}`
+  // Every member of a share group reads every partition.
+  const owned = (described.type === 'share' ? [] : described.members).flatMap(
+    ({ memberId, assignment }) =>
+      assignment.flatMap(({ topicId, partitions }) =>
+        partitions.map((partition) => ({ topicId, partition, memberId, committed: undefined })),
+      ),
+  )
+  const owners = new Map(owned.map((place) => [keyOf(place), place.memberId]))
+  const earlier = new Map(before?.places.map((place) => [keyOf(place), place]))
+  const all = new Map<string, FoundPlace>(
+    [...owned, ...offsets].map((place) => [keyOf(place), place]),
+  )
+  return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: undoneCount }]) => {
+    const surveyed = topics.get(topicId)?.partitions[partition]
+    if (surveyed === undefined) return []
+    const { start = 0, end } = surveyed
+    const offset = Math.max(committed ?? 0, start)
+    const lag = end === undefined ? undefined : (undoneCount ?? Math.max(0, end - offset))
+    const was = earlier.get(key)
+    const isStill =
+      was !== undefined && was.committed === committed && (was.lag ?? 0) > 0 && lag !== 0
+    // A share group gets on behind a record that is not done.
+    const stillSinceMs = isStill && shared === undefined ? was.stillSinceMs : atMs
+    return {
+      topicId,
+      partition,
+      committed,
+      offset,
+      lag,
+      memberId: owners.get(key),
+      stillSinceMs,
+      shared,
+    }
+  })
+}

@@ -1,0 +1,123 @@
+/**
+ * Takes the surveys of one broker, one at a time and as the node itself: once a minute for the history, and more often while somebody
+ * looks. All callers share them, so many open pages cost what one does; `seen-survey.ts` gives each only what it may see.
+ */
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import { ownNode } from '../../../core/api/request-context.ts'
+import { DayHistory } from '../../../core/web/day-history.ts'
+import { type Clock } from '../../../engine/ports/clock.ts'
+import { backgroundOf } from '../../../engine/runtime/background.ts'
+import { Lifecycle } from '../../../engine/runtime/lifecycle.ts'
+import { sleep } from '../../../engine/runtime/sleep.ts'
+import { type NodeReach, Reach } from '../reach.ts'
+import { takeSurvey } from './survey.ts'
+import { type Survey } from './surveyed.ts'
+
+const intervalMs = 60_000
+/** A survey is new enough for so long, and for five times as long as it took: a large cluster spends a fifth of its time on them at most. */
+const freshMsMin = 1500
+const restShare = 5
+/** A caller waits so long for a new survey before it gets the last one. */
+const patienceMs = 400
+
+/** The name of a series of the history; `rate` and `lag` alone are those of the cluster. */
+export function seriesName(
+  what: 'rate' | 'lag',
+  of: { readonly topic?: string; readonly group?: string },
+): string {
+  if (of.group !== undefined) return `${what} g ${of.group}`
+  return of.topic === undefined ? what : `${what} t ${of.topic}`
+}
+
+export class Surveyor {
+  readonly history = new DayHistory()
+  readonly #shared: NodeReach
+  readonly #clock: Clock
+  readonly #lifecycle: Lifecycle
+  #last: Survey | undefined
+  #tookMs = 0
+  #running: Promise<Survey> | undefined
+  /** Surveys that began before this time do not show a change that was made through this node. */
+  #changedAtMs = -Infinity
+
+  constructor(shared: NodeReach) {
+    const { clock, telemetry } = shared.started.ports
+    this.#shared = shared
+    this.#clock = clock
+    this.#lifecycle = new Lifecycle(telemetry)
+    this.#lifecycle.spawn('survey', async (signal) => {
+      while (!signal.aborted) {
+        await this.recent().catch((cause: unknown) => {
+          telemetry.log('debug', 'survey-failed', { cause })
+        })
+        await sleep(backgroundOf(clock), intervalMs, signal)
+      }
+    })
+  }
+
+  /** A survey of the last seconds; of the last minute while a new one is slow. Rejects with `SluiceError` while the node is not ready. */
+  async recent(): Promise<Survey> {
+    const last = this.#last
+    if (last === undefined || last.atMs < this.#changedAtMs) {
+      const survey = await this.#take()
+      return survey.atMs < this.#changedAtMs ? this.#take() : survey
+    }
+    if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * restShare))
+      return last
+    return Promise.race([this.#take(), sleep(this.#clock, patienceMs).then(() => last)])
+  }
+
+  /** Something was changed: the next caller waits for a survey that shows it. */
+  changed(): void {
+    this.#changedAtMs = this.#clock.nowMs()
+  }
+
+  async close(): Promise<void> {
+    await this.#lifecycle.close()
+  }
+
+  async #take(): Promise<Survey> {
+    this.#running ??= this.#takeOne().finally(() => {
+      this.#running = undefined
+    })
+    return this.#running
+  }
+
+  async #takeOne(): Promise<Survey> {
+    const done = new AbortController()
+    const caller = { principal: ownNode, clientId: 'console', peer: 'this node:0' }
+    const reach = new Reach(this.#shared, { caller, signal: done.signal })
+    const before = this.#last
+    try {
+      const survey = await takeSurvey(reach, this.#clock.nowMs(), before)
+      this.#last = survey
+      this.#tookMs = this.#clock.nowMs() - survey.atMs
+      if (before !== undefined) this.history.add(before.atMs, survey.atMs, valuesOf(survey))
+      return survey
+    } finally {
+      done.abort()
+    }
+  }
+}
+
+/** Those of the cluster come first, then of topics, then of groups: who comes late may find no room. */
+function valuesOf({ topics, groups }: Survey): ReadonlyMap<string, number> {
+  // A series that is 0 takes no room, and those of the cluster must have theirs.
+  const values = new Map([
+    ['rate', Number.MIN_VALUE],
+    ['lag', Number.MIN_VALUE],
+  ])
+  const add = (name: string, value = 0): void => {
+    values.set(name, (values.get(name) ?? 0) + value)
+  }
+  for (const { name: topic, rate } of topics.values()) {
+    add(seriesName('rate', { topic }), rate)
+    if (!isInternalTopic(topic)) add('rate', rate)
+  }
+  for (const [group, { places }] of groups) {
+    const lag = places.reduce((sum, place) => sum + (place.lag ?? 0), 0)
+    add(seriesName('lag', { group }), lag)
+    add('lag', lag)
+  }
+  return values
+}

@@ -1,0 +1,124 @@
+/** The pages' way to the JSON API of the node that served them. URLs are relative, so the console works below any path of a proxy. */
+import { signal } from '@preact/signals'
+import type { EndpointName, Gives, Takes } from '../core/web/endpoints.ts'
+import type { NodeView } from '../core/web/views.ts'
+
+export class ApiError extends Error {
+  readonly code: string
+  /** 0 when the node did not answer. */
+  readonly status: number
+
+  constructor(status: number, code: string, message: string) {
+    super(message)
+    this.status = status
+    this.code = code
+  }
+}
+
+export interface Question<E extends EndpointName> {
+  /** The value of the name in the endpoint's path. */
+  readonly name?: string
+  readonly asked?: Takes<E>
+  readonly dryRun?: boolean
+  readonly signal?: AbortSignal
+  /** In place of the session's. */
+  readonly authorization?: string
+}
+
+/** The node and the caller; undefined until the caller is let in. */
+export const node = signal<NodeView | undefined>(undefined)
+/** Why the node does not let the caller in. */
+export const barrier = signal<ApiError | undefined>(undefined)
+
+const tokenKey = `session ${location.pathname}`
+const barrierCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED']
+
+export async function ask<E extends EndpointName>(
+  endpoint: E,
+  question: Question<E> = {},
+): Promise<Gives<E>> {
+  return (await (await send(endpoint, question)).json()) as Gives<E>
+}
+
+/** Calls `heard` for each server-sent event, until the stream ends. `EventSource` could send no login. */
+export async function listen<E extends EndpointName>(
+  endpoint: E,
+  question: Question<E>,
+  heard: (event: string, json: unknown, id: string | undefined) => void,
+): Promise<void> {
+  const reader = (await send(endpoint, question)).body
+    ?.pipeThrough(new TextDecoderStream())
+    .getReader()
+  let rest = ''
+  for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
+    const blocks = (rest + read.value).split('\n\n')
+    rest = blocks.pop() ?? ''
+    for (const block of blocks) {
+      const [, event, id, data = ''] =
+        /^event: (\w+)\n(?:id: ([^\n]*)\n)?data: ([^]*)$/.exec(block) ?? []
+      if (event === 'error') throw errorOf(500, JSON.parse(data))
+      if (event !== undefined) heard(event, JSON.parse(data), id)
+    }
+  }
+}
+
+/** Enters with a login or a key, or else with the session that this browser has. Rejects with `ApiError`. */
+export async function enter(authorization?: string): Promise<void> {
+  if (authorization !== undefined)
+    localStorage.setItem(tokenKey, (await ask('POST /session', { authorization })).token)
+  node.value = await ask('GET /node')
+  barrier.value = undefined
+}
+
+export async function leave(): Promise<void> {
+  await ask('DELETE /session').catch(() => undefined)
+  localStorage.removeItem(tokenKey)
+  location.reload()
+}
+
+export function apiErrorOf(cause: unknown): ApiError {
+  return cause instanceof ApiError
+    ? cause
+    : new ApiError(
+        0,
+        'NO_ANSWER',
+        'The node of this console does not answer: it may be down, or out of reach. Every broker serves the console.',
+      )
+}
+
+async function send<E extends EndpointName>(endpoint: E, question: Question<E>): Promise<Response> {
+  const { name = '', asked = {}, dryRun = false } = question
+  const [method = '', path = ''] = endpoint.split(' ')
+  const parameters = method === 'GET' ? Object.entries(asked) : dryRun ? [['dryRun', true]] : []
+  const query = new URLSearchParams(parameters.map((pair) => pair.map(String)))
+  const token = localStorage.getItem(tokenKey)
+  const authorization = question.authorization ?? (token === null ? undefined : `Session ${token}`)
+  const response = await fetch(
+    `api/v1${path.replace(/\{\w+\}/, encodeURIComponent(name))}?${query}`,
+    {
+      method,
+      headers: {
+        'x-requested-with': 'console',
+        'content-type': 'application/json',
+        ...(authorization !== undefined && { authorization }),
+      },
+      signal: question.signal ?? null,
+      ...(method !== 'GET' && { body: JSON.stringify(asked) }),
+    },
+  )
+  if (response.ok) return response
+  const error = errorOf(response.status, await response.json().catch(() => undefined))
+  if (response.status === 401 || barrierCodes.includes(error.code)) barrier.value = error
+  throw error
+}
+
+function errorOf(status: number, body: unknown): ApiError {
+  const { error } = (body ?? {}) as {
+    readonly error?: { readonly code: string; readonly message: string }
+  }
+  return new ApiError(
+    status,
+    error?.code ?? 'NOT_READY',
+    error?.message ?? `The node answers with status ${status}: it may be starting.`,
+  )
+}

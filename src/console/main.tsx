@@ -1,0 +1,140 @@
+/** The console's start: lets the reader in, then shows the frame with the page that the URL names. */
+import { effect, signal } from '@preact/signals'
+import { render, type VNode } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
+import type { NodeView } from '../core/web/views.ts'
+import { apiErrorOf, barrier, enter, leave, node } from './api.ts'
+import { Access } from './pages/access.tsx'
+import { Entrance } from './pages/entrance.tsx'
+import { Group } from './pages/group.tsx'
+import { Groups } from './pages/groups.tsx'
+import { Overview } from './pages/overview.tsx'
+import { Queues } from './pages/queues.tsx'
+import { Quorum } from './pages/quorum.tsx'
+import { Streams } from './pages/streams.tsx'
+import { Topic } from './pages/topic.tsx'
+import { Topics } from './pages/topics.tsx'
+import { Transactions } from './pages/transactions.tsx'
+import { Why } from './pages/why.tsx'
+import { Choice, Head } from './parts/basics.tsx'
+import { Changes } from './parts/change.tsx'
+import { link, place } from './place.ts'
+
+/** A row for each entry of the menu: the first part of its links, and its page by the parts behind that. */
+const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = {
+  overview: () => <Overview />,
+  topics: (name, tab) =>
+    name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />,
+  groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
+  queues: (name) => <Queues name={name} />,
+  streams: () => <Streams />,
+  transactions: () => <Transactions />,
+  quorum: () => <Quorum />,
+  why: () => <Why />,
+  access: () => <Access />,
+}
+
+const theme = signal(localStorage.getItem('theme') ?? 'auto')
+
+const logo = (
+  <span class="logo">
+    <svg viewBox="0 0 24 24" aria-hidden="true">
+      <path d="M2 6q5-4 10 0t10 0M2 12q5-4 10 0t10 0M2 18q5-4 10 0t10 0" />
+    </svg>
+    Sluice
+  </span>
+)
+
+function Console(): VNode | null {
+  if (barrier.value !== undefined) return <Entrance refusal={barrier.value}>{logo}</Entrance>
+  return node.value === undefined ? null : <Frame known={node.value} />
+}
+
+function Frame({ known }: { readonly known: NodeView }): VNode {
+  const names = known.roles.includes('broker') ? Object.keys(pages) : ['quorum']
+  const [current = names[0] ?? '', name, tab] = place.value.parts
+  const page = names.includes(current) ? pages[current] : undefined
+  const main = useRef<HTMLElement>(null)
+  // A screen reader goes on in the new page, and the keyboard behind the menu.
+  useEffect(() => {
+    main.current?.focus({ preventScroll: true })
+    scrollTo(0, 0)
+  }, [current, name])
+  return (
+    <div class="frame">
+      <nav class="menu" aria-label="Pages">
+        {logo}
+        <ul>
+          {names.map((each) => (
+            <li>
+              <a href={link([each])} aria-current={each === current ? 'page' : undefined}>
+                {each}
+              </a>
+            </li>
+          ))}
+        </ul>
+      </nav>
+      <main ref={main} tabIndex={-1}>
+        {page?.(name, tab) ?? <Head title="There is no such page" />}
+      </main>
+      <footer>
+        <span>
+          Node {known.nodeId}
+          {!known.allowsChanges && ', read only'} · <a href="api/v1/openapi.json">API</a>
+        </span>
+        {known.hasLogins && (
+          <span>
+            {known.principal}{' '}
+            <button
+              type="button"
+              onClick={() => {
+                leave().catch(reportError)
+              }}
+            >
+              Log out
+            </button>
+          </span>
+        )}
+        <Choice
+          label="Theme"
+          options={{ auto: 'Auto', light: 'Light', dark: 'Dark' }}
+          value={theme.value}
+          choose={(value) => (theme.value = value)}
+        />
+      </footer>
+      <Changes />
+    </div>
+  )
+}
+
+/** A link of a container has a key behind its `#`, one of `sluice console` a session. Either opens once, and leaves the address bar. */
+function arrive(): void {
+  const [, sort, secret = ''] = /^#(key|session)=([\w-]+)$/.exec(location.hash) ?? []
+  if (sort !== undefined) history.replaceState(null, '', '#/')
+  else if (node.value !== undefined) return
+  // A link that was used already is no reason to keep out a browser that has a session.
+  const entered =
+    sort === undefined ? enter() : enter(`${sort} ${secret}`).catch(async () => enter())
+  entered.catch((cause: unknown) => {
+    barrier.value = apiErrorOf(cause)
+    if (barrier.value.status === 0 || barrier.value.status >= 500) setTimeout(arrive, 2000)
+  })
+}
+
+effect(() => {
+  document.documentElement.dataset['theme'] = theme.value
+  localStorage.setItem('theme', theme.value)
+})
+addEventListener('keydown', (event) => {
+  const isTyping =
+    event.target instanceof Element &&
+    event.target.closest('input, textarea, select, dialog') !== null
+  const finder = document.querySelector<HTMLElement>('.finder')
+  if (event.key !== '/' || isTyping || finder === null) return
+  event.preventDefault()
+  finder.focus()
+})
+addEventListener('hashchange', arrive)
+arrive()
+document.body.replaceChildren()
+render(<Console />, document.body)

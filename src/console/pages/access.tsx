@@ -1,0 +1,249 @@
+/** Who can log in, who may do what, and how much each may use. */
+import type { VNode } from 'preact'
+import type { Takes } from '../../core/web/endpoints.ts'
+import { Badge, Head, Loaded, Section } from '../parts/basics.tsx'
+import { ChangeButton } from '../parts/change.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { useAnswer } from '../use-answer.ts'
+import { count, size, visible } from '../words.ts'
+
+type Acl = Takes<'POST /acls'>
+
+const operations: readonly Acl['operation'][] = [
+  'read',
+  'write',
+  'create',
+  'delete',
+  'alter',
+  'describe',
+  'describe-configs',
+  'alter-configs',
+  'idempotent-write',
+  'cluster-action',
+  'all',
+]
+const quotaKeys = [
+  'producer_byte_rate',
+  'consumer_byte_rate',
+  'request_percentage',
+  'controller_mutation_rate',
+  'connection_creation_rate',
+]
+const password = { label: 'Password', is: 'password', isNeeded: true } as const
+
+export function Access(): VNode {
+  return (
+    <>
+      <Head title="Access" facts={['Who can log in, who may do what, and how much']} />
+      <Users />
+      <Rights />
+      <Quotas />
+    </>
+  )
+}
+
+function Users(): VNode {
+  const answer = useAnswer('GET /users', {}, 5000)
+  const endpoint = 'PUT /users/{user}'
+  const add = (
+    <ChangeButton
+      title="Add user"
+      endpoint={endpoint}
+      fields={{ name: { label: 'Name', isNeeded: true }, password }}
+      question={({ name, ...asked }) => ({ name, asked })}
+    />
+  )
+  return (
+    <Section title="Users" aside={answer.value && add}>
+      <Loaded answer={answer}>
+        {(rows) => (
+          <Table
+            label="Users"
+            rows={rows}
+            empty="No users. They count on listeners with the protocol SASL_PLAINTEXT or SASL_SSL."
+            columns={[
+              { head: 'User', cell: ({ name }) => visible(name) },
+              {
+                head: 'Logs in by',
+                is: 'extra',
+                cell: ({ mechanisms }) =>
+                  mechanisms.map(({ mechanism }) => <Badge tone="plain">{mechanism}</Badge>),
+              },
+              {
+                head: '',
+                is: 'buttons',
+                cell: ({ name }) => (
+                  <>
+                    <ChangeButton
+                      label="Set password"
+                      title={`Set the password of ${name}`}
+                      endpoint={endpoint}
+                      fields={{ password }}
+                      question={(asked) => ({ name, asked })}
+                    />
+                    <ChangeButton
+                      isDangerous
+                      label="Remove"
+                      title={`Remove ${name}`}
+                      endpoint="DELETE /users/{user}"
+                      question={() => ({ name })}
+                    />
+                  </>
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Section>
+  )
+}
+
+function Rights(): VNode {
+  const answer = useAnswer('GET /acls', {}, 5000)
+  const add = (
+    <ChangeButton
+      title="Add right"
+      endpoint="POST /acls"
+      fields={{
+        principal: { label: 'Principal', hint: 'User:ann', isNeeded: true },
+        permission: { label: 'Permission', options: ['allow', 'deny'] },
+        operation: { label: 'Operation', options: operations },
+        resourceType: { label: 'On', options: ['topic', 'group', 'transactional-id', 'cluster'] },
+        name: { label: 'Name, or * for all', value: '*', isNeeded: true },
+        patternType: { label: 'The name is', options: ['literal', 'prefixed'] },
+        host: { label: 'From the address', value: '*', isNeeded: true },
+      }}
+      question={(values) => ({
+        asked: {
+          ...values,
+          ...(values.resourceType === 'cluster' && { name: 'kafka-cluster' }),
+        } as Acl,
+      })}
+    />
+  )
+  return (
+    <Section title="Rights" aside={answer.value && add}>
+      <Loaded answer={answer}>
+        {(rows) => (
+          <Table
+            label="Rights"
+            rows={rows}
+            empty="No entries yet: add one for each user who is no super user."
+            columns={rightColumns}
+          />
+        )}
+      </Loaded>
+    </Section>
+  )
+}
+
+const rightColumns: readonly Column<Acl>[] = [
+  {
+    head: 'Principal',
+    by: ({ principal }) => principal,
+    cell: ({ principal }) => visible(principal),
+  },
+  {
+    head: 'Right',
+    cell: ({ permission, operation }) => (
+      <Badge tone={permission === 'allow' ? 'good' : 'bad'}>
+        {permission} {operation}
+      </Badge>
+    ),
+  },
+  {
+    head: 'On',
+    by: ({ name }) => name,
+    cell: ({ resourceType, name, patternType }) => (
+      <>
+        <span class="dim">{resourceType}</span> {visible(name)}
+        {patternType === 'prefixed' && '…'}
+      </>
+    ),
+  },
+  { head: 'From', is: 'extra', cell: ({ host }) => (host === '*' ? 'anywhere' : host) },
+  {
+    head: '',
+    is: 'buttons',
+    cell: (asked) => (
+      <ChangeButton
+        isDangerous
+        label="Remove"
+        title="Remove right"
+        endpoint="POST /acls/remove"
+        question={() => ({ asked })}
+      />
+    ),
+  },
+]
+
+function Quotas(): VNode {
+  const answer = useAnswer('GET /quotas', {}, 5000)
+  const owners = { user: 'user', clientId: 'client id', ip: 'address' }
+  const add = (
+    <ChangeButton
+      title="Set quota"
+      endpoint="PATCH /quotas"
+      fields={{
+        type: { label: 'Of', options: Object.values(owners) },
+        name: { label: 'Name', hint: 'all who have none of their own' },
+        key: { label: 'Quota', options: quotaKeys },
+        value: { label: 'Value, for each broker', is: 'number', isNeeded: true },
+      }}
+      question={({ type, name, key, value }) => {
+        if (!Number.isFinite(Number(value))) throw new Error(`${value} is no number.`)
+        const [owner = ''] = Object.entries(owners).find(([, label]) => label === type) ?? []
+        return { asked: { [owner]: name, quotas: { [key]: Number(value) } } }
+      }}
+    />
+  )
+  return (
+    <Section title="Quotas" aside={answer.value && add}>
+      <Loaded answer={answer}>
+        {(all) => (
+          <Table
+            label="Quotas"
+            empty="No quotas: everybody may use as much as the brokers give."
+            rows={all.flatMap(({ quotas, ...owner }) =>
+              Object.entries(quotas).map(([key, value]) => ({ owner, key, value })),
+            )}
+            columns={[
+              {
+                head: 'Of',
+                cell: ({ owner }) =>
+                  Object.entries(owner)
+                    .map(
+                      ([type, name]) =>
+                        `${owners[type as keyof typeof owners]} ${name === '' ? '(all others)' : visible(name)}`,
+                    )
+                    .join(', '),
+              },
+              { head: 'Quota', cell: ({ key }) => <span class="mono">{key}</span> },
+              {
+                head: 'Value',
+                is: 'number',
+                cell: ({ key, value }) =>
+                  key.includes('byte')
+                    ? `${size(value)}/s`
+                    : `${count(value)}${key.endsWith('rate') ? '/s' : ' %'}`,
+              },
+              {
+                head: '',
+                is: 'buttons',
+                cell: ({ owner, key }) => (
+                  <ChangeButton
+                    label="Unset"
+                    title={`Unset ${key}`}
+                    endpoint="PATCH /quotas"
+                    question={() => ({ asked: { ...owner, quotas: { [key]: null } } })}
+                  />
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Section>
+  )
+}

@@ -1,0 +1,62 @@
+/** What a caller sees who is not let in: a login, or the reason with the way in. */
+import { useSignal } from '@preact/signals'
+import type { ComponentChildren, VNode } from 'preact'
+import { type ApiError, enter } from '../api.ts'
+import { Choice, Note, Sentence } from '../parts/basics.tsx'
+import { Input } from '../parts/change.tsx'
+
+export function Entrance({
+  refusal,
+  children,
+}: {
+  readonly refusal: ApiError
+  readonly children: ComponentChildren
+}): VNode {
+  const way = useSignal<'password' | 'token'>('password')
+  const [name, secret] = [useSignal(''), useSignal('')]
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    const basic = btoa(
+      String.fromCharCode(...new TextEncoder().encode(`${name.value}:${secret.value}`)),
+    )
+    // A refusal becomes the barrier, which this page shows.
+    enter(way.value === 'token' ? `Bearer ${secret.value.trim()}` : `Basic ${basic}`).catch(
+      () => undefined,
+    )
+  }
+  return (
+    <main class="entrance">
+      <h1>{children}</h1>
+      {refusal.status === 401 && (
+        <form onSubmit={submit}>
+          <Choice
+            label="Log in by"
+            options={{ password: 'Password', token: 'Access token' }}
+            value={way.value}
+            choose={(value) => (way.value = value)}
+          />
+          {way.value === 'password' && (
+            <Input
+              field={{ label: 'User' }}
+              value={name.value}
+              set={(text) => (name.value = text)}
+            />
+          )}
+          <Input
+            field={{ label: way.value === 'password' ? 'Password' : 'Token', is: 'password' }}
+            value={secret.value}
+            set={(text) => (secret.value = text)}
+          />
+          <button type="submit" class="main">
+            Log in
+          </button>
+        </form>
+      )}
+      {refusal.code !== 'LOGIN_REQUIRED' && (
+        <Note tone={refusal.status === 403 ? 'warn' : 'bad'}>
+          <Sentence text={refusal.message} />
+        </Note>
+      )}
+    </main>
+  )
+}

@@ -1,0 +1,202 @@
+/** One group: why it stands still if it does, its lag by partition, its members, and the way to another offset. */
+import type { VNode } from 'preact'
+import type { GroupView } from '../../core/web/views.ts'
+import { Badge, Head, Loaded, Meter, Named, Section } from '../parts/basics.tsx'
+import { ChangeButton, numberField } from '../parts/change.tsx'
+import { History } from '../parts/charts.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { Topology } from '../parts/topology.tsx'
+import { link, recordLink } from '../place.ts'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, duration, visible } from '../words.ts'
+import { Standing, State } from './groups.tsx'
+import { sharedColumns } from './queues.tsx'
+import { Timeline } from './why.tsx'
+
+/** A partition is marked when it has not moved for longer than commits usually take. */
+const stillMsMin = 12_000
+
+export function Group({ name }: { readonly name: string }): VNode {
+  const answer = useAnswer('GET /groups/{group}', { name }, 1500)
+  const known = answer.value
+  const facts = known && [
+    <State {...known} />,
+    `${known.type} group`,
+    counted(known.members.length, 'member'),
+    `${counted(known.lag, 'record')} behind`,
+  ]
+  return (
+    <>
+      <Head above="Groups" title={name} facts={facts}>
+        {known && <Buttons group={known} />}
+      </Head>
+      <Loaded answer={answer}>
+        {(group) => (
+          <>
+            {group.standstill && (
+              <Standing group={name} standstill={group.standstill}>
+                It stands still.
+              </Standing>
+            )}
+            {group.topology.length > 0 && (
+              <Section title="Topology">
+                <Topology group={group} />
+              </Section>
+            )}
+            <Section title="Lag by partition">
+              {group.shared === null ? (
+                <Lags group={group} />
+              ) : (
+                <Table
+                  label="Records by partition"
+                  rows={group.partitions}
+                  empty="It has read nothing yet."
+                  columns={[partitionColumn, ...sharedColumns]}
+                />
+              )}
+            </Section>
+            <History of={{ group: name }} />
+            <Section title="Members">
+              <Members group={group} />
+            </Section>
+            <Section title="Timeline">
+              <Timeline of={{ type: 'group', name }} />
+            </Section>
+          </>
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+function Buttons({ group: { group: name, partitions } }: { readonly group: GroupView }): VNode {
+  const topics = [...new Set(partitions.map(({ topic }) => topic))]
+  const every = 'every topic that it has read'
+  return (
+    <>
+      <ChangeButton
+        title="Reset offsets"
+        endpoint="POST /groups/{group}/reset"
+        fields={{
+          to: {
+            label:
+              'To: earliest, latest, an offset, a time such as 2026-11-23T08:00Z, or +10 and -10 to shift',
+            value: 'earliest',
+            isNeeded: true,
+          },
+          topic: { label: 'Topic', options: topics.length === 1 ? topics : [every, ...topics] },
+          partition: { label: 'Partition', is: 'number', hint: 'all' },
+        }}
+        question={({ to, topic, partition }) => ({
+          name,
+          asked: {
+            ...(/^[+-]\d+$/.test(to) ? { shift: Number(to) } : { to }),
+            ...(topic !== every && { topic }),
+            ...numberField('partition', partition),
+          },
+        })}
+      />
+      <ChangeButton
+        isDangerous
+        title="Delete group"
+        endpoint="DELETE /groups/{group}"
+        question={() => ({ name })}
+        next={() => link(['groups'])}
+      />
+    </>
+  )
+}
+
+const partitionColumn: Column<GroupView['partitions'][number]> = {
+  head: 'Partition',
+  by: ({ topic, partition }) => `${topic} ${partition}`,
+  cell: ({ topic, partition }) => (
+    <>
+      <Named to="topics" name={topic} />
+      &nbsp;{partition}
+    </>
+  ),
+}
+
+function Lags({ group: { partitions, members } }: { readonly group: GroupView }): VNode {
+  const greatest = partitions.reduce((most, { lag }) => Math.max(most, lag ?? 0), 1)
+  const clients = new Map(members.map(({ id, clientId }) => [id, clientId]))
+  return (
+    <Table
+      label="Lag by partition"
+      rows={partitions}
+      empty="It has no partitions and has committed nothing."
+      columns={[
+        partitionColumn,
+        {
+          head: 'Lag',
+          by: ({ lag }) => lag ?? -1,
+          cell: ({ lag, stillMs }) => (
+            <div class="measure">
+              <Meter share={(lag ?? 0) / greatest} tone="warn" />
+              {lag === null ? <Badge tone="bad">no leader</Badge> : count(lag)}
+              {stillMs >= stillMsMin && <Badge tone="warn">still for {duration(stillMs)}</Badge>}
+            </div>
+          ),
+        },
+        {
+          head: 'Committed',
+          is: 'number',
+          cell: (row) =>
+            row.committed === null ? (
+              '–'
+            ) : (
+              <a href={recordLink({ ...row, offset: row.committed })}>{count(row.committed)}</a>
+            ),
+        },
+        { head: 'End', is: 'number extra', cell: ({ end }) => count(end) },
+        {
+          head: 'Read by',
+          is: 'extra',
+          cell: ({ member }) =>
+            member === null ? <span class="dim">nobody</span> : visible(clients.get(member) ?? ''),
+        },
+      ]}
+    />
+  )
+}
+
+export function Members({ group: { members, type } }: { readonly group: GroupView }): VNode {
+  const workOf = ({ assignment, tasks }: GroupView['members'][number]): readonly string[] =>
+    type === 'streams'
+      ? tasks.map(({ task, role }) => (role === 'active' ? task : `${task} ${role}`))
+      : assignment.map(({ topic, partition }) => `${topic}-${partition}`)
+  return (
+    <Table
+      label="Members"
+      rows={members}
+      empty="No consumer of this group runs."
+      columns={[
+        {
+          head: 'Client',
+          cell: ({ clientId, id }) => (
+            <>
+              {visible(clientId)}
+              <div class="dim small mono">{visible(id)}</div>
+            </>
+          ),
+        },
+        { head: 'Host', is: 'extra', cell: ({ host }) => host },
+        {
+          head: type === 'streams' ? 'Tasks' : 'Partitions',
+          cell: (member) => {
+            const work = workOf(member)
+            return (
+              <>
+                {work.slice(0, 24).map((name) => (
+                  <Badge tone="plain">{name}</Badge>
+                ))}
+                {work.length > 24 && `and ${count(work.length - 24)} more`}
+              </>
+            )
+          },
+        },
+      ]}
+    />
+  )
+}

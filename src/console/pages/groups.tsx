@@ -1,0 +1,131 @@
+/** All groups, with their lag and whether they get on. */
+import type { ComponentChildren, VNode } from 'preact'
+import type { GroupRow, Standstill } from '../../core/web/views.ts'
+import { node } from '../api.ts'
+import { Badge, Finder, Head, isFound, Loaded, Named, Note, Sentence } from '../parts/basics.tsx'
+import { Sparkline } from '../parts/charts.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { link, recordLink } from '../place.ts'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, sum } from '../words.ts'
+
+export function Groups(): VNode {
+  const answer = useAnswer('GET /groups')
+  const all = answer.value
+  const facts = all && [
+    counted(all.length, 'group'),
+    `${counted(sum(all.map(({ lag }) => lag)), 'record')} behind`,
+  ]
+  return (
+    <>
+      <Head title="Groups" facts={facts} />
+      <div class="toolbar">
+        <Finder label="Find a group, or a topic that it reads" />
+      </div>
+      <Loaded answer={answer}>
+        {(rows) => (
+          <GroupTable
+            rows={rows
+              .filter(({ group, topics }) => isFound(group, ...topics))
+              .toSorted(
+                (one, other) => Number(other.standstill !== null) - Number(one.standstill !== null),
+              )}
+            empty={
+              rows.length > 0 ? (
+                'No group has that in its name.'
+              ) : (
+                <>
+                  No groups yet. One begins with its first consumer:{' '}
+                  <code>sluice consume orders --group billing</code>
+                </>
+              )
+            }
+          />
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+export function GroupTable(props: {
+  readonly rows: readonly GroupRow[]
+  readonly empty: ComponentChildren
+}): VNode {
+  return <Table label="Groups" columns={columns} {...props} />
+}
+
+const columns: readonly Column<GroupRow>[] = [
+  {
+    head: 'Group',
+    by: ({ group }) => group,
+    cell: ({ group }) => <Named to="groups" name={group} />,
+  },
+  { head: 'State', by: ({ state }) => state, cell: (row) => <State {...row} /> },
+  { head: 'Type', is: 'extra', cell: ({ type }) => type },
+  {
+    head: 'Members',
+    is: 'number extra',
+    by: ({ memberCount }) => memberCount,
+    cell: ({ memberCount }) => count(memberCount),
+  },
+  {
+    head: 'Lag',
+    is: 'number',
+    by: ({ lag }) => lag,
+    cell: ({ lag, trend }) => (
+      <>
+        <Sparkline sort="lag" points={trend} />
+        <span class="figure">{count(lag)}</span>
+      </>
+    ),
+  },
+  {
+    head: 'Reads',
+    is: 'extra',
+    cell: ({ topics }) => (
+      <span class="readers">
+        {topics.slice(0, 3).map((name) => (
+          <Named to="topics" name={name} />
+        ))}
+        {topics.length > 3 && <span class="dim">and {topics.length - 3} more</span>}
+      </span>
+    ),
+  },
+]
+
+export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstill'>): VNode {
+  if (state === 'Empty')
+    return <Badge tone={standstill === null ? 'plain' : 'warn'}>no members</Badge>
+  if (standstill !== null) return <Badge tone="bad">stands still</Badge>
+  if (state === 'Unknown') return <Badge tone="warn">coordinator silent</Badge>
+  return (
+    <Badge tone={state === 'Stable' ? 'good' : 'warn'}>
+      {state.replaceAll(/(?<=.)[A-Z]/g, ' $&').toLowerCase()}
+    </Badge>
+  )
+}
+
+/** Why a group stands still, with a link to where more is seen. The children come first, in bold. */
+export function Standing(props: {
+  readonly group: string
+  readonly standstill: Standstill
+  readonly children: ComponentChildren
+}): VNode {
+  const { group, standstill } = props
+  const { cause, message, topic } = standstill
+  const past = [link(['why'], { type: 'group', name: group }), 'See who came and went'] as const
+  const next = {
+    record:
+      node.value?.showsRecords === true ? [recordLink(standstill), 'Look at the record'] : past,
+    transaction: [link(['transactions']), 'See open transactions'],
+    'no-leader': [link(['topics', topic, 'partitions']), 'See the partitions'],
+    'no-members': past,
+    'no-owner': past,
+    rebalance: past,
+  }[cause]
+  return (
+    <Note tone="warn">
+      <b>{props.children}</b> <Sentence text={message} /> <a href={next[0]}>{next[1]}</a>
+    </Note>
+  )
+}

@@ -1,0 +1,144 @@
+/** The first page: what is wrong, if anything is; then rates and lag over time, and the brokers with their disks. */
+import type { VNode } from 'preact'
+import type { BrokerView, GroupRow } from '../../core/web/views.ts'
+import { Badge, Head, Loaded, Meter, Named, Note, Section, Sentence } from '../parts/basics.tsx'
+import { History } from '../parts/charts.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { link } from '../place.ts'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, size, sum } from '../words.ts'
+import { GroupTable, Standing } from './groups.tsx'
+
+const shownCountMax = 5
+
+export function Overview(): VNode {
+  const doctor = useAnswer('GET /doctor', {}, 4000)
+  const brokers = useAnswer('GET /brokers')
+  const groups = useAnswer('GET /groups')
+  const behind =
+    groups.value
+      ?.filter(({ lag, standstill }) => lag > 0 || standstill !== null)
+      .toSorted((one, other) => other.lag - one.lag) ?? []
+  const serving = brokers.value?.filter(({ state }) => state !== 'fenced')
+  const facts = brokers.value &&
+    serving && [
+      `${serving.length} of ${counted(brokers.value.length, 'broker')} up`,
+
+      ...(groups.value ? [counted(groups.value.length, 'group')] : []),
+    ]
+  return (
+    <>
+      <Head title="Overview" facts={facts} />
+      <section aria-label="Health" class="notes">
+        <Loaded answer={doctor}>
+          {({ findings }) =>
+            findings
+              .filter(({ ok }) => !ok)
+              .map(({ message }) => (
+                <Note tone="bad">
+                  <Sentence text={message} />
+                </Note>
+              ))
+          }
+        </Loaded>
+        <Standstills groups={behind} />
+        {doctor.value?.findings.some(({ ok }) => ok) === true && doctor.error === undefined && (
+          <Note tone="good">
+            {doctor.value.ok && <b>The cluster is healthy. </b>}
+            {doctor.value.findings.flatMap(({ ok, message }) => (ok ? message : [])).join(' ')}
+          </Note>
+        )}
+      </section>
+      <History of={{}} />
+      <Section title="Brokers">
+        <Loaded answer={brokers}>
+          {(rows) => (
+            <Table
+              label="Brokers"
+              rows={rows}
+              columns={brokerColumns}
+              empty="No broker has registered yet."
+            />
+          )}
+        </Loaded>
+      </Section>
+      {behind.length > 0 && (
+        <Section title="Furthest behind" aside={<a href={link(['groups'])}>All groups</a>}>
+          <GroupTable rows={behind.slice(0, shownCountMax)} empty="" />
+        </Section>
+      )}
+    </>
+  )
+}
+
+/** Groups with members first: one without may only have ended its work. Of a partition without a leader the doctor tells. */
+function Standstills({ groups }: { readonly groups: readonly GroupRow[] }): VNode {
+  const still = groups
+    .filter(({ standstill }) => standstill !== null && standstill.cause !== 'no-leader')
+    .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
+  return (
+    <>
+      {still.slice(0, 3).map(
+        ({ group, standstill }) =>
+          standstill && (
+            <Standing group={group} standstill={standstill}>
+              <Named to="groups" name={group} /> stands still.
+            </Standing>
+          ),
+      )}
+      {still.length > 3 && (
+        <Note tone="warn">
+          <a href={link(['groups'])}>{count(still.length - 3)} more stand still.</a>
+        </Note>
+      )}
+    </>
+  )
+}
+
+const brokerColumns: readonly Column<BrokerView>[] = [
+  {
+    head: 'Broker',
+    cell: ({ id }) => (
+      <a class="name" href={link(['why'], { type: 'broker', name: id })}>
+        Broker {id}
+      </a>
+    ),
+  },
+  {
+    head: 'State',
+    cell: ({ state, isController }) => (
+      <>
+        <Badge tone={state === 'running' ? 'good' : state === 'fenced' ? 'bad' : 'warn'}>
+          {state === 'fenced' ? 'down' : state}
+        </Badge>
+        {isController && <Badge tone="plain">controller</Badge>}
+      </>
+    ),
+  },
+  {
+    head: 'Address',
+    is: 'extra',
+    cell: ({ endpoints: [first], rack }) =>
+      `${first?.host ?? ''}:${first?.port ?? ''}${rack === null ? '' : ` (${rack})`}`,
+  },
+  { head: 'Leads', is: 'number', cell: ({ leaderCount }) => count(leaderCount) },
+  { head: 'Holds', is: 'number extra', cell: ({ replicaCount }) => count(replicaCount) },
+  {
+    head: 'Stored',
+    is: 'number extra',
+    cell: ({ directories }) => size(directories && sum(directories.map(({ bytes }) => bytes))),
+  },
+  {
+    head: 'Disks',
+    cell: ({ directories }) =>
+      directories?.map(({ path, state, freeBytes, totalBytes }) => (
+        <div class="measure" title={path}>
+          <Meter
+            share={1 - (freeBytes ?? 1) / (totalBytes ?? 1)}
+            tone={state === 'online' ? 'plain' : 'bad'}
+          />
+          {size(freeBytes)} free {state !== 'online' && <Badge tone="bad">{state}</Badge>}
+        </div>
+      )) ?? '–',
+  },
+]

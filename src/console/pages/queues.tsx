@@ -1,0 +1,296 @@
+/** Work that is not done yet: records that wait for their time, and dead letters by reason, with the way back. */
+import type { VNode } from 'preact'
+import type { Takes } from '../../core/web/endpoints.ts'
+import type { GroupRow, QueueView } from '../../core/web/views.ts'
+import { Head, Loaded, Meter, Named, Section } from '../parts/basics.tsx'
+import { ChangeButton } from '../parts/change.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { link } from '../place.ts'
+import { Glimpse } from '../records/record-detail.tsx'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, duration, time, visible } from '../words.ts'
+
+/** Of a share group, or of one in a partition. */
+export const sharedColumns: readonly Column<{
+  readonly lag: number | null
+  readonly shared: GroupRow['shared']
+}>[] = [
+  { head: 'In flight', is: 'number', cell: ({ shared }) => count(shared?.inFlight) },
+  {
+    head: 'Waiting',
+    is: 'number',
+    cell: ({ lag, shared }) =>
+      count(lag === null ? lag : Math.max(0, lag - (shared?.inFlight ?? 0))),
+  },
+  { head: 'To try again', is: 'number extra', cell: ({ shared }) => count(shared?.retrying) },
+  { head: 'Given up', is: 'number', cell: ({ shared }) => count(shared?.dead) },
+]
+
+/** Nothing marks a topic of dead letters but its records, so the list goes by the names that people give them. */
+const letterName = /(^|[._-])(dead|dlq|dlt)/i
+
+/** With a name, the queue of that topic, which may be gone while its dead letters are not. */
+export function Queues({ name }: { readonly name: string | undefined }): VNode {
+  if (name === undefined) return <AllQueues />
+  return (
+    <>
+      <Head
+        above="Queues"
+        title={name}
+        facts={[
+          <>
+            What waits or is dead in <Named to="topics" name={name} />
+          </>,
+        ]}
+      />
+      <Queue name={name} />
+    </>
+  )
+}
+
+function AllQueues(): VNode {
+  const [later, topics] = [useAnswer('GET /queues'), useAnswer('GET /topics')]
+  const named = (name: string): VNode => (
+    <a class="name" href={link(['queues', name])}>
+      {name}
+    </a>
+  )
+  return (
+    <>
+      <Head title="Queues" facts={['What is in flight, waiting and dead']} />
+      <Section title="Workers">
+        <Workers />
+      </Section>
+      <Section title="Records for later">
+        <Loaded answer={later}>
+          {(rows) => (
+            <Table
+              label="Records for later"
+              rows={rows}
+              empty={
+                <>
+                  Nothing waits for its time. This does:{' '}
+                  <code>echo call | sluice produce reminders --delay 10m</code>
+                </>
+              }
+              columns={[
+                { head: 'Topic', cell: ({ topic }) => named(topic) },
+                { head: 'Waiting', is: 'number', cell: ({ waitingCount }) => count(waitingCount) },
+                { head: 'Dead', is: 'number', cell: ({ deadCount }) => count(deadCount) },
+              ]}
+            />
+          )}
+        </Loaded>
+      </Section>
+      <Section title="Topics of dead letters">
+        <Loaded answer={topics}>
+          {(rows) => (
+            <Table
+              label="Topics of dead letters"
+              rows={rows.filter(({ name }) => letterName.test(name))}
+              empty="No topic has dead, dlq or dlt in its name. The dead letters in any other are in its tab “Queue”."
+              columns={[
+                { head: 'Topic', cell: ({ name }) => named(name) },
+                { head: 'Records', is: 'number', cell: ({ recordCount }) => count(recordCount) },
+              ]}
+            />
+          )}
+        </Loaded>
+      </Section>
+    </>
+  )
+}
+
+/** The share groups. */
+function Workers(): VNode {
+  return (
+    <Loaded answer={useAnswer('GET /groups')}>
+      {(groups) => (
+        <Table
+          label="Share groups"
+          rows={groups.filter(({ shared }) => shared !== null)}
+          empty={
+            <>
+              No share group yet. This is a worker:{' '}
+              <code>sluice consume jobs --share --group resize</code>
+            </>
+          }
+          columns={[
+            { head: 'Group', cell: ({ group }) => <Named to="groups" name={group} /> },
+            {
+              head: 'Topics',
+              is: 'extra',
+              cell: ({ topics }) => (
+                <span class="readers">
+                  {topics.map((name) => (
+                    <Named to="topics" name={name} />
+                  ))}
+                </span>
+              ),
+            },
+            { head: 'Workers', is: 'number extra', cell: ({ memberCount }) => count(memberCount) },
+            ...sharedColumns,
+          ]}
+        />
+      )}
+    </Loaded>
+  )
+}
+
+export function Queue({ name }: { readonly name: string }): VNode {
+  const answer = useAnswer('GET /topics/{topic}/queue', { name }, 0)
+  return (
+    <Loaded answer={answer}>
+      {({ waiting, dead }) => (
+        <>
+          {dead.count > 0 && <Dead name={name} dead={dead} />}
+          {waiting.count > 0 && (
+            <Section title={`${counted(waiting.count, 'record')} for later`}>
+              <Table
+                label="Records for later"
+                rows={waiting.records}
+                empty=""
+                columns={[
+                  {
+                    head: 'Due',
+                    cell: ({ deliverAtMs }) => (
+                      <span title={time(deliverAtMs)}>
+                        in {duration(Math.max(0, deliverAtMs - Date.now()))}
+                      </span>
+                    ),
+                  },
+                  {
+                    head: 'Key',
+                    is: 'extra',
+                    cell: ({ key }) => (
+                      <span class="mono">
+                        <Glimpse field={key} lengthMax={40} />
+                      </span>
+                    ),
+                  },
+                  {
+                    head: 'Value',
+                    is: 'wide',
+                    cell: ({ value }) => (
+                      <span class="mono">
+                        <Glimpse field={value} />
+                      </span>
+                    ),
+                  },
+                  {
+                    head: '',
+                    is: 'buttons',
+                    cell: ({ scheduleId: id }) => (
+                      <Ways name={name} asked={{ id }} labels={['Deliver now', 'Never deliver']} />
+                    ),
+                  },
+                ]}
+              />
+            </Section>
+          )}
+          {dead.count + waiting.count === 0 && (
+            <p class="empty">No record waits for its time here, and there are no dead letters.</p>
+          )}
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView['dead'] }): VNode {
+  return (
+    <>
+      <Section
+        title={`${counted(dead.count, 'dead letter')}, by reason`}
+        aside={
+          <span class="actions">
+            <Ways name={name} asked={{ all: true }} labels={['Put all back', 'Give all up']} />
+          </span>
+        }
+      >
+        <Table label="Reasons" rows={dead.reasons} empty="" columns={reasonColumns(name, dead)} />
+      </Section>
+      <Section
+        title={dead.count > dead.letters.length ? `The first ${dead.letters.length}` : 'Letters'}
+      >
+        <Table
+          label="Letters"
+          rows={dead.letters}
+          empty=""
+          columns={[
+            { head: 'Time', is: 'extra', cell: ({ atMs }) => time(atMs).slice(0, 19) },
+            {
+              head: 'From',
+              is: 'extra',
+              cell: ({ topic, group }) => (
+                <>
+                  <Named to="topics" name={topic} />
+                  <div class="dim small">{visible(group ?? '')}</div>
+                </>
+              ),
+            },
+            {
+              head: 'Value and reason',
+              is: 'wide',
+              cell: ({ value, reason }) => (
+                <>
+                  <span class="mono">
+                    <Glimpse field={value} />
+                  </span>
+                  <div class="dim small">{visible(reason)}</div>
+                </>
+              ),
+            },
+            { head: '', is: 'buttons', cell: ({ id }) => <Ways name={name} asked={{ id }} /> },
+          ]}
+        />
+      </Section>
+    </>
+  )
+}
+
+function reasonColumns(
+  name: string,
+  dead: QueueView['dead'],
+): readonly Column<QueueView['dead']['reasons'][number]>[] {
+  return [
+    { head: 'Reason', is: 'wide', cell: ({ reason }) => visible(reason) },
+    {
+      head: 'Letters',
+      cell: (row) => (
+        <div class="measure">
+          <Meter share={row.count / dead.count} tone="warn" />
+          {count(row.count)}
+        </div>
+      ),
+    },
+    {
+      head: '',
+      is: 'buttons',
+      cell: ({ reason }) => <Ways name={name} asked={{ reason }} />,
+    },
+  ]
+}
+
+function Ways(props: {
+  readonly name: string
+  readonly asked: Takes<'POST /topics/{topic}/queue/retry'>
+  readonly labels?: readonly [string, string]
+}): VNode {
+  const { name, asked, labels: [back, away] = ['Put back', 'Give up'] } = props
+  return (
+    <>
+      <ChangeButton
+        title={back}
+        endpoint="POST /topics/{topic}/queue/retry"
+        question={() => ({ name, asked })}
+      />
+      <ChangeButton
+        isDangerous
+        title={away}
+        endpoint="POST /topics/{topic}/queue/delete"
+        question={() => ({ name, asked })}
+      />
+    </>
+  )
+}

@@ -1,0 +1,161 @@
+/** The metadata quorum: who leads, how far each replica is, who led before, and the metadata as a tree. */
+import { useSignal } from '@preact/signals'
+import type { VNode } from 'preact'
+import type { QuorumView } from '../../core/web/views.ts'
+import { node } from '../api.ts'
+import { Badge, Head, Loaded, Note, Section } from '../parts/basics.tsx'
+import { Table } from '../parts/table.tsx'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, duration, visible } from '../words.ts'
+import { Timeline } from './why.tsx'
+
+/** A replica fetches several times within this time. */
+const lateMs = 3000
+const childCountMax = 200
+
+export function Quorum(): VNode {
+  const answer = useAnswer('GET /quorum')
+  const known = answer.value
+  const { roles = [], brokerHosts = [], nodeId } = node.value ?? {}
+  const facts = known && [
+    `epoch ${count(known.epoch)}`,
+    `${counted(known.highWatermark, 'record')} committed`,
+    known.snapshot === null ? 'no snapshot' : `snapshot up to ${count(known.snapshot.endOffset)}`,
+    <>
+      cluster <span class="mono">{known.clusterId}</span>
+    </>,
+  ]
+  return (
+    <>
+      <Head title="Quorum" facts={facts} />
+      <Loaded answer={answer}>{(quorum) => <Replicas quorum={quorum} />}</Loaded>
+      {roles.includes('broker') ? (
+        <div class="beside">
+          <Section title="Elections">
+            <Timeline of={{ type: 'controller' }} />
+          </Section>
+          <Section title="Metadata">
+            <div class="table tree">
+              <Branch path="/" />
+            </div>
+          </Section>
+        </div>
+      ) : (
+        <Note tone="plain">
+          Node {nodeId} is only a controller. Topics and groups are in the console of any broker, at
+          its <code>http.listener</code>
+          {brokerHosts.length > 0
+            ? `: brokers run on ${brokerHosts.join(', ')}.`
+            : '; none serves now.'}
+        </Note>
+      )}
+    </>
+  )
+}
+
+function Replicas({
+  quorum: { leaderId, voters, observers },
+}: {
+  readonly quorum: QuorumView
+}): VNode {
+  if (voters.length === 0)
+    return leaderId === null || node.value?.roles.includes('broker') === true ? (
+      <Note tone="bad">
+        <b>No leader of the quorum answers.</b> Nothing can be changed and nothing fails over: start
+        controllers until most of them run.
+      </Note>
+    ) : (
+      <Note tone="good">
+        <b>Node {leaderId} leads.</b> Only it knows how far each voter is.
+      </Note>
+    )
+  const upCount = voters.filter(({ lagMs }) => lagMs < lateMs).length
+  const spareCount = upCount - Math.floor(voters.length / 2) - 1
+  const rows = [
+    ...voters.map((one) => ({ ...one, role: one.id === leaderId ? 'leader' : 'voter' })),
+    ...observers.map((one) => ({ ...one, role: 'observer' })),
+  ]
+  return (
+    <>
+      <Note tone={upCount < voters.length ? 'warn' : 'good'}>
+        <b>Node {leaderId} leads.</b> {upCount} of {counted(voters.length, 'voter')} up to date:{' '}
+        {spareCount > 0 ? `${spareCount} may fail.` : 'none more may fail.'}
+      </Note>
+      <Section title="Replicas of the metadata log">
+        <Table
+          label="Replicas"
+          rows={rows}
+          empty=""
+          columns={[
+            { head: 'Node', cell: ({ id }) => `Node ${id}` },
+            {
+              head: 'Role',
+              cell: ({ role, lagMs }) => (
+                <>
+                  <Badge tone={role === 'leader' ? 'good' : 'plain'}>{role}</Badge>
+                  {lagMs >= lateMs && <Badge tone="bad">away for {duration(lagMs)}</Badge>}
+                </>
+              ),
+            },
+            { head: 'Log end', is: 'number', cell: ({ logEndOffset }) => count(logEndOffset) },
+            { head: 'Behind', is: 'number', cell: ({ lag }) => counted(lag, 'record') },
+            {
+              head: 'Last fetch',
+              is: 'number extra',
+              cell: ({ role, lastFetchMs }) =>
+                role === 'leader' ? '–' : `${duration(lastFetchMs)} ago`,
+            },
+            {
+              head: 'Directory',
+              is: 'extra',
+              cell: ({ directoryId }) => <span class="mono dim">{directoryId}</span>,
+            },
+          ]}
+        />
+      </Section>
+    </>
+  )
+}
+
+/** One place of the tree; those below it are asked for when they are opened. */
+function Branch({ path }: { readonly path: string }): VNode {
+  const answer = useAnswer('GET /metadata', { asked: { path } }, 0)
+  const shownCount = useSignal(childCountMax)
+  return (
+    <Loaded answer={answer}>
+      {({ value, children }) => (
+        <>
+          {children.length === 0 && Object.keys(value ?? {}).length === 0 && (
+            <i class="dim">nothing</i>
+          )}
+          <dl>
+            {Object.entries(value ?? {}).map(([key, field]) => (
+              <>
+                <dt>{key}</dt>
+                <dd>{visible(typeof field === 'string' ? field : JSON.stringify(field))}</dd>
+              </>
+            ))}
+          </dl>
+          {children.slice(0, shownCount.value).map((name) => (
+            <Folder key={name} name={name} path={`${path}${name.replace(/\/?$/, '/')}`} />
+          ))}
+          {children.length > shownCount.value && (
+            <button type="button" onClick={() => (shownCount.value += 1000)}>
+              Show more
+            </button>
+          )}
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+function Folder({ name, path }: { readonly name: string; readonly path: string }): VNode {
+  const isOpen = useSignal(false)
+  return (
+    <details onToggle={({ currentTarget }) => (isOpen.value = currentTarget.open)}>
+      <summary>{visible(name)}</summary>
+      <div>{isOpen.value && <Branch path={path} />}</div>
+    </details>
+  )
+}

@@ -1,0 +1,44 @@
+/** The applications that process streams, each with its topology and the tasks of its processes. */
+import type { VNode } from 'preact'
+import { Head, Loaded, Named, Section } from '../parts/basics.tsx'
+import { Topology } from '../parts/topology.tsx'
+import { useAnswer } from '../use-answer.ts'
+import { counted } from '../words.ts'
+import { Members } from './group.tsx'
+import { State } from './groups.tsx'
+
+export function Streams(): VNode {
+  const answer = useAnswer('GET /streams')
+  return (
+    <>
+      <Head title="Streams" facts={answer.value && [counted(answer.value.length, 'application')]} />
+      <Loaded answer={answer}>
+        {(applications) =>
+          applications.length === 0 ? (
+            <p class="empty">
+              No application has run yet. One shows here once a <code>StreamsApp</code> of{' '}
+              <code>sluice/streams</code> starts.
+            </p>
+          ) : (
+            applications.map((group) => (
+              <Section
+                title={group.group}
+                aside={
+                  <span class="actions">
+                    <State {...group} /> {counted(group.lag, 'record')} behind in{' '}
+                    <Named to="groups" name={group.group} />
+                  </span>
+                }
+              >
+                <div class="beside">
+                  {group.topology.length > 0 && <Topology group={group} />}
+                  <Members group={group} />
+                </div>
+              </Section>
+            ))
+          )
+        }
+      </Loaded>
+    </>
+  )
+}

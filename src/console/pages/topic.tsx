@@ -1,0 +1,306 @@
+/** One topic: its records, its partitions, its settings and its past. */
+import type { VNode } from 'preact'
+import type { Gives } from '../../core/web/endpoints.ts'
+import type { TopicView } from '../../core/web/views.ts'
+import { node } from '../api.ts'
+import { Badge, Finder, Head, isFound, Loaded, Section } from '../parts/basics.tsx'
+import { ChangeButton, numberField, pairsIn } from '../parts/change.tsx'
+import { History } from '../parts/charts.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { link } from '../place.ts'
+import { RecordsTab } from '../records/records.tsx'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, duration, rate, size } from '../words.ts'
+import { Queue } from './queues.tsx'
+import { Readers } from './topics.tsx'
+import { Timeline } from './why.tsx'
+
+const tabs = {
+  records: 'Records',
+  partitions: 'Partitions',
+  queue: 'Queue',
+  settings: 'Settings',
+  why: 'Timeline',
+}
+
+export function Topic({
+  name,
+  tab: wanted,
+}: {
+  readonly name: string
+  readonly tab: string | undefined
+}): VNode {
+  const answer = useAnswer('GET /topics/{topic}', { name })
+  const topic = answer.value
+  const shown = Object.entries(tabs).filter(
+    ([key]) => !['records', 'queue'].includes(key) || node.value?.showsRecords === true,
+  )
+  const [tab] = shown.find(([key]) => key === wanted) ?? shown[0] ?? []
+  const facts = topic && [
+    counted(topic.partitions.length, 'partition'),
+    `${topic.replicationFactor} ${topic.replicationFactor === 1 ? 'copy' : 'copies'}`,
+    ...(topic.recordCount === null ? [] : [counted(topic.recordCount, 'record')]),
+    ...(topic.bytes === null ? [] : [size(topic.bytes)]),
+    ...(topic.rate === null ? [] : [`${rate(topic.rate)} written`]),
+    <>
+      read by <Readers readers={topic.readers} countMax={4} />
+    </>,
+  ]
+  return (
+    <>
+      <Head above="Topics" title={name} facts={facts}>
+        {topic?.isInternal === false && <Buttons name={name} />}
+      </Head>
+      <Loaded answer={answer}>
+        {(known) => (
+          <>
+            <nav class="tabs" aria-label="Of this topic">
+              {shown.map(([key, label]) => (
+                <a
+                  href={link(['topics', name, key])}
+                  aria-current={key === tab ? 'page' : undefined}
+                >
+                  {label}
+                </a>
+              ))}
+            </nav>
+            {tab === 'records' && <RecordsTab topic={known} />}
+            {tab === 'partitions' && <Partitions topic={known} />}
+            {tab === 'queue' && <Queue name={name} />}
+            {tab === 'settings' && <Settings name={name} />}
+            {tab === 'why' && <Timeline of={{ type: 'topic', name }} />}
+          </>
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+function Buttons({ name }: { readonly name: string }): VNode {
+  return (
+    <>
+      <ChangeButton
+        isMain
+        title="Produce"
+        endpoint="POST /topics/{topic}/records"
+        fields={{
+          key: { label: 'Key', hint: 'none' },
+          value: { label: 'Value', is: 'lines', hint: '{"item": "tea"}' },
+          empty: { label: 'An empty value is', options: ['empty', 'null (a tombstone)'] },
+          headers: { label: 'Headers', is: 'lines', hint: 'trace=x1' },
+          partition: { label: 'Partition', is: 'number', hint: 'by the key' },
+        }}
+        question={({ key, value, empty, headers, partition }) => {
+          const pairs = pairsIn(headers)
+          const all = pairs.map(
+            ([header]) =>
+              [header, pairs.flatMap(([other, text]) => (other === header ? text : []))] as const,
+          )
+          const record = {
+            ...(key !== '' && { key }),
+            value: value === '' && empty !== 'empty' ? null : value,
+            ...(all.length > 0 && { headers: Object.fromEntries(all) }),
+            ...numberField('partition', partition),
+          }
+          return { name, asked: { records: [record] } }
+        }}
+      />
+      <ChangeButton
+        isDangerous
+        title="Delete topic"
+        endpoint="DELETE /topics/{topic}"
+        typed={name}
+        question={() => ({ name })}
+        next={() => link(['topics'])}
+      />
+    </>
+  )
+}
+
+type Partition = TopicView['partitions'][number]
+
+function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView }): VNode {
+  const isElsewhere = ({ leader, replicas: [first], isr }: Partition): boolean =>
+    first !== undefined && first !== leader && isr.includes(first)
+  const aside = (
+    <span class="actions">
+      {partitions.some(isElsewhere) && (
+        <ChangeButton
+          title="Elect preferred leaders"
+          endpoint="POST /topics/{topic}/elect"
+          question={() => ({ name })}
+        />
+      )}
+      <ChangeButton
+        title="Add partitions"
+        endpoint="POST /topics/{topic}/partitions"
+        fields={{
+          total: {
+            label: 'Partitions in all',
+            is: 'number',
+            value: String(partitions.length + 1),
+            isNeeded: true,
+          },
+        }}
+        question={({ total }) => ({
+          name,
+          asked: { partitions: 0, ...numberField('partitions', total) },
+        })}
+      />
+    </span>
+  )
+  return (
+    <>
+      <Section title="Partitions" aside={aside}>
+        <Table label="Partitions" rows={partitions} columns={partitionColumns(name)} empty="" />
+      </Section>
+      <History of={{ topic: name }} />
+    </>
+  )
+}
+
+function partitionColumns(name: string): readonly Column<Partition>[] {
+  return [
+    {
+      head: 'Partition',
+      by: ({ partition }) => String(partition),
+      cell: ({ partition }) => (
+        <a class="name" href={link(['topics', name], { partition })}>
+          {partition}
+        </a>
+      ),
+    },
+    {
+      head: 'Leader',
+      by: ({ leader }) => String(leader),
+      cell: ({ leader }) => (leader === null ? <Badge tone="bad">none</Badge> : `Broker ${leader}`),
+    },
+    {
+      head: 'Replicas',
+      cell: (partition) =>
+        partition.replicas.map((id) => <Replica id={id} partition={partition} />),
+    },
+    { head: 'Epoch', is: 'number extra', cell: ({ leaderEpoch }) => leaderEpoch },
+    { head: 'Start', is: 'number extra', cell: ({ startOffset }) => count(startOffset) },
+    {
+      head: 'End',
+      is: 'number',
+      by: ({ highWatermark }) => highWatermark ?? -1,
+      cell: ({ highWatermark }) => count(highWatermark),
+    },
+    {
+      head: 'Size',
+      is: 'number extra',
+      by: ({ bytes }) => bytes ?? -1,
+      cell: ({ bytes }) => size(bytes),
+    },
+  ]
+}
+
+function Replica({ id, partition }: { readonly id: number; readonly partition: Partition }): VNode {
+  if (partition.addingReplicas.includes(id)) return <Badge tone="warn">{id} moving in</Badge>
+  if (partition.removingReplicas.includes(id)) return <Badge tone="warn">{id} moving out</Badge>
+  return partition.isr.includes(id) ? (
+    <Badge tone="plain">{id}</Badge>
+  ) : (
+    <Badge tone="bad">{id} out of sync</Badge>
+  )
+}
+
+const sources: Readonly<Record<string, string>> = {
+  topic: 'this topic',
+  static: 'the node’s settings',
+  cluster: 'the cluster',
+  broker: 'the broker',
+}
+
+function Settings({ name }: { readonly name: string }): VNode {
+  const answer = useAnswer('GET /topics/{topic}/config', { name })
+  return (
+    <>
+      <div class="toolbar">
+        <Finder label="Find a setting" />
+      </div>
+      <Loaded answer={answer}>
+        {(rows) => (
+          <Table
+            label="Settings"
+            empty="No setting has that in its name."
+            rows={rows
+              .filter(({ key }) => isFound(key))
+              .toSorted(
+                (one, other) =>
+                  Number(one.source === 'default') - Number(other.source === 'default'),
+              )}
+            columns={settingColumns(name)}
+          />
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+function settingColumns(
+  name: string,
+): readonly Column<Gives<'GET /topics/{topic}/config'>[number]>[] {
+  const endpoint = 'PATCH /topics/{topic}/config'
+  return [
+    {
+      head: 'Setting',
+      is: 'wide',
+      cell: ({ key, doc }) => (
+        <>
+          <span class="mono">{key}</span>
+          <div class="dim small">{doc}</div>
+        </>
+      ),
+    },
+    {
+      head: 'Value',
+      cell: ({ key, value }) => (
+        <>
+          <span class="mono">{value}</span> <span class="dim">{inUnits(key, Number(value))}</span>
+        </>
+      ),
+    },
+    {
+      head: 'From',
+      cell: ({ source }) =>
+        source === 'default' ? (
+          <span class="dim">default</span>
+        ) : (
+          <Badge tone="good">{sources[source] ?? source}</Badge>
+        ),
+    },
+    {
+      head: '',
+      is: 'buttons',
+      cell: ({ key, value, source, isReadOnly }) =>
+        !isReadOnly && (
+          <>
+            {source === 'topic' && (
+              <ChangeButton
+                label="Unset"
+                title={`Unset ${key}`}
+                endpoint={endpoint}
+                question={() => ({ name, asked: { [key]: null } })}
+              />
+            )}
+            <ChangeButton
+              label="Change"
+              title={`Set ${key}`}
+              endpoint={endpoint}
+              fields={{ next: { label: key, value } }}
+              question={({ next }) => ({ name, asked: { [key]: next } })}
+            />
+          </>
+        ),
+    },
+  ]
+}
+
+/** 604800000 of `retention.ms` is 7 d. */
+function inUnits(key: string, value: number): string {
+  if (!(value >= 1000 && value < Number.MAX_SAFE_INTEGER)) return ''
+  return key.endsWith('.ms') ? duration(value) : key.endsWith('.bytes') ? size(value) : ''
+}

@@ -1,0 +1,138 @@
+/** All topics: their size, their rate, who reads them and how far behind. */
+import type { VNode } from 'preact'
+import type { TopicRow } from '../../core/web/views.ts'
+import { Badge, Finder, Head, isFound, Loaded, Named, Toggle } from '../parts/basics.tsx'
+import { ChangeButton, numberField, pairsIn } from '../parts/change.tsx'
+import { Sparkline } from '../parts/charts.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { link, place } from '../place.ts'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, rate, short, size, sum } from '../words.ts'
+
+export function Topics(): VNode {
+  const internal = place.value.query['internal'] === 'on'
+  const answer = useAnswer('GET /topics', { asked: { internal } })
+  const all = answer.value
+  const facts = all && [
+    counted(all.length, 'topic'),
+    counted(sum(all.map(({ partitions }) => partitions)), 'partition'),
+  ]
+  return (
+    <>
+      <Head title="Topics" facts={facts}>
+        <ChangeButton
+          isMain
+          title="Create topic"
+          endpoint="POST /topics"
+          fields={{
+            name: { label: 'Name', isNeeded: true },
+            partitions: { label: 'Partitions', is: 'number', hint: 'the cluster’s default' },
+            copies: { label: 'Replication factor', is: 'number', hint: 'the cluster’s default' },
+            config: { label: 'Settings', is: 'lines', hint: 'retention.ms=86400000' },
+          }}
+          question={({ name, partitions, copies, config }) => ({
+            asked: {
+              name,
+              ...numberField('partitions', partitions),
+              ...numberField('replicationFactor', copies),
+              config: Object.fromEntries(pairsIn(config)),
+            },
+          })}
+          next={({ name }) => link(['topics', name])}
+        />
+      </Head>
+      <div class="toolbar">
+        <Finder label="Find a topic" />
+        <Toggle name="internal" label="Internal topics" />
+      </div>
+      <Loaded answer={answer}>
+        {(rows) => (
+          <Table
+            label="Topics"
+            columns={columns}
+            rows={rows.filter(({ name }) => isFound(name))}
+            empty={
+              rows.length > 0 ? (
+                'No topic has that in its name.'
+              ) : (
+                <>
+                  No topics yet. Create one here, or: <code>sluice topic create orders</code>
+                </>
+              )
+            }
+          />
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+const columns: readonly Column<TopicRow>[] = [
+  {
+    head: 'Topic',
+    by: ({ name }) => name,
+    cell: ({ name, leaderlessCount, outOfSyncCount }) => (
+      <>
+        <Named to="topics" name={name} />{' '}
+        {leaderlessCount > 0 ? (
+          <Badge tone="bad">{leaderlessCount} without leader</Badge>
+        ) : (
+          outOfSyncCount > 0 && <Badge tone="warn">{outOfSyncCount} out of sync</Badge>
+        )}
+      </>
+    ),
+  },
+  {
+    head: 'Partitions',
+    is: 'number extra',
+    by: ({ partitions }) => partitions,
+    cell: ({ partitions }) => count(partitions),
+  },
+  { head: 'Copies', is: 'number extra', cell: ({ replicationFactor }) => replicationFactor },
+  {
+    head: 'Records',
+    is: 'number extra',
+    by: ({ recordCount }) => recordCount ?? -1,
+    cell: ({ recordCount }) => count(recordCount),
+  },
+  { head: 'Size', is: 'number', by: ({ bytes }) => bytes ?? -1, cell: ({ bytes }) => size(bytes) },
+  {
+    head: 'Written',
+    is: 'number',
+    by: (row) => row.rate ?? -1,
+    cell: (row) => (
+      <>
+        <Sparkline sort="rate" points={row.trend} />
+        <span class="figure">{rate(row.rate)}</span>
+      </>
+    ),
+  },
+  {
+    head: 'Read by',
+    is: 'extra',
+    by: ({ readers }) => sum(readers.map(({ lag }) => lag)),
+    cell: ({ readers }) => <Readers readers={readers} countMax={2} />,
+  },
+]
+
+/** The groups of a topic, those furthest behind first. */
+export function Readers({
+  readers,
+  countMax,
+}: Pick<TopicRow, 'readers'> & { readonly countMax: number }): VNode {
+  const shown = readers.toSorted((one, other) => other.lag - one.lag).slice(0, countMax)
+  return (
+    <span class="readers">
+      {shown.map(({ group, lag }) => (
+        <span>
+          <Named to="groups" name={group} />{' '}
+          <span class="dim">{lag === 0 ? 'up to date' : `${short(lag)} behind`}</span>
+        </span>
+      ))}
+      {readers.length > countMax && (
+        <span class="dim">and {count(readers.length - countMax)} more</span>
+      )}
+      {readers.length === 0 && <span class="dim">no group</span>}
+    </span>
+  )
+}

@@ -1,0 +1,107 @@
+/** Transactional ids: which have a transaction open, which of those hang, and the way to abort one. */
+import type { VNode } from 'preact'
+import type { TransactionView } from '../../core/web/views.ts'
+import { Badge, Finder, Head, isFound, Loaded, Note } from '../parts/basics.tsx'
+import { ChangeButton } from '../parts/change.tsx'
+import { type Column, Table } from '../parts/table.tsx'
+import { link } from '../place.ts'
+import { useAnswer } from '../use-answer.ts'
+import { count, counted, duration, visible } from '../words.ts'
+
+export function Transactions(): VNode {
+  const answer = useAnswer('GET /transactions')
+  const all = answer.value
+  const hangingCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
+  const facts = all && [
+    `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
+    counted(all.length, 'transactional id'),
+  ]
+  return (
+    <>
+      <Head title="Transactions" facts={facts} />
+      {hangingCount > 0 && (
+        <Note tone="warn">
+          <b>{counted(hangingCount, 'transaction')} open for over a minute.</b> Readers of committed
+          records wait behind each, until it ends or times out.
+        </Note>
+      )}
+      <div class="toolbar">
+        <Finder label="Find a transactional id" />
+      </div>
+      <Loaded answer={answer}>
+        {(rows) => (
+          <Table
+            label="Transactions"
+            columns={columns}
+            rows={rows.filter(({ transactionalId }) => isFound(transactionalId))}
+            empty={
+              rows.length > 0 ? (
+                'No id has that in it.'
+              ) : (
+                <>
+                  No producer has used a transaction. This does:{' '}
+                  <code>sluice produce orders --transactional-id import</code>
+                </>
+              )
+            }
+          />
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+const columns: readonly Column<TransactionView>[] = [
+  {
+    head: 'Transactional id',
+    cell: ({ transactionalId: name }) => (
+      <a class="name" href={link(['why'], { type: 'transaction', name })}>
+        {visible(name)}
+      </a>
+    ),
+  },
+  {
+    head: 'State',
+    cell: ({ state, isHanging }) => (
+      <Badge tone={isHanging ? 'bad' : state === 'ongoing' ? 'warn' : 'plain'}>
+        {isHanging ? 'hanging' : state === 'ongoing' ? 'open' : state}
+      </Badge>
+    ),
+  },
+  {
+    head: 'Open for',
+    is: 'number',
+    cell: ({ startedAtMs }) =>
+      startedAtMs === null ? '–' : duration(Math.max(0, Date.now() - startedAtMs)),
+  },
+  {
+    head: 'Time-out',
+    is: 'number extra',
+    cell: ({ timeoutMs }) => (timeoutMs === null ? '–' : duration(timeoutMs)),
+  },
+  {
+    head: 'Producer',
+    is: 'extra',
+    cell: ({ producerId, producerEpoch }) => `${producerId}, epoch ${producerEpoch}`,
+  },
+  {
+    head: 'Partitions',
+    is: 'extra',
+    cell: ({ partitions }) =>
+      `${partitions.slice(0, 4).join(', ')}${partitions.length > 4 ? ` and ${partitions.length - 4} more` : ''}`,
+  },
+  {
+    head: '',
+    is: 'buttons',
+    cell: ({ state, transactionalId: name }) =>
+      state === 'ongoing' && (
+        <ChangeButton
+          isDangerous
+          label="Abort"
+          title={`Abort ${name}`}
+          endpoint="POST /transactions/{id}/abort"
+          question={() => ({ name })}
+        />
+      ),
+  },
+]

@@ -1,0 +1,152 @@
+/** What happened lately, and why, as a timeline: of the cluster, or of one thing in it. */
+import { useSignal } from '@preact/signals'
+import type { VNode } from 'preact'
+import type { Takes } from '../../core/web/endpoints.ts'
+import type { EventView } from '../../core/web/views.ts'
+import { Finder, Head, isFound, Loaded, Note, Sentence } from '../parts/basics.tsx'
+import { link, place } from '../place.ts'
+import { useAnswer } from '../use-answer.ts'
+import { clock, time, visible } from '../words.ts'
+
+type Subject = Takes<'GET /why'>
+
+/** Words by which an event is marked as trouble. */
+const trouble =
+  /\b(fenced|dead|died|crash|silent|out of sync|no leader|nobody leads|removed|aborted|lost|unclean)/i
+
+export function Why(): VNode {
+  const { type, name = '' } = place.value.query
+  const subject = (type === undefined ? {} : { type, name }) as Subject
+  const facts =
+    type === undefined
+      ? ['What happened in the cluster, the newest first']
+      : [
+          `What happened to the ${type} ${visible(name)}`,
+          <a href={link(['why'])}>The whole cluster</a>,
+        ]
+  return (
+    <>
+      <Head title="Why" facts={facts} />
+      <div class="toolbar">
+        <Finder label="Find an event" />
+      </div>
+      <Timeline of={subject} />
+    </>
+  )
+}
+
+export function Timeline({ of }: { readonly of: Subject }): VNode {
+  const answer = useAnswer('GET /why', { asked: of }, 10_000)
+  const shownCount = useSignal(30)
+  return (
+    <Loaded answer={answer}>
+      {({ events, leftOut }) => {
+        const found = events.filter(({ what, why, type, name }) =>
+          isFound(what, why ?? '', `${type} ${name}`),
+        )
+        const runs = runsOf(found.toReversed())
+        return (
+          <>
+            {found.length === 0 && (
+              <p class="empty">
+                {events.length > 0
+                  ? 'No event has that in it.'
+                  : 'Nothing has happened that the cluster still knows of.'}
+              </p>
+            )}
+            <ol class="timeline">
+              {runs.slice(0, shownCount.value).map((run, index) => (
+                <Run
+                  key={`${run[0].at} ${run[0].what}`}
+                  run={run}
+                  later={runs[index - 1]?.[0]}
+                  hasSubject={of.type === undefined}
+                />
+              ))}
+            </ol>
+            {runs.length > shownCount.value && (
+              <p>
+                <button type="button" onClick={() => (shownCount.value += 200)}>
+                  Show older events
+                </button>
+              </p>
+            )}
+            {leftOut.map((text) => (
+              <Note tone="plain">
+                <Sentence text={text} />
+              </Note>
+            ))}
+          </>
+        )
+      }}
+    </Loaded>
+  )
+}
+
+type Events = [EventView, ...EventView[]]
+
+/** A broker that dies is an event of every topic: those of one moment and one reason are one entry, the broker's own first. */
+function runsOf(events: readonly EventView[]): readonly Events[] {
+  const runs = new Map<string, Events>()
+  const ofBrokers = new Set(events.flatMap(({ type, at }) => (type === 'broker' ? at : [])))
+  for (const [index, event] of events.entries()) {
+    const { type, at, why } = event
+    const isEffect = type === 'topic' && why !== null
+    const key =
+      ofBrokers.has(at) && (isEffect || type === 'broker')
+        ? at
+        : isEffect
+          ? `${at} ${why}`
+          : String(index)
+    const run = runs.get(key)
+    if (run === undefined) runs.set(key, [event])
+    else if (type === 'broker' && run[0].type !== 'broker') run.unshift(event)
+    else run.push(event)
+  }
+  return [...runs.values()].flatMap((run): readonly Events[] =>
+    run.length > 3 ? [run] : run.map((event) => [event]),
+  )
+}
+
+function Run(props: {
+  readonly run: Events
+  readonly later: EventView | undefined
+  readonly hasSubject: boolean
+}): VNode {
+  const [first, ...others] = props.run
+  const { at } = first
+  const dayOf = (text: string): string => time(Date.parse(text)).slice(0, 10)
+  const isNewDay = props.later === undefined || dayOf(props.later.at) !== dayOf(at)
+  const told = ({ what, why, type, name }: EventView): VNode => (
+    <div>
+      {props.hasSubject && (
+        <a class="badge plain" href={link(['why'], { type, name })}>
+          {type} {visible(name)}
+        </a>
+      )}
+      {visible(what)}
+      {why !== null && (
+        <div class="dim">
+          because <Sentence text={why} />
+        </div>
+      )}
+    </div>
+  )
+  return (
+    <li class={trouble.test(first.what) ? 'trouble' : undefined}>
+      <time dateTime={at} title={at}>
+        {clock(Date.parse(at))}
+        {isNewDay && <span class="dim small">{dayOf(at)}</span>}
+      </time>
+      <div>
+        {told(first)}
+        {others.length > 0 && (
+          <details>
+            <summary>{others.length} more events of that moment</summary>
+            {others.map(told)}
+          </details>
+        )}
+      </div>
+    </li>
+  )
+}

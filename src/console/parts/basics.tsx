@@ -1,0 +1,235 @@
+/** The small things that pages are made of. Whatever comes from the cluster is given to Preact as text, never as markup. */
+import { useSignal } from '@preact/signals'
+import type { ComponentChildren, VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
+import { adjust, link, place } from '../place.ts'
+import type { Answer } from '../use-answer.ts'
+import { clock, visible } from '../words.ts'
+
+export type Tone = 'good' | 'warn' | 'bad' | 'plain'
+
+interface Parent {
+  readonly children?: ComponentChildren
+}
+
+/** The head of a page: its title, a line of facts, and its buttons as children. */
+export function Head(
+  props: Parent & {
+    readonly title: string
+    readonly above?: string
+    readonly facts?: readonly ComponentChildren[] | undefined
+  },
+): VNode {
+  const { title, above, facts = [], children } = props
+  useEffect(() => {
+    document.title = `${title} · Sluice`
+  }, [title])
+  return (
+    <header class="head">
+      <div>
+        {above !== undefined && (
+          <a class="above" href={link([above.toLowerCase()])}>
+            {above}
+          </a>
+        )}
+        <h1>{visible(title)}</h1>
+        <ul class="facts">
+          {facts.map((fact) => (
+            <li>{fact}</li>
+          ))}
+        </ul>
+      </div>
+      <div class="actions">{children}</div>
+    </header>
+  )
+}
+
+export function Section({
+  title,
+  aside,
+  children,
+}: Parent & { readonly title: string; readonly aside?: ComponentChildren }): VNode {
+  return (
+    <section aria-label={title}>
+      <div class="section-head">
+        <h2>{title}</h2>
+        {aside}
+      </div>
+      {children}
+    </section>
+  )
+}
+
+/** Shows an answer once it is there, and says so when it is old or has not come. */
+export function Loaded<T>({
+  answer,
+  children,
+}: {
+  readonly answer: Answer<T>
+  readonly children: (value: T) => ComponentChildren
+}): VNode {
+  const { value, error, atMs } = answer
+  return (
+    <>
+      {error !== undefined && (
+        <Note tone={error.status === 403 || error.status === 409 ? 'plain' : 'bad'}>
+          <Sentence text={error.message} />
+          {atMs !== undefined && ` Shown as it was at ${clock(atMs)}.`}
+        </Note>
+      )}
+      {value !== undefined
+        ? children(value)
+        : error === undefined && <p class="empty loading">Loading…</p>}
+    </>
+  )
+}
+
+export function Note({ tone, children }: Parent & { readonly tone: Tone }): VNode {
+  return (
+    <div class={`note ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
+      <span class="sign" aria-hidden="true">
+        {{ good: '✓', warn: '!', bad: '!', plain: 'i' }[tone]}
+      </span>
+      <div>{children}</div>
+    </div>
+  )
+}
+
+/** A message of the cluster. A command in one reaches to its end. */
+export function Sentence({ text }: { readonly text: string }): VNode {
+  const [, words = text, command] = /^([^]*?: )(sluice [a-z].*)$/.exec(text) ?? []
+  const [, type, name] = /^sluice why (broker|topic) (\S+)$/.exec(command ?? '') ?? []
+  const code = <code>{visible(command ?? '')}</code>
+  return (
+    <>
+      {visible(words)}
+      {command !== undefined &&
+        (type === undefined ? code : <a href={link(['why'], { type, name })}>{code}</a>)}
+    </>
+  )
+}
+
+export function Badge({ tone, children }: Parent & { readonly tone: Tone }): VNode {
+  return <span class={`badge ${tone}`}>{children}</span>
+}
+
+/** A link to a topic or a group. */
+export function Named({
+  to,
+  name,
+}: {
+  readonly to: 'topics' | 'groups'
+  readonly name: string
+}): VNode {
+  return (
+    <a class="name" href={link([to, name])}>
+      {visible(name)}
+    </a>
+  )
+}
+
+/** A bar for a share from 0 to 1. The number that it pictures stands beside it. */
+export function Meter({ share, tone }: { readonly share: number; readonly tone: Tone }): VNode {
+  return (
+    <span class={`meter ${tone}`} aria-hidden="true">
+      <span style={{ width: `${share > 0 ? Math.max(2, Math.min(1, share) * 100) : 0}%` }} />
+    </span>
+  )
+}
+
+/** Buttons of which one is pressed. */
+export function Choice<T extends string>(props: {
+  readonly label: string
+  readonly options: Readonly<Partial<Record<T, string>>>
+  readonly value: T
+  readonly choose: (value: T) => void
+}): VNode {
+  return (
+    <span class="choice" role="group" aria-label={props.label}>
+      {(Object.keys(props.options) as T[]).map((value) => (
+        <button
+          type="button"
+          aria-pressed={value === props.value}
+          onClick={() => {
+            props.choose(value)
+          }}
+        >
+          {props.options[value]}
+        </button>
+      ))}
+    </span>
+  )
+}
+
+/** A button that is on or off; its state is a parameter of the place. */
+export function Toggle({ name, label }: { readonly name: string; readonly label: string }): VNode {
+  const isOn = place.value.query[name] === 'on'
+  return (
+    <button
+      type="button"
+      class={name}
+      aria-pressed={isOn}
+      onClick={() => {
+        adjust({ [name]: isOn ? '' : 'on' })
+      }}
+    >
+      {label}
+    </button>
+  )
+}
+
+/** A field that narrows a list; its text is the parameter `find` of the place. */
+export function Finder({ label }: { readonly label: string }): VNode {
+  return (
+    <input
+      type="search"
+      class="finder"
+      aria-label={label}
+      placeholder={`${label}  ( / )`}
+      value={place.value.query['find'] ?? ''}
+      onInput={({ currentTarget }) => {
+        adjust({ find: currentTarget.value })
+      }}
+    />
+  )
+}
+
+/** Whether one of the names has what the finder holds. */
+export function isFound(...names: readonly string[]): boolean {
+  const wanted = (place.value.query['find'] ?? '').trim().toLowerCase()
+  return names.some((name) => name.toLowerCase().includes(wanted))
+}
+
+export function Copy({
+  text,
+  label = 'Copy',
+}: {
+  readonly text: string
+  readonly label?: string
+}): VNode {
+  const said = useSignal(label)
+  const copy = ({ currentTarget }: { readonly currentTarget: HTMLElement }): void => {
+    toClipboard(text, currentTarget).then(
+      () => (said.value = 'Copied'),
+      () => (said.value = 'Not allowed'),
+    )
+    setTimeout(() => (said.value = label), 1500)
+  }
+  return (
+    <button type="button" onClick={copy} aria-live="polite">
+      {said.value}
+    </button>
+  )
+}
+
+/** Browsers give their clipboard only to pages over https or from the own machine; others select and copy. */
+async function toClipboard(text: string, button: HTMLElement): Promise<void> {
+  if (isSecureContext) return navigator.clipboard.writeText(text)
+  const field = Object.assign(document.createElement('textarea'), { value: text })
+  button.after(field)
+  field.select()
+  // eslint-disable-next-line @typescript-eslint/no-deprecated -- the only way without https
+  document.execCommand('copy')
+  field.remove()
+  button.focus()
+}

@@ -1,0 +1,280 @@
+/**
+ * The one way in which the console changes anything: a dialog that asks the node what the change would do, shows that with the command that
+ * does the same, and only then offers to do it.
+ */
+import { signal, useSignal } from '@preact/signals'
+import type { VNode } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
+import type { ChangeName } from '../../core/web/endpoints.ts'
+import type { ChangeView } from '../../core/web/views.ts'
+import { apiErrorOf, ask, node, type Question } from '../api.ts'
+import { changeCount } from '../use-answer.ts'
+import { count, visible } from '../words.ts'
+import { Copy, Note, Sentence } from './basics.tsx'
+import { Table } from './table.tsx'
+
+export interface Field {
+  readonly label: string
+  readonly value?: string
+  readonly hint?: string
+  readonly is?: 'number' | 'lines' | 'password'
+  readonly options?: readonly string[]
+  readonly isNeeded?: true
+}
+
+type Values<N extends string = string> = Readonly<Record<N, string>>
+
+export interface Change<E extends ChangeName = ChangeName, N extends string = string> {
+  /** Also the text of the button that makes it. */
+  readonly title: string
+  readonly endpoint: E
+  readonly fields?: Readonly<Record<N, Field>>
+  /** May throw an `Error` that says what is wrong with the values. */
+  readonly question: (values: Values<N>) => Question<E>
+  readonly isDangerous?: true
+  /** Has to be typed before the change is made. */
+  readonly typed?: string
+  /** The link to go to afterwards. */
+  readonly next?: (values: Values<N>) => string
+}
+
+interface Preview {
+  /** The values that it is about. */
+  readonly values: Values
+  readonly change?: ChangeView
+  readonly error?: string
+}
+
+const open = signal<Change | undefined>(undefined)
+const done = signal('')
+
+/** A button that opens the dialog; nothing where the node allows no changes. */
+export function ChangeButton<E extends ChangeName, N extends string = never>(
+  props: Change<E, N> & { readonly label?: string; readonly isMain?: true },
+): VNode | null {
+  if (node.value?.allowsChanges !== true) return null
+  const { label, title, isMain, isDangerous } = props
+  const look = isMain ? 'main' : isDangerous ? 'danger' : undefined
+  return (
+    <button
+      type="button"
+      class={look}
+      aria-label={label === undefined ? undefined : `${label}: ${title}`}
+      onClick={() => (open.value = props)}
+    >
+      {label ?? title}
+    </button>
+  )
+}
+
+/** The dialog while one is open, and the line that tells of the last change. */
+export function Changes(): VNode {
+  useEffect(() => {
+    const timer = setTimeout(() => (done.value = ''), 6000)
+    return () => {
+      clearTimeout(timer)
+    }
+  }, [done.value])
+  return (
+    <>
+      {open.value !== undefined && <Dialog change={open.value} />}
+      <div class="toast" role="status">
+        {done.value}
+      </div>
+    </>
+  )
+}
+
+function Dialog({ change }: { readonly change: Change }): VNode {
+  const { title, fields = {}, typed = '' } = change
+  const dialog = useRef<HTMLDialogElement>(null)
+  const values = useSignal(firstValues(fields))
+  const confirmation = useSignal('')
+  const isBusy = useSignal(false)
+  const preview = usePreview(change, values.value)
+  useEffect(() => dialog.current?.showModal(), [])
+  const isReady =
+    preview.value?.values === values.value &&
+    preview.value.change !== undefined &&
+    confirmation.value === typed &&
+    !isBusy.value
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    if (!isReady) return
+    isBusy.value = true
+    ask(change.endpoint, change.question(values.value)).then(
+      ({ records: [first] = [] }) => {
+        done.value = `${visible(title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
+        dialog.current?.close()
+        if (change.next !== undefined) location.hash = change.next(values.value)
+        changeCount.value += 1
+      },
+      (cause: unknown) => {
+        isBusy.value = false
+        preview.value = { ...preview.value, values: values.value, error: apiErrorOf(cause).message }
+      },
+    )
+  }
+  return (
+    <dialog ref={dialog} aria-labelledby="change-title" onClose={() => (open.value = undefined)}>
+      <form onSubmit={submit}>
+        <h2 id="change-title">{visible(title)}</h2>
+        {Object.entries(fields).map(([name, field]) => (
+          <Input
+            field={field}
+            value={values.value[name] ?? ''}
+            set={(text) => (values.value = { ...values.value, [name]: text })}
+          />
+        ))}
+        <div aria-live="polite">
+          {preview.value !== undefined && <Shown preview={preview.value} />}
+        </div>
+        {typed !== '' && (
+          <Input
+            field={{ label: `Type ${typed} to confirm` }}
+            value={confirmation.value}
+            set={(text) => (confirmation.value = text)}
+          />
+        )}
+        <div class="actions">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            Cancel
+          </button>
+          <button
+            type="submit"
+            class={change.isDangerous ? 'main danger' : 'main'}
+            disabled={!isReady}
+          >
+            {visible(title)}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  )
+}
+
+function firstValues(fields: Readonly<Record<string, Field>>): Values {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, { value, options }]) => [name, value ?? options?.[0] ?? '']),
+  )
+}
+
+/** Asks what the change would do, a moment after the last key. */
+function usePreview(
+  { endpoint, question, fields = {} }: Change,
+  values: Values,
+): { value: Preview | undefined } {
+  const preview = useSignal<Preview | undefined>(undefined)
+  useEffect(() => {
+    const abort = new AbortController()
+    const look = async (): Promise<Preview | undefined> => {
+      if (
+        Object.entries(fields).some(
+          ([name, { isNeeded }]) => isNeeded === true && values[name] === '',
+        )
+      )
+        return undefined
+      const asked = { ...question(values), dryRun: true, signal: abort.signal }
+      return ask(endpoint, asked).then(
+        (change) => ({ values, change }),
+        (cause: unknown) => ({ values, error: apiErrorOf(cause).message }),
+      )
+    }
+    const show = (next: Preview | undefined): void => {
+      if (!abort.signal.aborted) preview.value = next
+    }
+    const timer = setTimeout(() => {
+      look().then(show, (cause: unknown) => {
+        show({ values, error: cause instanceof Error ? cause.message : String(cause) })
+      })
+    }, 200)
+    return () => {
+      abort.abort()
+      clearTimeout(timer)
+    }
+  }, [values])
+  return preview
+}
+
+function Shown({ preview: { change, error } }: { readonly preview: Preview }): VNode {
+  return (
+    <>
+      {change !== undefined && (
+        <div class="preview">
+          <p>{visible(change.summary)}</p>
+          {change.offsets !== undefined && (
+            <Table
+              label="Offsets"
+              rows={change.offsets}
+              empty=""
+              columns={[
+                { head: 'Partition', cell: ({ topic, partition }) => `${topic}-${partition}` },
+                { head: 'From', is: 'number', cell: ({ from }) => count(from) },
+                { head: 'To', is: 'number', cell: ({ to }) => count(to) },
+              ]}
+            />
+          )}
+          <div class="command">
+            <code>{visible(change.command)}</code>
+            <Copy text={change.command} />
+          </div>
+        </div>
+      )}
+      {error !== undefined && (
+        <Note tone="bad">
+          <Sentence text={error} />
+        </Note>
+      )}
+    </>
+  )
+}
+
+export function Input(props: {
+  readonly field: Field
+  readonly value: string
+  readonly set: (text: string) => void
+}): VNode {
+  const { label, hint, is, options } = props.field
+  const bound = {
+    value: props.value,
+    onInput: ({ currentTarget }: { readonly currentTarget: { readonly value: string } }) => {
+      props.set(currentTarget.value)
+    },
+  }
+  const typing = { ...bound, placeholder: hint, spellcheck: false, autocapitalize: 'off' } as const
+  return (
+    <label class="field">
+      <span>{label}</span>
+      {options !== undefined ? (
+        <select {...bound}>
+          {options.map((option) => (
+            <option>{option}</option>
+          ))}
+        </select>
+      ) : is === 'lines' ? (
+        <textarea {...typing} rows={Math.min(12, Math.max(3, props.value.split('\n').length))} />
+      ) : is === 'password' ? (
+        <input {...typing} type="password" />
+      ) : (
+        <input {...typing} inputMode={is === 'number' ? 'numeric' : 'text'} />
+      )}
+    </label>
+  )
+}
+
+/** The number in a field under the API's name; nothing for an empty field. */
+export function numberField<N extends string>(name: N, text: string): Partial<Record<N, number>> {
+  if (text.trim() === '') return {}
+  if (!/^\s*-?\d+\s*$/.test(text)) throw new Error(`${text} is no whole number.`)
+  return { [name]: Number(text) } as Record<N, number>
+}
+
+/** The pairs in lines of `name=value`. */
+export function pairsIn(text: string): readonly (readonly [string, string])[] {
+  const lines = text.split('\n').filter((line) => line.trim() !== '')
+  return lines.map((line) => {
+    const at = line.indexOf('=')
+    if (at < 1) throw new Error(`Write name=value, one a line, not: ${line}`)
+    return [line.slice(0, at).trim(), line.slice(at + 1)]
+  })
+}

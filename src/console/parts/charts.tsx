@@ -1,0 +1,166 @@
+/** Numbers over time: a chart with axes for a history of the node, and a sparkline for a row of a table. */
+import { signal } from '@preact/signals'
+import type { VNode } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
+import UPlot from 'uplot'
+import type { HistoryView } from '../../core/web/views.ts'
+import { useAnswer } from '../use-answer.ts'
+import { clock, count, short } from '../words.ts'
+import { Choice, Loaded, Section } from './basics.tsx'
+
+/** The same for all pages. */
+const range = signal<'recent' | 'day'>('recent')
+
+/** Colours that hold on light and on dark, since a canvas does not follow the theme. */
+const sorts = {
+  rate: { title: 'Records written', unit: 'a second', colour: '#12a0ad' },
+  lag: { title: 'Lag', unit: 'records wait', colour: '#d98324' },
+}
+const height = 150
+const axis = { stroke: '#7d8896', font: '11px system-ui, sans-serif', ticks: { show: false } }
+
+/** The history of the cluster, a topic or a group, as far as this node has seen it. */
+export function History({
+  of,
+}: {
+  readonly of: { readonly topic?: string; readonly group?: string }
+}): VNode {
+  const answer = useAnswer('GET /history', { asked: { ...of, range: range.value } }, 3000)
+  const options = { recent: '15 minutes', day: 'Day' }
+  const aside = (
+    <Choice
+      label="Time shown"
+      options={options}
+      value={range.value}
+      choose={(value) => (range.value = value)}
+    />
+  )
+  return (
+    <Section title="Over time" aside={aside}>
+      <Loaded answer={answer}>
+        {(history) => (
+          <div class="charts">
+            {(['rate', 'lag'] as const).map(
+              (sort) =>
+                history[sort].length > 0 && <Chart key={sort} sort={sort} history={history} />,
+            )}
+          </div>
+        )}
+      </Loaded>
+    </Section>
+  )
+}
+
+function Chart({
+  sort,
+  history,
+}: {
+  readonly sort: keyof typeof sorts
+  readonly history: HistoryView
+}): VNode {
+  const { title, unit, colour } = sorts[sort]
+  const box = useRef<HTMLDivElement>(null)
+  const pointed = useRef<HTMLSpanElement>(null)
+  const plot = useRef<UPlot | undefined>(undefined)
+  const points = history[sort]
+  const known = points.filter((point) => point !== null)
+  useEffect(() => {
+    const element = box.current
+    if (element === null) return undefined
+    const made = new UPlot(
+      optionsOf(colour, element.clientWidth, pointed.current),
+      [[], []],
+      element,
+    )
+    const observer = new ResizeObserver(() => {
+      made.setSize({ width: element.clientWidth, height })
+    })
+    observer.observe(element)
+    plot.current = made
+    return () => {
+      observer.disconnect()
+      made.destroy()
+    }
+  }, [])
+  useEffect(() => {
+    // A young node's few points get the whole width.
+    const first = Math.max(
+      0,
+      Math.min(
+        points.findIndex((point) => point !== null),
+        points.length - 12,
+      ),
+    )
+    const times = points.map((_, index) => (history.startMs + index * history.stepMs) / 1000)
+    plot.current?.setData([times.slice(first), points.slice(first)])
+  }, [history])
+  const none = history.isKept
+    ? 'The first points come within seconds.'
+    : 'This node has no room left for its history.'
+  return (
+    <figure class="chart">
+      <figcaption>
+        <span>{title}</span> <b>{short(known.at(-1))}</b> <span class="dim">{unit}</span>
+        <span class="pointed dim" ref={pointed} aria-hidden="true" />
+      </figcaption>
+      <div ref={box} role="img" aria-label={`${title}: at most ${short(Math.max(0, ...known))}`} />
+      {known.length === 0 && <p class="over dim">{none}</p>}
+    </figure>
+  )
+}
+
+function optionsOf(colour: string, width: number, pointed: HTMLElement | null): UPlot.Options {
+  const tell = ({ cursor, data: [times, values] }: UPlot): void => {
+    const at = cursor.idx ?? -1
+    const value = values?.[at]
+    if (pointed !== null)
+      pointed.textContent =
+        typeof value === 'number' ? `${clock((times[at] ?? 0) * 1000)}  ${count(value)}` : ''
+  }
+  return {
+    width,
+    height,
+    padding: [8, 14, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { x: false } },
+    scales: { y: { range: (_plot, _min, max) => [0, Math.max(1, max * 1.1)] } },
+    axes: [
+      {
+        ...axis,
+        size: 26,
+        space: 80,
+        grid: { show: false },
+        values: (_plot, splits) =>
+          splits.map((at) =>
+            clock(at * 1000).slice(0, splits.every((each) => each % 60 === 0) ? 5 : 8),
+          ),
+      },
+      {
+        ...axis,
+        size: 46,
+        grid: { stroke: '#7d889626', width: 1 },
+        values: (_plot, splits) => splits.map(short),
+      },
+    ],
+    series: [{}, { stroke: colour, fill: `${colour}22`, width: 1.5, points: { show: false } }],
+    hooks: { setCursor: [tell] },
+  }
+}
+
+export function Sparkline({
+  points,
+  sort,
+}: {
+  readonly points: readonly number[]
+  readonly sort: keyof typeof sorts
+}): VNode {
+  const top = Math.max(1e-9, ...points)
+  const line = points.map(
+    (point, index) => `${(index * 80) / Math.max(1, points.length - 1)},${19 - (point / top) * 17}`,
+  )
+  return (
+    <svg class="spark" viewBox="0 0 80 20" aria-hidden="true">
+      {points.length > 2 && <polyline points={line.join(' ')} stroke={sorts[sort].colour} />}
+    </svg>
+  )
+}

@@ -1,0 +1,156 @@
+/** One record, opened: its key, value and headers as JSON, text or hex, and what can be done with it. */
+import { useSignal } from '@preact/signals'
+import type { VNode } from 'preact'
+import type { JsonBytes, RecordView } from '../../core/web/views.ts'
+import { Choice, Copy, Note } from '../parts/basics.tsx'
+import { ChangeButton } from '../parts/change.tsx'
+import { recordLink } from '../place.ts'
+import { size, visible } from '../words.ts'
+import {
+  bytesOf,
+  headersOf,
+  hexDump,
+  hexOf,
+  jsonPieces,
+  textOf,
+  whyNotJson,
+} from './record-text.ts'
+
+/** More of one field would make the page slow. Copy and download have all of it. */
+const shownLengthMax = 100_000
+const headerCountMax = 200
+
+export function RecordDetail({ record }: { readonly record: RecordView }): VNode {
+  const { topic, key, value, headers, headerOrder } = record
+  const all = headersOf(record)
+  const source = all.findLast(([name]) => name === 'dead-letter-topic')?.[1]
+  return (
+    <div class="detail">
+      {key !== null && <Bytes title="Key" field={key} />}
+      {value === null ? (
+        <Note tone="plain">It has no value: in a compacted topic it deletes its key.</Note>
+      ) : (
+        <Bytes title="Value" field={value} />
+      )}
+      {all.length > 0 && (
+        <div>
+          <h3>
+            Headers{' '}
+            <span class="dim">
+              {all.length > headerCountMax
+                ? `the first ${headerCountMax} of ${all.length}`
+                : all.length}
+            </span>
+          </h3>
+          <dl>
+            {all.slice(0, headerCountMax).map(([name, field]) => (
+              <>
+                <dt>{visible(name)}</dt>
+                <dd>
+                  <Glimpse field={field} lengthMax={2000} />
+                </dd>
+              </>
+            ))}
+          </dl>
+        </div>
+      )}
+      <div class="actions">
+        <Copy label="Copy record" text={JSON.stringify(record)} />
+        <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />
+        <ChangeButton
+          title="Send again"
+          endpoint="POST /topics/{topic}/records"
+          fields={{
+            to: {
+              label: 'To the topic',
+              value: typeof source === 'string' ? source : topic,
+              isNeeded: true,
+            },
+          }}
+          question={({ to }) => ({
+            name: to,
+            asked: { records: [{ key, value, headers, ...(headerOrder && { headerOrder }) }] },
+          })}
+        />
+      </div>
+    </div>
+  )
+}
+
+/** The beginning of a field, on one line. */
+export function Glimpse({
+  field,
+  lengthMax = 240,
+}: {
+  readonly field: JsonBytes
+  readonly lengthMax?: number
+}): VNode {
+  if (field === null || field === '') return <i class="dim">{field === null ? 'null' : 'empty'}</i>
+  if (typeof field === 'string')
+    return (
+      <>
+        {visible(field.slice(0, lengthMax))}
+        {field.length > lengthMax && '…'}
+      </>
+    )
+  const start = bytesOf({ base64: field.base64.slice(0, 32) })
+  return (
+    <span class="dim">
+      {hexOf(start)}
+      {field.base64.length > 32 && ' …'}
+    </span>
+  )
+}
+
+function Bytes({
+  title,
+  field,
+}: {
+  readonly title: string
+  readonly field: NonNullable<JsonBytes>
+}): VNode {
+  const bytes = bytesOf(field)
+  const text = textOf(field)
+  const isText = typeof field === 'string'
+  const fault = isText ? whyNotJson(text) : 'binary'
+  const isLaidOut = fault === undefined && text.length <= shownLengthMax
+  const form = useSignal<'json' | 'text' | 'hex'>(isLaidOut ? 'json' : isText ? 'text' : 'hex')
+  const options = { ...(isLaidOut && { json: 'JSON' }), text: 'Text', hex: 'Hex' }
+  const lengthMax = form.value === 'hex' ? shownLengthMax / 4 : shownLengthMax
+  return (
+    <div>
+      <div class="section-head">
+        <h3>
+          {title} <span class="dim">{size(bytes.length)}</span>
+        </h3>
+        <span class="actions">
+          <Choice
+            label={`${title} as`}
+            options={options}
+            value={form.value}
+            choose={(value) => (form.value = value)}
+          />
+          <Copy label={`Copy ${title.toLowerCase()}`} text={isText ? text : field.base64} />
+        </span>
+      </div>
+      {isText && fault !== undefined && /^\s*[[{]/.test(text) && (
+        <Note tone="warn">It begins like JSON and is none: {visible(fault)}</Note>
+      )}
+      <pre tabIndex={0} class={form.value}>
+        {form.value === 'json' &&
+          jsonPieces(text).map((piece) =>
+            piece.is !== undefined ? (
+              <span class={piece.is}>{visible(piece.text)}</span>
+            ) : (
+              piece.text
+            ),
+          )}
+        {form.value === 'text' && visible(text.slice(0, lengthMax))}
+        {form.value === 'hex' && hexDump(bytes.subarray(0, lengthMax))}
+      </pre>
+      {(form.value === 'hex' ? bytes : text).length > lengthMax && (
+        <p class="dim">Only its beginning is shown: a copy has all of it.</p>
+      )}
+    </div>
+  )
+}

@@ -1,0 +1,309 @@
+/** The records of a topic: from where, which ones, live or not. All that is asked stands in the URL. */
+import { useSignal } from '@preact/signals'
+import type { VNode } from 'preact'
+import type { RecordView, TopicView } from '../../core/web/views.ts'
+import { Badge, Meter, Note, Sentence, Toggle } from '../parts/basics.tsx'
+import { adjust, place, type Place } from '../place.ts'
+import { count, counted, time } from '../words.ts'
+import { Glimpse, RecordDetail } from './record-detail.tsx'
+import { csvOf, whyNotJson } from './record-text.ts'
+import { type Asked, liveCountMax, type Records, useRecords } from './use-records.ts'
+
+const starts = {
+  newest: 'Newest first',
+  oldest: 'Oldest first',
+  offset: 'From offset',
+  time: 'From time',
+}
+
+export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
+  const { query } = place.value
+  const isLive = query['live'] === 'on'
+  const asked = askedIn(query)
+  const records = useRecords(topic.name, asked, isLive)
+  const { reading } = records
+  const [problem] = reading.problems
+  const isOpen = topic.partitions.some(
+    ({ lastStableOffset, highWatermark }) => (lastStableOffset ?? 0) < (highWatermark ?? 0),
+  )
+  const isLinked = (record: RecordView): boolean =>
+    asked.partition === record.partition && asked.from === String(record.offset)
+  return (
+    <>
+      <Toolbar partitionCount={topic.partitions.length} />
+      {reading.error !== undefined && (
+        <Note tone="bad">
+          <Sentence text={reading.error} />
+        </Note>
+      )}
+      {problem !== undefined && (
+        <Note tone="warn">
+          Partition {[...new Set(reading.problems.map(({ partition }) => partition))].join(', ')}:{' '}
+          <Sentence text={problem.message} />
+        </Note>
+      )}
+      <Progress records={records} isLive={isLive} topic={topic.name} />
+      {reading.records.length > 0 && (
+        <div class="table">
+          <table class="records" aria-label="Records">
+            <thead>
+              <tr>
+                <th class="at">Time</th>
+                <th class="place number">Partition</th>
+                <th class="offset number">Offset</th>
+                <th class="key">Key</th>
+                <th>Value</th>
+              </tr>
+            </thead>
+            <tbody>
+              {reading.records.map((record) => (
+                <Row
+                  key={`${record.partition} ${record.offset}`}
+                  record={record}
+                  isLinked={isLinked(record)}
+                />
+              ))}
+            </tbody>
+          </table>
+          {!isLive && !reading.isRunning && reading.cursor !== null && (
+            <p class="more">
+              <button type="button" onClick={records.more}>
+                Show more
+              </button>
+            </p>
+          )}
+        </div>
+      )}
+      {reading.records.length === 0 && reading.error === undefined && (
+        <p class="empty">{emptyText(records, { isLive, topic, asked })}</p>
+      )}
+      {isOpen && asked.isolation === undefined && (
+        <p class="dim">Records behind an open transaction are shown only with “Uncommitted”.</p>
+      )}
+    </>
+  )
+}
+
+function askedIn({
+  start = 'newest',
+  at = '',
+  partition = '',
+  where = '',
+  uncommitted,
+}: Place['query']): Asked {
+  const atMs = new Date(at).getTime()
+  const from = start === 'offset' ? at : start === 'time' && !Number.isNaN(atMs) ? `@${atMs}` : ''
+  return {
+    order: start === 'newest' ? 'newest' : 'oldest',
+    ...(from !== '' && { from }),
+    ...(partition !== '' && { partition: Number(partition) }),
+    ...(where.trim() !== '' && { where }),
+    ...(uncommitted === 'on' && { isolation: 'uncommitted' }),
+  }
+}
+
+function emptyText(
+  { reading }: Records,
+  of: { readonly isLive: boolean; readonly topic: TopicView; readonly asked: Asked },
+): string {
+  if (of.isLive) return 'Waiting for new records…'
+  if (reading.isRunning) return 'Reading…'
+  if (reading.cursor !== null) return 'Nothing found so far.'
+  if (of.topic.recordCount === 0)
+    return `No records yet. Write one with “Produce”, or: echo hello | sluice produce ${of.topic.name}`
+  return of.asked.where === undefined
+    ? 'There are no records from there on.'
+    : 'No record fits the search.'
+}
+
+function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode {
+  const { start = 'newest', at = '', partition = '', where = '', live } = place.value.query
+  const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
+    event.preventDefault()
+    const given = new FormData(event.currentTarget)
+    adjust(
+      Object.fromEntries(['where', 'at'].map((name) => [name, (given.get(name) ?? '') as string])),
+    )
+  }
+  return (
+    <form class="toolbar" role="search" onSubmit={submit}>
+      <input
+        type="search"
+        class="finder"
+        name="where"
+        key={where}
+        defaultValue={where}
+        aria-label="Search records"
+        spellcheck={false}
+        autocapitalize="off"
+        placeholder="Search: tea  key=ann  value.total>100  header.trace:x1  -is:json"
+      />
+      <button type="submit">Search</button>
+      <select
+        aria-label="Where to begin"
+        value={start}
+        disabled={live === 'on'}
+        onChange={({ currentTarget }) => {
+          adjust({ start: currentTarget.value, at: '' })
+        }}
+      >
+        {Object.entries(starts).map(([value, label]) => (
+          <option value={value}>{label}</option>
+        ))}
+      </select>
+      {start === 'offset' && (
+        <input
+          name="at"
+          class="short"
+          key={at}
+          defaultValue={at}
+          aria-label="Offset"
+          inputMode="numeric"
+          placeholder="0"
+        />
+      )}
+      {start === 'time' && (
+        <input name="at" type="datetime-local" step={1} defaultValue={at} aria-label="Time" />
+      )}
+      <select
+        aria-label="Partition"
+        value={partition}
+        onChange={({ currentTarget }) => {
+          adjust({ partition: currentTarget.value })
+        }}
+      >
+        <option value="">All partitions</option>
+        {Array.from({ length: partitionCount }, (_, index) => (
+          <option value={index}>Partition {index}</option>
+        ))}
+      </select>
+      <Toggle name="uncommitted" label="Uncommitted" />
+      <Toggle name="live" label="Live" />
+    </form>
+  )
+}
+
+function Progress({
+  records: { reading, more, stop },
+  isLive,
+  topic,
+}: {
+  readonly records: Records
+  readonly isLive: boolean
+  readonly topic: string
+}): VNode {
+  const { records, passedCount, leftCount, leftOutCount, isRunning, cursor } = reading
+  const total = passedCount + leftCount
+  const isSearch = (place.value.query['where'] ?? '').trim() !== ''
+  const save = (extension: string, text: string): void => {
+    const href = URL.createObjectURL(new Blob([text]))
+    Object.assign(document.createElement('a'), { href, download: `${topic}.${extension}` }).click()
+    URL.revokeObjectURL(href)
+  }
+  return (
+    <div class="progress">
+      <span role="status" aria-live={isLive ? 'off' : 'polite'}>
+        {isLive && records.length === liveCountMax ? 'The newest ' : ''}
+        {counted(records.length, 'record')}
+        {isLive && leftOutCount > 0 && (
+          <>
+            , a sample: <b>{count(leftOutCount)} left out</b>
+          </>
+        )}
+        {!isLive && isSearch && ` found, ${count(passedCount)} of ${count(total)} searched`}
+        {!isLive && !isSearch && leftCount > 0 && `, ${count(leftCount)} more`}
+      </span>
+      {!isLive && isSearch && <Meter share={passedCount / total} tone="plain" />}
+      {isRunning && (isLive || isSearch) && (
+        <button type="button" onClick={stop}>
+          {isLive ? 'Pause' : 'Stop'}
+        </button>
+      )}
+      {!isRunning && (isLive || (isSearch && cursor !== null)) && (
+        <button type="button" onClick={more}>
+          Continue
+        </button>
+      )}
+      {records.length > 0 && (
+        <span class="actions">
+          Download
+          <button
+            type="button"
+            aria-label="Download as JSON"
+            onClick={() => {
+              save('jsonl', records.map((record) => `${JSON.stringify(record)}\n`).join(''))
+            }}
+          >
+            JSON
+          </button>
+          <button
+            type="button"
+            aria-label="Download as CSV"
+            onClick={() => {
+              save('csv', csvOf(records))
+            }}
+          >
+            CSV
+          </button>
+        </span>
+      )}
+    </div>
+  )
+}
+
+function Row({
+  record,
+  isLinked,
+}: {
+  readonly record: RecordView
+  readonly isLinked: boolean
+}): VNode {
+  const { timestampMs, partition, offset, key, value, headers } = record
+  const isOpen = useSignal(isLinked)
+  const reason = headers['dead-letter-reason']
+  const isBroken =
+    typeof value === 'string' &&
+    value.length < 100_000 &&
+    /^\s*[[{]/.test(value) &&
+    whyNotJson(value) !== undefined
+  return (
+    <>
+      <tr
+        class={isOpen.value ? 'record open' : 'record'}
+        onClick={() => (isOpen.value = !isOpen.value)}
+      >
+        <td class="at">
+          <button
+            type="button"
+            aria-expanded={isOpen.value}
+            aria-label={`Offset ${offset} of partition ${partition}`}
+          >
+            {time(timestampMs)}
+          </button>
+        </td>
+        <td class="place number">{partition}</td>
+        <td class="offset number">{offset}</td>
+        <td class="key mono">
+          <Glimpse field={key} />
+        </td>
+        <td class="mono">
+          {typeof reason === 'string' && (
+            <Badge tone="bad">
+              <Glimpse field={reason} lengthMax={40} />
+            </Badge>
+          )}
+          {isBroken && <Badge tone="warn">broken JSON</Badge>}
+          {value !== null && typeof value !== 'string' && <Badge tone="plain">binary</Badge>}
+          <Glimpse field={value} />
+        </td>
+      </tr>
+      {isOpen.value && (
+        <tr class="opened">
+          <td colSpan={5}>
+            <RecordDetail record={record} />
+          </td>
+        </tr>
+      )}
+    </>
+  )
+}

@@ -1,0 +1,158 @@
+/** Reads records for a page: step after step until a screenful is found, or live. Either can be stopped, and holds a bounded number. */
+import { type Signal, useSignal } from '@preact/signals'
+import { useEffect, useRef } from 'preact/hooks'
+import type { Takes } from '../../core/web/endpoints.ts'
+import type { RecordView, StepView } from '../../core/web/views.ts'
+import { apiErrorOf, ask, listen } from '../api.ts'
+import { changeCount } from '../use-answer.ts'
+
+export type Asked = Takes<'POST /topics/{topic}/search'>
+
+export interface Reading extends StepView {
+  readonly isRunning: boolean
+  /** While live: records that the node left out. */
+  readonly leftOutCount: number
+  readonly error?: string | undefined
+}
+
+export interface Records {
+  readonly reading: Reading
+  /** Reads on from the cursor. */
+  readonly more: () => void
+  readonly stop: () => void
+}
+
+const pageCount = 50
+/** Live, the page shows the newest so many, and takes so many a second. */
+export const liveCountMax = 200
+const liveRate = 40
+
+const begun: Reading = {
+  records: [],
+  cursor: null,
+  passedCount: 0,
+  leftCount: 0,
+  problems: [],
+  isRunning: true,
+  leftOutCount: 0,
+}
+
+export function useRecords(topic: string, asked: Asked, isLive: boolean): Records {
+  const reading = useSignal(begun)
+  const running = useRef(new AbortController())
+  const stop = (): void => {
+    running.current.abort()
+    reading.value = { ...reading.value, isRunning: false }
+  }
+  const run = (work: typeof search): void => {
+    running.current.abort()
+    const { signal } = (running.current = new AbortController())
+    reading.value = { ...reading.value, isRunning: true, error: undefined }
+    const end = (error?: string): void => {
+      if (!signal.aborted) reading.value = { ...reading.value, isRunning: false, error }
+    }
+    work(reading, { topic, asked, signal }).then(
+      () => {
+        end()
+      },
+      (cause: unknown) => {
+        end(apiErrorOf(cause).message)
+      },
+    )
+  }
+  useEffect(() => {
+    reading.value = begun
+    run(isLive ? follow : search)
+    // A browser has six connections to a host: pages that nobody sees must not hold them.
+    let wasRunning = false
+    const look = (): void => {
+      if (document.hidden) wasRunning = reading.value.isRunning
+      if (wasRunning && document.hidden) stop()
+      else if (wasRunning) run(follow)
+    }
+    if (isLive) document.addEventListener('visibilitychange', look)
+    return () => {
+      document.removeEventListener('visibilitychange', look)
+      stop()
+    }
+  }, [topic, JSON.stringify(asked), isLive, isLive || changeCount.value])
+  return {
+    reading: reading.value,
+    more: () => {
+      run(isLive ? follow : search)
+    },
+    stop,
+  }
+}
+
+interface Work {
+  readonly topic: string
+  readonly asked: Asked
+  readonly signal: AbortSignal
+}
+
+async function search(reading: Signal<Reading>, { topic, asked, signal }: Work): Promise<void> {
+  const wantedCount = reading.value.records.length + pageCount
+  for (;;) {
+    const before = reading.value
+    const more = {
+      max: wantedCount - before.records.length,
+      ...(before.cursor !== null && { cursor: before.cursor }),
+    }
+    const step = await ask('POST /topics/{topic}/search', {
+      name: topic,
+      asked: { ...asked, ...more },
+      signal,
+    })
+    signal.throwIfAborted()
+    const records = [...before.records, ...step.records]
+    const problems = new Map(
+      [...before.problems, ...step.problems].map((problem) => [JSON.stringify(problem), problem]),
+    )
+    reading.value = {
+      ...before,
+      ...step,
+      records,
+      passedCount: before.passedCount + step.passedCount,
+      problems: [...problems.values()],
+    }
+    const isFull =
+      records.length >= wantedCount || (asked.where === undefined && step.records.length > 0)
+    if (step.cursor === null || step.passedCount === 0 || isFull) return
+  }
+}
+
+async function follow(reading: Signal<Reading>, { topic, asked, signal }: Work): Promise<void> {
+  const { where, partition, isolation } = asked
+  const kept = {
+    ...(where !== undefined && { where }),
+    ...(partition !== undefined && { partition }),
+    ...(isolation !== undefined && { isolation }),
+  }
+  // After a pause it goes on where it was, so that what came meanwhile is counted.
+  const { cursor, leftOutCount: countBefore } = reading.value
+  let fresh: RecordView[] = []
+  await listen(
+    'GET /topics/{topic}/records',
+    {
+      name: topic,
+      asked: { ...kept, ...(cursor !== null && { cursor }), follow: true, max: liveRate },
+      signal,
+    },
+    (event, json, id = '') => {
+      if (event === 'record') fresh.unshift(json as RecordView)
+      if (event !== 'progress' || signal.aborted) return
+      const records = [...fresh, ...reading.value.records].slice(0, liveCountMax)
+      const { leftOutCount, problems } = json as Pick<Reading, 'leftOutCount' | 'problems'>
+      reading.value = {
+        ...reading.value,
+        records,
+        problems,
+        leftOutCount: countBefore + leftOutCount,
+        cursor: id === '' ? null : id,
+      }
+      fresh = []
+    },
+  )
+  throw new Error('The stream has ended.')
+}

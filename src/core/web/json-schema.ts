@@ -1,0 +1,186 @@
+/**
+ * Says once what the JSON of the API holds. Each value here is a JSON Schema as OpenAPI takes it; its TypeScript type and the check of
+ * what arrives follow from it. `core/api/shape.ts` does the same for the wire, which has neither null nor words for readers.
+ */
+import { nearestWord } from '../config/nearest.ts'
+
+interface SchemaForm {
+  readonly type?: 'string' | 'integer' | 'number' | 'boolean' | 'null' | 'array' | 'object'
+  readonly description?: string
+  readonly enum?: readonly string[]
+  readonly minimum?: number
+  readonly maximum?: number
+  readonly items?: Schema
+  readonly properties?: Properties
+  readonly required?: readonly string[]
+  readonly additionalProperties?: Schema
+  readonly anyOf?: readonly Schema[]
+}
+
+/** The compiler finds `T` in the field `values`, which no schema has when the program runs. */
+export type Schema<T = unknown> = SchemaForm & { readonly values?: T }
+
+/** The type of a schema's values. */
+export type Json<S> = S extends { readonly values?: infer T } ? T : never
+
+type Properties = Readonly<Record<string, Schema>>
+
+type Flat<T> = { readonly [N in keyof T]: T[N] }
+
+type Fields<R extends Properties, O extends Properties> = Flat<
+  { readonly [N in keyof R]: Json<R[N]> } & { readonly [N in keyof O]?: Json<O[N]> }
+>
+
+export const text: Schema<string> = { type: 'string' }
+export const flag: Schema<boolean> = { type: 'boolean' }
+export const whole: Schema<number> = { type: 'integer' }
+export const real: Schema<number> = { type: 'number' }
+export const anything: Schema = {}
+
+export function between(minimum: number, maximum: number): Schema<number> {
+  return { type: 'integer', minimum, maximum }
+}
+
+export function word<const W extends string>(words: readonly W[]): Schema<W> {
+  return { type: 'string', enum: words }
+}
+
+export function list<T>(items: Schema<T>): Schema<readonly T[]> {
+  return { type: 'array', items }
+}
+
+export function dictionary<T>(of: Schema<T>): Schema<Readonly<Record<string, T>>> {
+  return { type: 'object', additionalProperties: of }
+}
+
+export function either<A, B>(one: Schema<A>, other: Schema<B>): Schema<A | B> {
+  return { anyOf: [...(one.anyOf ?? [one]), ...(other.anyOf ?? [other])] }
+}
+
+export function nullable<T>(schema: Schema<T>): Schema<T | null> {
+  return either<T, null>(schema, { type: 'null' })
+}
+
+/** An object with fields that it always has, and others that it may have. */
+export function object<const R extends Properties>(
+  required: R,
+): Schema<Flat<{ readonly [N in keyof R]: Json<R[N]> }>>
+export function object<const R extends Properties, const O extends Properties>(
+  required: R,
+  optional: O,
+): Schema<Fields<R, O>>
+export function object(required: Properties, optional: Properties = {}): Schema {
+  return {
+    type: 'object',
+    properties: { ...required, ...optional },
+    required: Object.keys(required),
+  }
+}
+
+/** The same schema, with a sentence for readers. */
+export function said<T>(description: string, schema: Schema<T>): Schema<T> {
+  return { ...schema, description }
+}
+
+/** A sentence on the first place where a value is not as its schema says; undefined when it is. `path` names the value. */
+export function wrongWith(schema: Schema, value: unknown, path: string): string | undefined {
+  const forms = schema.anyOf ?? [schema]
+  const form = forms.find((each) => hasType(each, value))
+  if (form === undefined) return `${path} is not ${forms.map(expected).join(' or ')}`
+  const { items } = form
+  if (items !== undefined && Array.isArray(value))
+    return first(value, (item, index) => wrongWith(items, item, `${path}[${index}]`))
+  return form.type === 'object' && isObject(value) ? wrongWithFields(form, value, path) : undefined
+}
+
+function wrongWithFields(
+  { properties = {}, required = [], additionalProperties }: Schema,
+  value: Readonly<Record<string, unknown>>,
+  path: string,
+): string | undefined {
+  const wrong = first(Object.entries(value), ([name, field]) => {
+    const own = Object.hasOwn(properties, name) ? properties[name] : additionalProperties
+    if (own !== undefined) return wrongWith(own, field, `${path}.${name.slice(0, 100)}`)
+    const names = Object.keys(properties)
+    const near = nearestWord(name, names)
+    const hint =
+      near === undefined
+        ? `it has ${names.length > 0 ? names.join(', ') : 'none'}`
+        : `write ${near}`
+    return `${path} has no field ${JSON.stringify(name.slice(0, 100))}: ${hint}`
+  })
+  const missing = required.find((name) => !Object.hasOwn(value, name))
+  return wrong ?? (missing === undefined ? undefined : `${path} lacks ${missing}`)
+}
+
+function hasType({ type, enum: words, minimum, maximum }: Schema, value: unknown): boolean {
+  switch (type) {
+    case undefined:
+      return true
+    case 'string':
+      return typeof value === 'string' && (words?.includes(value) ?? true)
+    case 'integer':
+      return (
+        typeof value === 'number' &&
+        Number.isSafeInteger(value) &&
+        value >= (minimum ?? -Infinity) &&
+        value <= (maximum ?? Infinity)
+      )
+    case 'null':
+      return value === null
+    case 'array':
+      return Array.isArray(value)
+    case 'object':
+      return isObject(value)
+    default:
+      return typeof value === type
+  }
+}
+
+function expected({ type, enum: words, minimum, maximum, required = [] }: Schema): string {
+  if (words !== undefined) return `one of ${words.join(', ')}`
+  if (type === 'integer')
+    return minimum === undefined
+      ? 'a whole number'
+      : `a whole number from ${minimum} to ${maximum ?? ''}`
+  if (type === 'object')
+    return required.length > 0 ? `an object with ${required.join(', ')}` : 'an object'
+  const names = {
+    string: 'a text',
+    number: 'a number',
+    boolean: 'true or false',
+    null: 'null',
+    array: 'an array',
+  }
+  return names[type ?? 'null']
+}
+
+/** The parameters of a URL as the object that its schema describes: texts become numbers and truth values where it says so. */
+export function queryObject(
+  { properties = {} }: Schema,
+  parameters: Iterable<readonly [string, string]>,
+): Readonly<Record<string, unknown>> {
+  const typed = ([name, given]: readonly [string, string]): readonly [string, unknown] => {
+    const type = properties[name]?.type
+    if (type === 'integer' && /^-?\d+$/.test(given)) return [name, Number(given)]
+    if (type === 'boolean' && ['true', 'false', ''].includes(given))
+      return [name, given !== 'false']
+    return [name, given]
+  }
+  return Object.fromEntries(Array.from(parameters, typed))
+}
+
+function first<T>(
+  items: readonly T[],
+  look: (item: T, index: number) => string | undefined,
+): string | undefined {
+  for (const [index, item] of items.entries()) {
+    const found = look(item, index)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}

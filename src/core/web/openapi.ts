@@ -1,0 +1,75 @@
+/** Writes the table of endpoints as an OpenAPI 3.1 document. */
+import { type Endpoint, endpoints } from './endpoints.ts'
+import { flag, type Schema, text } from './json-schema.ts'
+import { errorView } from './views.ts'
+
+export function openApiDocument(): object {
+  const paths: Record<string, Record<string, object>> = {}
+  for (const [name, endpoint] of Object.entries(endpoints)) {
+    const [method = '', path = ''] = name.split(' ')
+    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(method, path, endpoint) }
+  }
+  return {
+    openapi: '3.1.0',
+    info: { title: 'Sluice', version: '1' },
+    servers: [{ url: '/api/v1' }],
+    security: [{}, { basic: [] }, { bearer: [] }],
+    paths,
+    components: {
+      schemas: { Error: errorView },
+      securitySchemes: {
+        basic: { type: 'http', scheme: 'basic' },
+        bearer: { type: 'http', scheme: 'bearer' },
+      },
+    },
+  }
+}
+
+function operationOf(
+  method: string,
+  path: string,
+  { summary, takes, gives, kind }: Endpoint,
+): object {
+  const { properties = {}, additionalProperties } = takes
+  const inQuery = method === 'GET' ? Object.entries(properties) : []
+  const hasBody =
+    method !== 'GET' && (Object.keys(properties).length > 0 || additionalProperties !== undefined)
+  const dryRun = {
+    name: 'dryRun',
+    in: 'query',
+    schema: flag,
+    description: 'Only says what it would do.',
+  }
+  const events = 'follow' in properties && { 'text/event-stream': { schema: text } }
+  return {
+    operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w?)/g, (_, first: string) => first.toUpperCase())}`,
+    summary,
+    parameters: [
+      ...Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => ({
+        name,
+        in: 'path',
+        required: true,
+        schema: text,
+      })),
+      ...inQuery.map(([name, { description, ...schema }]) => ({
+        name,
+        in: 'query',
+        description,
+        schema,
+      })),
+      ...(kind === 'change' ? [dryRun] : []),
+    ],
+    ...(hasBody && { requestBody: { required: true, content: contentOf(takes) } }),
+    responses: {
+      200: { description: 'Done.', content: { ...contentOf(gives), ...events } },
+      default: {
+        description: 'Refused or failed.',
+        content: contentOf({ $ref: '#/components/schemas/Error' }),
+      },
+    },
+  }
+}
+
+function contentOf(schema: Schema | { readonly $ref: string }): object {
+  return { 'application/json': { schema } }
+}

@@ -1,0 +1,165 @@
+/**
+ * The small language in which records are searched: terms that must all hold. It has no patterns and no loops, so a term costs at most a
+ * pass over the record.
+ *
+ *     tea  "green tea"     in the key, the value or a header, in any case
+ *     key:an   key=ann     a field contains it, or is it; also !=, <, <=, >, >=
+ *     value.order.total>9  a place in a value or key that is JSON; an array counts by each of its items, or by index
+ *     header.trace=x1      a header by name; header:x1 is any header
+ *     is:json              also is:text, is:binary and is:tombstone, of the value
+ *     -key=ann             the opposite of any term
+ */
+import { MalformedBytesError, textOf } from '../../base/bytes.ts'
+import { type Outcome, refuse } from '../api/error-code.ts'
+import { type RecordView } from '../record/batch-reader.ts'
+
+type Operator = ':' | '=' | '<' | '<=' | '>' | '>='
+
+/** Plain data, so that it can be sent to a thread. */
+export interface Term {
+  readonly isNegated: boolean
+  readonly field: 'any' | 'key' | 'value' | 'header' | 'is'
+  /** Behind the field's first dot; '' for the field as a whole. */
+  readonly path: string
+  readonly operator: Operator
+  readonly operand: string
+}
+
+type SearchedRecord = Pick<RecordView, 'key' | 'value' | 'headers'>
+
+const termCountMax = 16
+const lengthMax = 2000
+const sorts = ['json', 'text', 'binary', 'tombstone']
+const termForm =
+  /\s*(-(?=\S))?(?:(key|value|header|is)(?:\.([^\s:=!<>"]+))?(!=|<=|>=|[:=<>]))?(?:"((?:[^"\\]|\\.)*)"(?=\s|$)|(\S*))\s*/y
+
+/** The terms of a text; none for an empty one. */
+export function parseFilter(text: string): Outcome<readonly Term[]> {
+  if (text.length > lengthMax) return wrong(`A search has at most ${lengthMax} characters.`)
+  const terms: Term[] = []
+  const trimmed = text.trim()
+  for (let at = 0; at < trimmed.length; at = termForm.lastIndex) {
+    termForm.lastIndex = at
+    const [whole = '', minus, field = 'any', path = '', operator = ':', quoted, bare = ''] =
+      termForm.exec(trimmed) ?? []
+    const operand = quoted?.replaceAll(/\\(["\\])/g, '$1') ?? bare
+    if (quoted === undefined && (bare === '' || /^"[^"]*$/.test(bare)))
+      return wrong(
+        `${whole.trim()} is not whole: write a word or "some words" after the sign, without a space.`,
+      )
+    if (field === 'any' && quoted === undefined && /^(?:[=:<>]|[!<>=]=)$/.test(bare))
+      return wrong(
+        `Write ${bare} without spaces around it, as in value.total>100; to find the sign itself, put it in quotes.`,
+      )
+    if (field === 'is' && !sorts.includes(operand))
+      return wrong(`is: takes ${sorts.join(', ')}, not ${operand}.`)
+    const isNegated = (minus !== undefined) !== (operator === '!=')
+    terms.push({ isNegated, field, path, operator: operator.replace('!', ''), operand } as Term)
+  }
+  if (terms.length > termCountMax) return wrong(`A search has at most ${termCountMax} terms.`)
+  return { ok: true, value: terms }
+}
+
+/** Whether all terms hold for a record. */
+export function matches(terms: readonly Term[], record: SearchedRecord): boolean {
+  if (terms.length === 0) return true
+  const key = new Field(record.key())
+  const value = new Field(record.value())
+  const headers = (name: string): readonly Field[] =>
+    record
+      .headers()
+      .flatMap((header) => (name === '' || header.name === name ? new Field(header.value) : []))
+  const holds = (term: Term): boolean => {
+    const { field, path, operand } = term
+    const isIn = (one: Field): boolean => compares(term, one.text())
+    if (field === 'is')
+      return operand === 'text' ? ['text', 'json'].includes(value.sort()) : value.sort() === operand
+    if (field === 'any') return isIn(key) || isIn(value) || headers('').some(isIn)
+    if (field === 'header') return headers(path).some(isIn)
+    const own = field === 'key' ? key : value
+    return path === '' ? isIn(own) : holdsInJson(term, own)
+  }
+  return terms.every((term) => holds(term) !== term.isNegated)
+}
+
+/** A key, a value or a header, which is decoded once however many terms look at it. */
+class Field {
+  readonly #bytes: Uint8Array | undefined
+  #text: string | undefined
+  #isBinary = false
+  #parsed: { readonly json: unknown } | undefined
+
+  constructor(bytes: Uint8Array | undefined) {
+    this.#bytes = bytes
+  }
+
+  /** Of bytes that are no UTF-8, the characters of ASCII among them: words in Avro or Protobuf are found too. */
+  text(): string | undefined {
+    const bytes = this.#bytes
+    if (bytes === undefined || this.#text !== undefined) return this.#text
+    try {
+      this.#text = textOf(bytes)
+    } catch (cause) {
+      if (!(cause instanceof MalformedBytesError)) throw cause
+      this.#isBinary = true
+      this.#text = textOf(bytes.map((byte) => (byte < 128 ? byte : 0)))
+    }
+    return this.#text
+  }
+
+  /** Undefined for what is no JSON. */
+  json(): unknown {
+    try {
+      this.#parsed ??= { json: JSON.parse(this.text() ?? '') }
+    } catch {
+      this.#parsed = { json: undefined }
+    }
+    return this.#parsed.json
+  }
+
+  sort(): string {
+    if (this.text() === undefined) return 'tombstone'
+    if (this.#isBinary) return 'binary'
+    return this.json() === undefined ? 'text' : 'json'
+  }
+}
+
+function holdsInJson(term: Term, field: Field): boolean {
+  let found: readonly unknown[] = [field.json()]
+  for (const name of term.path.split('.'))
+    found = (/^\d+$/.test(name) ? found : found.flat()).flatMap((each): readonly unknown[] =>
+      typeof each === 'object' && each !== null && Object.hasOwn(each, name)
+        ? [Reflect.get(each, name)]
+        : [],
+    )
+  return found.flat().some((each) => {
+    if (typeof each === 'object' && each !== null) return false
+    if (typeof each !== 'number' || term.operator !== '=') return compares(term, String(each))
+    // Ids beyond 2^53 that differ in their last digits are one number to JavaScript.
+    const isExact =
+      Math.abs(each) <= Number.MAX_SAFE_INTEGER || field.text()?.includes(term.operand) === true
+    return each === numberOf(term.operand) && isExact
+  })
+}
+
+/** Numbers are ordered as numbers, other texts (such as times in ISO 8601) by their characters. */
+function compares({ operator, operand }: Term, text: string | undefined): boolean {
+  if (text === undefined) return false
+  if (operator === ':') return text.toLowerCase().includes(operand.toLowerCase())
+  if (operator === '=') return text === operand
+  const bound = numberOf(operand)
+  const order = Number.isNaN(bound)
+    ? Number(text > operand) - Number(text < operand)
+    : numberOf(text) - bound
+  return (
+    (operator.startsWith('<') ? order < 0 : order > 0) || (operator.endsWith('=') && order === 0)
+  )
+}
+
+function numberOf(text: string): number {
+  return text.trim() === '' ? NaN : Number(text)
+}
+
+function wrong(message: string): Outcome<never> {
+  return refuse('INVALID_REQUEST', message)
+}

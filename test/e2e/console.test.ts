@@ -1,0 +1,476 @@
+/**
+ * The JSON API and the pages, in Chromium, on three real nodes: one node answers for all. The tests follow each other on one cluster, which
+ * at the end loses a broker and gets it back with other settings.
+ */
+import { once } from 'node:events'
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
+import { createServer, request } from 'node:http'
+import { type AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { type Browser, type Page } from 'playwright-core'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-process.ts'
+import { Client, type ProducerRecord, serde } from '../../src/app/sdk/index.ts'
+import { endpoints, type Takes } from '../../src/core/web/endpoints.ts'
+import { type RecordView } from '../../src/core/web/views.ts'
+import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
+
+const patiently = { timeout: 60_000, interval: 500 }
+const markup = '<img src=x onerror="document.title=1">'
+/** A group may have any name. */
+const group = `billing/eu ${markup}`
+const broken = '{"item":"tea","total":NaN}'
+const stop = new AbortController()
+
+let running: TemporaryCluster
+let client: Client
+let api: WebApi
+let base: string
+let browser: Browser | undefined
+let page: Page
+/** Errors of the pages' scripts, and requests to anywhere else. */
+const mishaps: string[] = []
+
+beforeAll(async () => {
+  running = await startTemporaryCluster({
+    set: ['offsets.topic.num.partitions=3', 'transaction.state.log.num.partitions=3'],
+  })
+  const address = running.status.nodes[0]?.http ?? ''
+  ;[api, base] = [new WebApi(address), `http://${address}/`]
+  client = new Client({
+    bootstrap: running.bootstrap,
+    clientId: markup,
+    logger: { debug() {}, info() {}, warn() {}, error() {} },
+  })
+  await api.ask('POST /topics', { asked: { name: 'orders', partitions: 3 } })
+  const values = ['{"id":9007199254740993}', broken, markup, '=1+1']
+  const records = values.map((value) => ({
+    key: markup,
+    value,
+    partition: 1,
+    headers: { [markup]: [markup, null] },
+  }))
+  await api.ask('POST /topics/{topic}/records', { name: 'orders', asked: { records } })
+  const handle = async ({ value }: { readonly value: string }): Promise<void> => {
+    if (value === broken) await once(stop.signal, 'abort')
+  }
+  const orders = client.topic('orders', { value: serde.string })
+  client
+    .consumer({ group, from: 'earliest' })
+    .run(orders, handle, { signal: stop.signal })
+    .catch(() => undefined)
+  // Its standstill is counted from the first survey that sees it.
+  await vi.waitUntil(async () => (await api.ask('GET /groups'))[0]?.lag === 3, patiently)
+  if (!hasBrowser) return
+  browser = await launchBrowser()
+  page = await browser.newPage()
+  page.on('pageerror', (error) => mishaps.push(error.message))
+  page.on(
+    'request',
+    (asked) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(asked.url()) || mishaps.push(asked.url()),
+  )
+})
+
+afterAll(async () => {
+  stop.abort()
+  await browser?.close()
+  await client.close({ timeoutMs: 1000 }).catch(() => undefined)
+  await running[Symbol.asyncDispose]()
+})
+
+async function write(
+  topic: string,
+  records: readonly ProducerRecord<string, string>[],
+  compression: 'none' | 'gzip' = 'none',
+): Promise<void> {
+  await using producer = client.producer({ compression })
+  await producer.sendMany(topic, records)
+  await producer.flush()
+}
+
+/** All steps of a search. */
+async function readAll(
+  name: string,
+  asked: Takes<'POST /topics/{topic}/search'>,
+): Promise<RecordView[]> {
+  const records: RecordView[] = []
+  for (let cursor: string | null | undefined; cursor !== null;) {
+    const step = await api.ask('POST /topics/{topic}/search', {
+      name,
+      asked: { ...asked, ...(cursor !== undefined && { cursor }) },
+    })
+    expect(step.problems).toEqual([])
+    records.push(...step.records)
+    ;({ cursor } = step)
+  }
+  return records
+}
+
+test('steps give each record once and in order, from either end, whatever lies between the records', async () => {
+  await client.admin.createTopic('mixed', { partitions: 3 })
+  const startMs = Date.now() - 100_000
+  const run = (
+    from: number,
+    count: number,
+    padding = 0,
+  ): { key: string; value: string; partition: number; timestampMs: number }[] =>
+    Array.from({ length: count }, (_, index) => {
+      const n = from + index
+      return {
+        key: `k${n % 7}`,
+        value: JSON.stringify({ n, padding: 'x'.repeat(padding) }),
+        partition: n % 3,
+        timestampMs: startMs + n,
+      }
+    })
+  await write('mixed', run(0, 900), 'gzip')
+  const transactional = client.producer({ transactionalId: 'mixer' })
+  await transactional.transaction(async (tx) =>
+    Promise.all(run(900, 30).map(async (record) => tx.send('mixed', record))),
+  )
+  const aborted = transactional.transaction(async (tx) => {
+    await Promise.all(run(5000, 300).map(async (record) => tx.send('mixed', record)))
+    throw new Error('aborted')
+  })
+  await expect(aborted).rejects.toThrow('aborted')
+  await write('mixed', run(930, 30, 400_000))
+  const numbers = async (asked: Takes<'POST /topics/{topic}/search'>): Promise<number[]> =>
+    (await readAll('mixed', asked)).map(
+      ({ value }) => (JSON.parse(value as string) as { n: number }).n,
+    )
+  const all = Array.from({ length: 960 }, (_, index) => index)
+
+  await expect.poll(async () => numbers({ max: 400 }), patiently).toEqual(all)
+  expect(await numbers({ max: 130, order: 'newest' })).toEqual(all.toReversed())
+  const found = await numbers({ max: 20, order: 'newest', where: 'key=k3 value.n<500' })
+  expect(found.toSorted((one, other) => one - other)).toEqual(
+    all.filter((n) => n % 7 === 3 && n < 500),
+  )
+  expect(await numbers({ from: `@${startMs + 10}`, until: `@${startMs + 14}` })).toEqual([
+    10, 11, 12, 13,
+  ])
+  expect(await numbers({ partition: 2, from: '1', until: '3' })).toEqual([5, 8])
+  expect(await numbers({ where: 'value.n=5001', isolation: 'uncommitted' })).toEqual([5001])
+})
+
+test('following gives all records from a place on, or a sample with the number that it left out', async () => {
+  await client.admin.createTopic('busy', { partitions: 2 })
+  let [shownCount, cursor] = [0, '']
+  for await (const { event, id, json } of api.follow('busy', { max: 10 })) {
+    if (event === 'record') shownCount += 1
+    else if (cursor === '')
+      await write(
+        'busy',
+        Array.from({ length: 3000 }, () => ({ value: 'x' })),
+      )
+    cursor ||= id
+    if (shownCount + Number(json['leftOutCount']) >= 3000) {
+      expect(json).toEqual({ leftOutCount: 3000 - shownCount, problems: [] })
+      break
+    }
+  }
+  expect(shownCount).toBeGreaterThan(0)
+  expect(shownCount).toBeLessThan(1000)
+  const places = new Set<string>()
+  for await (const { event, json } of api.follow('busy', { cursor, sample: false, max: 10_000 })) {
+    if (event === 'record') places.add(`${String(json['partition'])} ${String(json['offset'])}`)
+    else expect(json['leftOutCount']).toBe(0)
+    if (places.size === 3000) break
+  }
+})
+
+test('the marker of a transaction is no lag, an open one can be aborted, and dead letters go back', async () => {
+  await expect(
+    api.ask('POST /groups/{group}/reset', { name: group, asked: { to: '0' } }),
+  ).rejects.toThrow('409 NON_EMPTY_GROUP')
+  await client.admin.createTopic('pay', { partitions: 1 })
+  await client.admin.createTopic('pay.dead', { partitions: 1 })
+  const producer = client.producer({ transactionalId: 'payer' })
+  await producer.transaction(async (tx) => tx.send('pay', { value: 'one' }))
+  await expect.poll(async () => readAll('pay', {}), patiently).toHaveLength(1)
+  await client.admin.groups.resetOffsets('careful', { offset: 1 }, { topic: 'pay' })
+  await expect
+    .poll(async () => api.ask('GET /groups/{group}', { name: 'careful' }), patiently)
+    .toMatchObject({ lag: 0, standstill: null, partitions: [{ committed: 1, end: 2 }] })
+  await api.ask('POST /groups/{group}/reset', { name: 'careful', asked: { shift: -1 } })
+  expect(await api.ask('GET /groups/{group}', { name: 'careful' })).toMatchObject({
+    lag: 2,
+    standstill: { cause: 'no-members' },
+  })
+
+  const open = producer.transaction(async (tx) => {
+    await tx.send('pay', { value: 'never' })
+    expect((await api.ask('GET /transactions'))[0]).toMatchObject({
+      transactionalId: 'payer',
+      state: 'ongoing',
+      partitions: ['pay-0'],
+    })
+    await api.ask('POST /transactions/{id}/abort', { name: 'payer' })
+  })
+  await expect(open).rejects.toMatchObject({ name: 'SluiceError' })
+
+  const letter = (reason: string): { value: string; headers: Record<string, string> } => ({
+    value: reason,
+    headers: {
+      'dead-letter-reason': reason,
+      'dead-letter-topic': 'pay',
+      'dead-letter-partition': '0',
+      'dead-letter-offset': '0',
+      'dead-letter-group': 'g',
+    },
+  })
+  await write('pay.dead', ['late', 'late', 'wrong'].map(letter))
+  expect((await api.ask('GET /topics/{topic}/queue', { name: 'pay.dead' })).dead.reasons).toEqual([
+    { reason: 'late', count: 2 },
+    { reason: 'wrong', count: 1 },
+  ])
+  await api.ask('POST /topics/{topic}/queue/retry', { name: 'pay.dead', asked: { reason: 'late' } })
+  await expect
+    .poll(async () => (await readAll('pay', {})).map(({ value }) => value), patiently)
+    .toEqual(['one', 'late', 'late'])
+})
+
+test('a share group tells what is in flight and what waits', async () => {
+  await client.admin.createTopic('jobs', { partitions: 1 })
+  await write(
+    'jobs',
+    Array.from({ length: 10 }, () => ({ value: 'job' })),
+  )
+  const work = async (): Promise<void> => {
+    await once(stop.signal, 'abort')
+  }
+  client
+    .queue('jobs', { group: 'workers', from: 'earliest' })
+    .run(work, { signal: stop.signal })
+    .catch(() => undefined)
+  const groupOf = async (): Promise<unknown> =>
+    (await api.ask('GET /groups')).find(({ type }) => type === 'share')
+  const inFlight: unknown = expect.toSatisfy((count: number) => count > 0)
+  await expect
+    .poll(groupOf, patiently)
+    .toMatchObject({ group: 'workers', lag: 10, standstill: null, shared: { inFlight, dead: 0 } })
+})
+
+test('every endpoint that needs no name answers as OpenAPI says, and the script is light', async () => {
+  const { paths } = (await api.ask('GET /openapi.json')) as { paths: Record<string, object> }
+  const described = Object.entries(paths).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
+  )
+  expect(described.toSorted()).toEqual(Object.keys(endpoints).toSorted())
+  for (const name of described.filter((each) => /^GET [^{]*$/.test(each) && each !== 'GET /acls'))
+    await api.ask(name as 'GET /node')
+  expect((await api.ask('GET /metadata', { asked: { path: '/topics/orders' } })).children).toEqual([
+    'partitions/',
+  ])
+  expect((await api.ask('GET /history', { asked: { group, range: 'recent' } })).lag).toContain(3)
+  const folder = new URL('../../dist/console', import.meta.url).pathname
+  const scripts = readdirSync(folder).filter((name) => name.endsWith('.js'))
+  expect(
+    gzipSync(scripts.map((name) => readFileSync(join(folder, name), 'utf8')).join('')).length,
+  ).toBeLessThan(100_000)
+  expect((await sluice(['console', '--no-open', '--dir', running.dir])).stdout).toBe(`${base}\n`)
+})
+
+test.runIf(hasBrowser)(
+  'a reader finds why a consumer stands still, and what the bad record looks like',
+  async () => {
+    await page.goto(base)
+    await page.getByText('does not get past offset 1').waitFor(patiently)
+    await page.getByRole('link', { name: 'Look at the record' }).click()
+    await page.getByText('It begins like JSON and is none').waitFor()
+    expect(await page.locator('pre').allInnerTexts()).toEqual([markup, broken])
+    expect(await page.locator('dd').allInnerTexts()).toEqual([markup, 'null'])
+
+    await page.goto(`${base}#/topics/orders`)
+    await page.getByRole('button', { name: 'Offset 0 of partition 1' }).press('Enter')
+    expect(await page.locator('pre.json').innerText()).toBe('{\n  "id": 9007199254740993\n}')
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('button', { name: 'Download as CSV' }).click(),
+    ])
+    expect(readFileSync(await download.path(), 'utf8')).toContain(`,"'=1+1",`)
+    await page.keyboard.press('/')
+    await page.keyboard.insertText('value:img')
+    await page.keyboard.press('Enter')
+    await page.getByText('1 record found, 4 of 4 searched').waitFor()
+  },
+)
+
+test.runIf(hasBrowser)(
+  'by keyboard a topic is made, written live and, once its name is typed, deleted',
+  async () => {
+    const dialog = page.getByRole('dialog')
+    await page.goto(`${base}#/topics`)
+    await page.getByRole('button', { name: 'Create topic' }).press('Enter')
+    await dialog.getByLabel('Name').fill('fresh')
+    await dialog.getByText('sluice topic create fresh').waitFor()
+    await page.keyboard.press('Enter')
+    await page.getByRole('heading', { name: 'fresh' }).waitFor()
+    await Promise.all([
+      page.waitForResponse(/follow=true/),
+      page.getByRole('button', { name: 'Live' }).press('Enter'),
+    ])
+    await page.getByRole('button', { name: 'Produce' }).press('Enter')
+    await dialog.getByLabel('Value', { exact: true }).fill('first')
+    await dialog.getByText('"first"').waitFor()
+    await dialog.getByRole('button', { name: 'Produce' }).press('Enter')
+    await page.getByRole('cell', { name: 'first' }).waitFor()
+
+    await page.getByRole('button', { name: 'Delete topic' }).press('Enter')
+    await dialog.getByText('sluice topic delete fresh').waitFor()
+    expect(await dialog.getByRole('button', { name: 'Delete topic' }).isDisabled()).toBe(true)
+    await dialog.getByLabel('Type fresh to confirm').fill('fresh')
+    await page.keyboard.press('Enter')
+    await page.getByRole('heading', { name: 'Topics' }).waitFor()
+    await expect
+      .poll(async () => (await api.ask('GET /topics')).map(({ name }) => name), patiently)
+      .not.toContain('fresh')
+  },
+)
+
+test.runIf(hasBrowser)(
+  'every page fits a phone, names its controls, and shows what it is given as text',
+  async () => {
+    await page.setViewportSize({ width: 360, height: 740 })
+    await page.emulateMedia({ colorScheme: 'dark' })
+    const topic = ['', '/partitions', '/queue', '/settings', '/why'].map(
+      (tab) => `topics/orders${tab}`,
+    )
+    const others = [
+      'overview',
+      'topics',
+      'groups',
+      `groups/${encodeURIComponent(group)}`,
+      'queues',
+      'queues/pay.dead',
+      'streams',
+      'transactions',
+      'quorum',
+      'why',
+      'access',
+    ]
+    for (const place of [...others, ...topic]) {
+      await page.goto(`${base}#/${place}`)
+      await page.locator(`.menu [aria-current][href="#/${place.split('/')[0] ?? ''}"]`).waitFor()
+      await expect.poll(async () => page.locator('.loading').count(), { timeout: 60_000 }).toBe(0)
+      const unnamed = (await page.locator('body').ariaSnapshot()).match(
+        /- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm,
+      )
+      const overflow: unknown = await page.evaluate(
+        'document.documentElement.scrollWidth - innerWidth',
+      )
+      const [imageCount, errors] = [
+        await page.locator('img').count(),
+        await page.getByRole('alert').allInnerTexts(),
+      ]
+      expect({ place, unnamed, overflow, imageCount, errors }).toEqual({
+        place,
+        unnamed: null,
+        overflow: 0,
+        imageCount: 0,
+        errors: [],
+      })
+    }
+    expect(mishaps).toEqual([])
+  },
+)
+
+test('with a broker down the rest is told, and what cannot be read is named', async () => {
+  await client.admin.createTopic('alone', { assignments: [[1], [3]] })
+  await write(
+    'alone',
+    [0, 1].map((partition) => ({ value: 'x', partition })),
+  )
+  await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
+  await running.cluster.kill(3)
+  await expect
+    .poll(async () => (await api.ask('GET /brokers')).map(({ state }) => state), patiently)
+    .toEqual(['running', 'running', 'fenced'])
+  await expect
+    .poll(
+      async () => (await api.ask('GET /groups/{group}', { name: 'lonely' })).standstill,
+      patiently,
+    )
+    .toMatchObject({ cause: 'no-leader', partition: 1 })
+  expect(await api.ask('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
+    records: [{ partition: 0 }],
+    problems: [{ partition: 1 }],
+  })
+  if (!hasBrowser) return
+  await page.goto(base)
+  await page.getByRole('row', { name: /Broker 3 down/ }).waitFor()
+  await page.getByRole('link', { name: 'sluice why broker 3' }).click()
+  await page
+    .getByText(/fenced/)
+    .first()
+    .waitFor()
+})
+
+test('settings hide records and forbid changes; behind a proxy the printed key opens the console once', async () => {
+  const { dir = '', http = '' } = running.status.nodes[2] ?? {}
+  const port = http.split(':')[1] ?? ''
+  appendFileSync(
+    configFileOf(dir),
+    `\nhttp.records.enable=false\nhttp.changes.enable=false\nhttp.listener=0.0.0.0:${port}\n`,
+  )
+  await running.cluster.start(3)
+  const third = new WebApi(http)
+  for (const [name, { kind }] of Object.entries(endpoints).filter(
+    ([, row]) => row.kind !== 'plain',
+  ))
+    await expect(third.ask(name as 'GET /node', { name: 'orders' })).rejects.toThrow(
+      kind === 'change' ? '403 CHANGES_FORBIDDEN' : '403 RECORDS_HIDDEN',
+    )
+  if (browser === undefined) return
+
+  await using proxy = createServer((asked, response) => {
+    const { url = '', method = '', headers } = asked
+    if (!url.startsWith('/kafka/')) {
+      response.setHeader('content-type', 'text/html').end(`<iframe src="${base}"></iframe>`)
+      return
+    }
+    const onward = request(`http://${http}${url.slice('/kafka'.length)}`, {
+      method,
+      headers: { ...headers, 'x-forwarded-for': '192.0.2.1' },
+    })
+    onward.on('response', (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+    )
+    asked.pipe(onward.on('error', () => response.destroy()))
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const origin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const keyOf = (): string | undefined =>
+    /once: http:\/\/127\.0\.0\.1:\d+\/(#key=\S+)/.exec(readFileSync(logFileOf(dir), 'utf8'))?.[1]
+  await expect.poll(keyOf, patiently).toBeDefined()
+  await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
+  await page.getByRole('heading', { name: 'Overview' }).waitFor()
+  await page.goto(`${origin}/kafka/#/topics/orders`)
+  await page.getByRole('table', { name: 'Partitions' }).waitFor()
+  expect(await page.getByRole('button', { name: /Produce|Delete|Add/ }).count()).toBe(0)
+  await page.evaluate('localStorage.clear()')
+
+  await page.goto(`${origin}/other`)
+  expect(
+    await page.evaluate(
+      `fetch('${base}api/v1/topics/orders', { method: 'DELETE' }).then(() => 'read', () => 'refused')`,
+    ),
+  ).toBe('refused')
+  await page.evaluate(
+    `fetch('${base}api/v1/topics', { method: 'POST', mode: 'no-cors', body: '{"name":"forged"}' }).catch(() => 0)`,
+  )
+  expect(await page.frames()[1]?.locator('.menu').count()).toBe(0)
+  expect(
+    (await api.ask('GET /topics'))
+      .map(({ name }) => name)
+      .filter((name) => ['orders', 'forged'].includes(name)),
+  ).toEqual(['orders'])
+
+  await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
+  await page.getByText('answers only its own machine').waitFor()
+  proxy.closeAllConnections()
+})

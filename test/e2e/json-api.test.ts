@@ -1,0 +1,104 @@
+/** The JSON API of one node: what it says to bad input, and that the command shown with a change does the same. */
+import { execFileSync } from 'node:child_process'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
+
+const patiently = { timeout: 60_000 }
+
+let running: TemporaryCluster
+let api: WebApi
+
+beforeAll(async () => {
+  running = await startTemporaryCluster({ nodeCount: 1, set: ['auto.create.topics.enable=true'] })
+  api = new WebApi(running.status.nodes[0]?.http ?? '')
+  await api.ask('POST /topics', { asked: { name: 'orders', partitions: 3 } })
+})
+
+afterAll(async () => {
+  await running[Symbol.asyncDispose]()
+})
+
+/** Runs a command that a change has shown, as a shell takes it apart. */
+async function runShown({ command }: { readonly command: string }): Promise<void> {
+  const script = `sluice() { printf '%s\\0' "$@"; cat; }; ${command}`
+  const words = execFileSync('sh', ['-c', script], { input: '', encoding: 'utf8' }).split('\0')
+  const input = words.pop() ?? ''
+  expect(await sluice(['--bootstrap', running.bootstrap, ...words], { input })).toMatchObject({
+    status: 0,
+  })
+}
+
+test('bad input is named, and looking at a topic does not make it', async () => {
+  const records = 'GET /topics/{topic}/records'
+  await expect(api.ask(records, { name: 'typo' })).rejects.toThrow('404 UNKNOWN_TOPIC_OR_PARTITION')
+  await expect(api.ask('GET /topics/{topic}/config', { name: 'typo' })).rejects.toThrow('404')
+  await api.ask('GET /topics/{topic}/queue', { name: 'typo' }).catch(() => undefined)
+  await expect(api.ask(records, { name: 'orders', asked: { max: 0 } })).rejects.toThrow(
+    'query.max is not a whole number from 1 to',
+  )
+  await expect(api.ask(records, { name: 'orders', asked: { from: 'noon' } })).rejects.toThrow(
+    /400 .* not 'noon'/,
+  )
+  await expect(api.ask(records, { name: 'orders', asked: { partition: 3 } })).rejects.toThrow(
+    'partitions 0 to 2',
+  )
+  await expect(api.ask(records, { name: 'orders', asked: { cursor: '0:5-1' } })).rejects.toThrow(
+    'no cursor',
+  )
+  await expect(
+    api.ask('POST /topics', { asked: { name: 'a', partition: 1 } as never }),
+  ).rejects.toThrow('write partitions')
+  await expect(
+    api.ask('POST /topics', { asked: { name: 'orders' }, dryRun: true }),
+  ).rejects.toThrow('409')
+  const misspelt = await fetch(
+    `http://${running.status.nodes[0]?.http ?? ''}/api/v1/topics/orders?dryrun=true`,
+    { method: 'DELETE' },
+  )
+  expect(misspelt.status).toBe(400)
+  expect((await api.ask('GET /topics')).map(({ name }) => name)).toEqual(['orders'])
+})
+
+test('a change that is only shown changes nothing, and its command does the same', async () => {
+  const [name, dryRun] = ['-odd', true] as const
+  const creation = await api.ask('POST /topics', {
+    dryRun,
+    asked: { name, partitions: 1, config: { 'retention.ms': '7200000' } },
+  })
+  await expect(api.ask('GET /topics/{topic}', { name })).rejects.toThrow('404')
+  await runShown(creation)
+  await expect.poll(async () => (await api.ask('GET /topics')).length, patiently).toBe(2)
+  const record = { key: { base64: '/wA=' }, value: `it's "$HOME"\n\\`, headers: { a: ['1', null] } }
+  await runShown(
+    await api.ask('POST /topics/{topic}/records', { name, dryRun, asked: { records: [record] } }),
+  )
+  expect((await api.ask('GET /topics/{topic}/records', { name })).records).toMatchObject([record])
+  await runShown(
+    await api.ask('POST /topics/{topic}/partitions', { name, dryRun, asked: { partitions: 2 } }),
+  )
+  await runShown(
+    await api.ask('PATCH /topics/{topic}/config', {
+      name,
+      dryRun,
+      asked: { 'retention.ms': null },
+    }),
+  )
+  await runShown(
+    await api.ask('PATCH /quotas', {
+      dryRun,
+      asked: { user: '', clientId: 'a b', quotas: { producer_byte_rate: 9999 } },
+    }),
+  )
+  await expect
+    .poll(async () => api.ask('GET /quotas'), patiently)
+    .toEqual([{ user: '', clientId: 'a b', quotas: { producer_byte_rate: 9999 } }])
+  expect((await api.ask('GET /topics/{topic}', { name })).partitions).toHaveLength(2)
+  expect(
+    (await api.ask('GET /topics/{topic}/config', { name })).filter(
+      ({ source }) => source === 'topic',
+    ),
+  ).toEqual([])
+  await runShown(await api.ask('DELETE /topics/{topic}', { name, dryRun }))
+})

@@ -1,0 +1,83 @@
+/** Asks the JSON API of a node as any program would, and holds every answer against the schema that OpenAPI gives for it. */
+import {
+  type EndpointName,
+  endpoints,
+  type Gives,
+  type Takes,
+} from '../../src/core/web/endpoints.ts'
+import { wrongWith } from '../../src/core/web/json-schema.ts'
+import { errorView } from '../../src/core/web/views.ts'
+
+interface Question<E extends EndpointName> {
+  readonly name?: string
+  readonly asked?: Takes<E>
+  readonly dryRun?: true
+}
+
+export class WebApi {
+  readonly #address: string
+  readonly #headers: Readonly<Record<string, string>>
+
+  /** `login` is `name:password`. */
+  constructor(address: string, login?: string) {
+    this.#address = address
+    this.#headers =
+      login === undefined ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` }
+  }
+
+  /** Rejects with the status, the code and the message of an error. */
+  async ask<E extends EndpointName>(endpoint: E, question: Question<E> = {}): Promise<Gives<E>> {
+    const response = await this.#send(endpoint, question)
+    const json: unknown = await response.json()
+    const wrong = wrongWith(response.ok ? endpoints[endpoint].gives : errorView, json, 'answer')
+    if (wrong !== undefined) throw new Error(`${endpoint}: ${wrong}`)
+    if (response.ok) return json as Gives<E>
+    const { code, message } = (json as { error: { code: string; message: string } }).error
+    throw new Error(`${response.status} ${code} ${message}`)
+  }
+
+  /** The events of a topic that is followed, until the loop ends. */
+  async *follow(
+    name: string,
+    asked: Takes<'GET /topics/{topic}/records'>,
+  ): AsyncGenerator<{
+    readonly event: string
+    readonly id: string
+    readonly json: Record<string, unknown>
+  }> {
+    const { body } = await this.#send('GET /topics/{topic}/records', {
+      name,
+      asked: { ...asked, follow: true },
+    })
+    let rest = ''
+    for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+      const blocks = (rest + text).split('\n\n')
+      rest = blocks.pop() ?? ''
+      for (const block of blocks) {
+        const [, event, id = '', data = ''] =
+          /^event: (\w+)\n(?:id: (.*)\n)?data: (.*)$/.exec(block) ?? []
+        if (event !== undefined)
+          yield { event, id, json: JSON.parse(data) as Record<string, unknown> }
+      }
+    }
+  }
+
+  async #send<E extends EndpointName>(
+    endpoint: E,
+    { name = '', asked, dryRun }: Question<E>,
+  ): Promise<Response> {
+    const [method = '', path = ''] = endpoint.split(' ')
+    const parameters = Object.entries((method === 'GET' ? asked : dryRun && { dryRun }) ?? {})
+    const query = new URLSearchParams(
+      parameters.map(([key, value]): [string, string] => [key, String(value)]),
+    )
+    return fetch(
+      `http://${this.#address}/api/v1${path.replace(/\{\w+\}/, encodeURIComponent(name))}?${query.toString()}`,
+      {
+        method,
+        headers: this.#headers,
+        ...(method !== 'GET' && { body: JSON.stringify(asked ?? {}) }),
+      },
+    )
+  }
+}

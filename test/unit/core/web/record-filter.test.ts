@@ -1,0 +1,96 @@
+/** The language in which records are searched. */
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { matches, parseFilter } from '../../../../src/core/web/record-filter.ts'
+
+const order =
+  '{"id":9007199254740993,"item":"Green Tea","total":120,"at":"2026-11-23","lines":[{"sku":"a"},{"sku":"b"}],"note":null}'
+
+function finds(text: string, value: string | Uint8Array | null = order): boolean | string {
+  const terms = parseFilter(text)
+  if (!terms.ok) return terms.message
+  return matches(terms.value, {
+    key: () => utf8('ann'),
+    value: () => (typeof value === 'string' ? utf8(value) : (value ?? undefined)),
+    headers: () => [
+      { name: 'trace.id', value: utf8('x1') },
+      { name: 'empty', value: undefined },
+    ],
+  })
+}
+
+test.each([
+  ['', true],
+  ['tea', true],
+  ['"green tea" ANN x1', true],
+  ['tea coffee', false],
+  ['-coffee', true],
+  ['"total":120', true],
+  ['key=ann', true],
+  ['key=an', false],
+  ['key:AN', true],
+  ['key!=ann', false],
+  ['-key!=ann', true],
+  ['value.item="Green Tea"', true],
+  ['value.total>100 value.total<=120', true],
+  ['value.total>=1000', false],
+  ['value.total=120.0', true],
+  ['value.item>5', false],
+  ['value.at>2026-01-01', true],
+  ['value.id=9007199254740993', true],
+  ['value.id=9007199254740992', false],
+  ['value.lines.sku=b', true],
+  ['value.lines.0.sku=b', false],
+  ['value.note=null', true],
+  ['value.missing!=1', true],
+  ['value.constructor:object', false],
+  ['header.trace.id=x1', true],
+  ['header.empty:x', false],
+  ['header:x1', true],
+  ['is:json is:text -is:binary', true],
+  ['.*', false],
+])('%s: %s', (text, isFound) => {
+  expect(finds(text)).toBe(isFound)
+})
+
+test('values that are no JSON, no text or not there are searched as far as they go', () => {
+  const avro = Uint8Array.of(0, 255, 6, 116, 101, 97)
+  expect([finds('tea is:binary', avro), finds('value.item=tea', avro)]).toEqual([true, false])
+  expect([finds('-is:json', '{"a":'), finds('is:tombstone', null)]).toEqual([true, true])
+  expect(finds('value=""', '')).toBe(true)
+})
+
+test.each([
+  ['key= ann', 'key= is not whole'],
+  ['"green tea', '"green is not whole'],
+  ['value.total > 100', 'without spaces'],
+  ['is:avro', 'takes json, text'],
+  ['a '.repeat(17), 'at most 16 terms'],
+])('%s is refused', (text, why) => {
+  expect(finds(text)).toContain(why)
+})
+
+test('any text is a search or is refused, and any word in quotes finds itself', () => {
+  const piece = fc.constantFrom(
+    'key',
+    'value',
+    '.',
+    '-',
+    '"',
+    '\\',
+    ' ',
+    '\n',
+    '=',
+    '!',
+    ':',
+    '<',
+    'é',
+  )
+  fc.assert(
+    fc.property(fc.string({ unit: piece }), (text) => {
+      expect(['boolean', 'string']).toContain(typeof finds(text))
+      expect(finds(`value="${text.replaceAll(/["\\]/g, '\\$&')}"`, text)).toBe(true)
+    }),
+  )
+})

@@ -1,0 +1,39 @@
+/** Why a group does not get on. */
+import { expect, test } from 'vitest'
+import { type Progress, standstillOf, stillMsMax } from '../../../../src/core/web/standstill.ts'
+
+const stuck: Progress = {
+  topic: 'orders',
+  partition: 0,
+  offset: 5,
+  end: 9,
+  lastStableOffset: 9,
+  owner: 'app',
+  stillMs: stillMsMax,
+}
+
+test.each([
+  ['Stable', 1, {}, 'record'],
+  ['Stable', 1, { stillMs: 5000 }, undefined],
+  ['Stable', 1, { offset: 9 }, undefined],
+  ['Stable', 1, { lastStableOffset: 5 }, 'transaction'],
+  ['Stable', 1, { owner: undefined }, 'no-owner'],
+  ['Stable', 1, { end: undefined, stillMs: 0 }, 'no-leader'],
+  ['PreparingRebalance', 2, {}, 'rebalance'],
+  ['Empty', 0, { stillMs: 0 }, 'no-members'],
+  ['Empty', 0, { offset: 9 }, undefined],
+])('%s with %d members and %j: %s', (state, memberCount, facts, cause) => {
+  expect(standstillOf({ state, memberCount }, [{ ...stuck, ...facts }])?.cause).toBe(cause)
+})
+
+test('of several partitions that stand, the one furthest behind is named', () => {
+  const partitions = [
+    stuck,
+    { ...stuck, partition: 1, offset: 2 },
+    { ...stuck, partition: 2, offset: 0, stillMs: 0 },
+  ]
+  expect(standstillOf({ state: 'Stable', memberCount: 1 }, partitions)).toMatchObject({
+    partition: 1,
+    offset: 2,
+  })
+})
