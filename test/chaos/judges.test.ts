@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { judgeAccounts, type Outcome } from './clients/accounts.ts'
 import { judgeCopies } from './clients/guests.ts'
 import { judgeGroup, type MemberEvent } from './clients/judge-group.ts'
+import { judgeQueue } from './clients/queue-workers.ts'
 import { judgeCounts, wordsOf } from './clients/word-count.ts'
 
 const rulesOf = (violations: readonly { readonly rule: string }[]): readonly string[] =>
@@ -56,4 +57,14 @@ test('the count of a word goes up by one to the number of times that the word is
   expect(judge([...counts, 'p0 3'], false)).toEqual([
     "the word 'p0' is there 2 times, and its committed count is 3",
   ])
+})
+
+test('a queue may handle a record twice and in any order, but loses none and opens none again', () => {
+  const handled = (...offsets: readonly number[]): readonly MemberEvent[] =>
+    offsets.map((from) => ({ type: 'handled', partition: 0, from, to: from + 1, atMs: 0 }))
+  const looks = (...offsets: readonly number[]) =>
+    offsets.map((offset) => ({ partition: 0, offset }))
+  expect(judgeQueue(handled(2, 0, 1, 0), looks(0, 1, 3))).toEqual([])
+  expect(rulesOf(judgeQueue(handled(0, 1, 2), looks(2, 1, 3)))).toEqual(['Q1'])
+  expect(rulesOf(judgeQueue(handled(0, 2), looks(3)))).toEqual(['Q2'])
 })

@@ -1,7 +1,7 @@
 /**
  * Clients that work beside the producers: a group that deals with their records, a group that copies them
- * exactly once, an application that counts their words exactly once, and clerks who move money. Members of all
- * three groups are ended without a word now and then.
+ * exactly once, an application that counts their words exactly once, a queue's workers, and clerks who move
+ * money. Members of all four groups are ended without a word now and then.
  */
 import { type Client, type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { type Random } from '../../../src/base/random.ts'
@@ -14,6 +14,7 @@ import { Accounts } from './accounts.ts'
 import { readCommitted, type TextTopic } from './committed-read.ts'
 import { judgeGroup } from './judge-group.ts'
 import { Members } from './members.ts'
+import { QueueWorkers } from './queue-workers.ts'
 import { quietClient } from './quiet-client.ts'
 import { WordCount, wordCounts } from './word-count.ts'
 
@@ -36,10 +37,12 @@ export class Guests {
   readonly #readers: Members
   readonly #copiers: Members
   readonly #wordCount: WordCount
+  /** Absent where the cluster stays at an older release's level, which has no share groups. */
+  readonly #queue: QueueWorkers | undefined
   #copyCount = 0
 
   constructor(
-    { memberCount, memberLifeMs }: ChaosPlan,
+    { memberCount, memberLifeMs, strikes }: ChaosPlan,
     way: ClientOptions,
     { random, clock }: { readonly random: Random; readonly clock: Clock },
   ) {
@@ -65,12 +68,21 @@ export class Guests {
       random: random.fork('words'),
       clock,
     })
+    const workers = { way, topic: workTopic, count: 2, killEveryMs: memberLifeMs, clock }
+    this.#queue = strikes.flat().some(({ kind }) => kind === 'upgrade')
+      ? undefined
+      : new QueueWorkers(this.#client, { ...workers, random: random.fork('workers') })
   }
 
   /** Works until `finish`. */
   async run(): Promise<void> {
     this.#accounts.open()
-    await Promise.all([this.#readers.run(), this.#copiers.run(), this.#wordCount.run()])
+    await Promise.all([
+      this.#readers.run(),
+      this.#copiers.run(),
+      this.#wordCount.run(),
+      this.#queue?.run(),
+    ])
   }
 
   /** Returns the broken rules of the accounts. */
@@ -111,14 +123,15 @@ export class Guests {
       ...judgeGroup(this.#readers.events),
       ...judgeCopies(copied, places),
       ...(await this.#wordCount.finish(until)),
+      ...((await this.#queue?.finish(ends, until)) ?? []),
     ]
   }
 
   /** The work that the clients did, as a line for the log. */
   summary(): string {
-    const groups = [this.#readers, this.#copiers, this.#wordCount]
-    const killedCount = groups.reduce((sum, group) => sum + group.killedCount, 0)
-    return `${this.#accounts.transferCount} transfers, ${this.#copyCount} records copied, ${this.#wordCount.wordCount} words counted, ${killedCount} members killed`
+    const groups = [this.#readers, this.#copiers, this.#wordCount, this.#queue]
+    const killedCount = groups.reduce((sum, group) => sum + (group?.killedCount ?? 0), 0)
+    return `${this.#accounts.transferCount} transfers, ${this.#copyCount} records copied, ${this.#wordCount.wordCount} words counted, ${this.#queue?.handledCount ?? 0} jobs handled, ${killedCount} members killed`
   }
 
   /** Where groups and transactions stand now, and why members failed lately: evidence of a run that stood still. */
@@ -131,7 +144,7 @@ export class Guests {
     )
     return {
       groups: await Promise.all(
-        ['readers', 'copiers', 'word-count'].map(async (group) =>
+        ['readers', 'copiers', 'word-count', 'workers'].map(async (group) =>
           groups.describe(group, lookOptions).catch(textOf),
         ),
       ),
@@ -148,8 +161,8 @@ export class Guests {
   }
 
   async close(): Promise<void> {
-    const all = [this.#accounts, this.#readers, this.#copiers, this.#wordCount]
-    await Promise.all(all.map(async (one) => one.close()))
+    const all = [this.#accounts, this.#readers, this.#copiers, this.#wordCount, this.#queue]
+    await Promise.all(all.map(async (one) => one?.close()))
     await this.#client.close()
   }
 }

@@ -1,0 +1,33 @@
+/** One worker of a queue, in a thread of its own, which can be ended without a word. It says which records it has handled. */
+import { parentPort, workerData } from 'node:worker_threads'
+import { setTimeout as pause } from 'node:timers/promises'
+import { SluiceError } from '../../../src/engine/client/errors.ts'
+import { type MemberEvent } from './judge-group.ts'
+import { type MemberStart } from './members.ts'
+import { quietClient } from './quiet-client.ts'
+
+/** The first try of each such record fails. */
+const failingEvery = 50
+
+const { way, group, topic, name } = workerData as MemberStart
+const queue = quietClient(way, name).queue(topic, { group })
+for (;;) {
+  try {
+    await queue.run(
+      ({ partition, offset }, { attempt }) => {
+        if (attempt === 1 && offset % failingEvery === 0) throw new Error('the first try fails')
+        tell({ type: 'handled', partition, from: offset, to: offset + 1, atMs: Date.now() })
+      },
+      // No record is to be given up, however often its workers are ended.
+      { concurrency: 8, retry: { attempts: 1000, backoff: { initialMs: 100, maxMs: 1000 } } },
+    )
+  } catch (cause) {
+    if (!(cause instanceof SluiceError)) throw cause
+    tell({ type: 'failed', member: name, why: cause.message, atMs: Date.now() })
+    await pause(100)
+  }
+}
+
+function tell(event: MemberEvent): void {
+  parentPort?.postMessage(event)
+}
