@@ -25,6 +25,7 @@ import { fanout } from './suites/fanout.ts'
 import { memory } from './suites/memory.ts'
 import { partitions } from './suites/partitions.ts'
 import { endurance } from './suites/endurance.ts'
+import { queues } from './suites/queues.ts'
 import { recovery } from './suites/recovery.ts'
 import { kafkaTools } from './suites/kafka-tools.ts'
 import { startup } from './suites/startup.ts'
@@ -62,6 +63,7 @@ const besideKafka: Readonly<Record<string, Suite>> = {
   clients,
   streams,
   groups,
+  queues,
 }
 
 const suites: Readonly<Record<string, Suite>> = {

@@ -17,7 +17,7 @@ export interface Case {
   readonly nodeCount: 1 | 3
   readonly partitionCount: number
   readonly flush: 'ack' | 'interval'
-  readonly work: Exclude<Work, { type: 'connect' | 'chunks' }>
+  readonly work: Exclude<Work, { type: 'connect' | 'chunks' | 'queue' }>
   readonly isTuned?: boolean
   /** The figures that are compared, each with the ratio that the project asks for. */
   readonly goals: Partial<Readonly<Record<Figure, number>>>

@@ -8,6 +8,7 @@ import { connect } from './connect.ts'
 import { consume } from './consume.ts'
 import { endToEnd } from './end-to-end.ts'
 import { produce } from './produce.ts'
+import { queue } from './queue.ts'
 import { rate } from './rate.ts'
 import { type LoadResult, type LoadSpec } from './spec.ts'
 
@@ -22,6 +23,8 @@ async function run(client: Client, spec: LoadSpec): Promise<LoadResult> {
       return consume(client, spec, work)
     case 'chunks':
       return chunks(client, spec, work)
+    case 'queue':
+      return queue(spec, work)
     case 'connect':
       return connect(spec, work)
     case 'end-to-end':

@@ -37,6 +37,13 @@ export type Work =
       readonly producerCount: number
       readonly isTransactional: boolean
     }
+  /** Workers of a share group, which take so many records of the topic. */
+  | {
+      readonly type: 'queue'
+      readonly recordBytes: number
+      readonly recordCount: number
+      readonly workerCount: number
+    }
   /** Keeps many clients connected and idle, and measures the memory of the first broker meanwhile. */
   | { readonly type: 'connect'; readonly recordBytes: 0; readonly connectionCount: number }
 

@@ -1,0 +1,38 @@
+/** 32 workers of a share group on 6 partitions with three replicas: ours on Sluice, beside Kafka's share consumer on Kafka. */
+import { runLoad } from '../cases/sluice-side.ts'
+import { javaProgram } from '../kafka/java.ts'
+import { producerPerformance } from '../kafka/kafka-load.ts'
+import { createTopic } from '../kafka/topics.ts'
+import { startRivals } from '../rivals.ts'
+import { type Suite } from '../row.ts'
+import { byTurns } from '../turns.ts'
+
+const topic = 'jobs'
+const recordBytes = 100
+const workerCount = 32
+const limitSeconds = 180
+
+/** Records a second that are handed out and accepted. Kafka's producer fills both topics, so their batches are alike. */
+export const queues: Suite = async ({ isQuick }) => {
+  const recordCount = isQuick ? 900_000 : 3_000_000
+  await using rivals = await startRivals(3)
+  const { ours, theirs } = rivals
+  for (const server of [ours, theirs]) {
+    await createTopic(server, topic, { flush: 'interval', replicas: 3 })
+    const filling = { topic, recordBytes, warmUpCount: 1, recordCount, limitSeconds }
+    await producerPerformance(server, { ...filling, payload: 'file', properties: ['acks=all'] })
+  }
+  const sluice = async (): Promise<number> => {
+    const work = { type: 'queue', recordBytes, recordCount, workerCount } as const
+    const spec = { bootstrap: ours.bootstrap, topic, work, brokerPids: ours.pids }
+    return (await runLoad({ ...spec, warmUpSeconds: 0, seconds: 60 })).recordsPerSecond
+  }
+  const kafka = async (): Promise<number> => {
+    const args = [theirs.bootstrap, topic, String(workerCount), String(recordCount)]
+    return Number((await javaProgram('ShareWorkers', args, limitSeconds)).stdout)
+  }
+  const name = `${workerCount} workers of a queue on 6 partitions, ${recordBytes} B, beside Kafka's share consumer`
+  return [
+    await byTurns({ name, unit: 'rec/s', goal: 2, ours: sluice, theirs: kafka }, isQuick ? 2 : 3),
+  ]
+}
