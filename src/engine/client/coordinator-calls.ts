@@ -105,7 +105,7 @@ export class CoordinatorCalls {
     }
   }
 
-  /** The coordinator, or the refusal of a caller that may not know of it. */
+  /** The coordinator, or a refusal that will not pass by itself, such as for a missing right. */
   async #find(deadline: Deadline): Promise<NodeId | Refusal> {
     const { clock, entropy } = this.#cluster.ports
     const backoff = new Backoff(retryPauses, entropy)
@@ -114,13 +114,12 @@ export class CoordinatorCalls {
       const request = { type: this.#of.type, keys: [this.key] }
       const found = await askAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
       const { nodeId, error } = found.coordinators[0] ?? {}
-      if (error?.code.endsWith('AUTHORIZATION_FAILED') === true)
-        return refuse(error.code, error.message)
       const isKnown = this.#cluster.cache.brokers.some(({ id }) => id === nodeId)
       if (nodeId !== undefined && isKnown) {
         this.#coordinator = nodeId
         return nodeId
       }
+      if (error !== undefined && !isRetriable(error.code)) return refuse(error.code, error.message)
       const what = `looking for the coordinator of ${this.#of.type} ${this.key}`
       const message = error?.message ?? `broker ${nodeId} is to be it, and is not known here yet`
       const why = new SluiceError('COORDINATOR_NOT_AVAILABLE', message)

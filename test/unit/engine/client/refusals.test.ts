@@ -86,14 +86,17 @@ const loops: Readonly<Record<string, Loop>> = {
   },
 }
 
-/** Requests about partitions, which may be refused one by one. */
-const byPartition: readonly ApiName[] = ['produce', 'fetch', 'list-offsets', 'commit-offsets']
+/** Requests about partitions, groups or transactional ids, which may be refused one by one. */
+const byPartition: readonly ApiName[] = [
+  ...(['produce', 'fetch', 'list-offsets', 'commit-offsets', 'find-coordinator'] as const),
+]
 
-/** What a broker answers, with an error for each partition. */
+/** What a broker answers, with an error for each of them. */
 function refuseEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
   if (!answer.ok) return answer
-  const { partitions, ...others } = answer.value as { readonly partitions: readonly object[] }
+  const { partitions, ...others } = answer.value as { readonly partitions?: readonly object[] }
   const error = { code, message: words }
+  if (partitions === undefined) return { ok: true, value: { coordinators: [{ key: '', error }] } }
   return {
     ok: true,
     value: {
