@@ -36,7 +36,10 @@ const program = new Command('sluice')
     '--tls-cert <file>',
     'own certificate and key, if brokers ask for it (env SLUICE_TLS_CERT)',
   )
-  .option('--tls-key <file>', 'the key, if it has a file of its own (env SLUICE_TLS_KEY)')
+  .option(
+    '--tls-key <file>',
+    'the key, if it has a file of its own (env SLUICE_TLS_KEY; its password: SLUICE_TLS_KEY_PASSWORD)',
+  )
   .option('--user <name>', 'log in as this user (env SLUICE_USER; its password: SLUICE_PASSWORD)')
   .option('--password-file <file>', 'its first line is the password')
   .option(

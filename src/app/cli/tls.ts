@@ -1,5 +1,6 @@
 /** The options with which every command encrypts its connections: the files of `--tls-ca`, `--tls-cert` and `--tls-key`. */
 import { type TlsOptions } from '../sdk/client-tls.ts'
+import { CommandError } from './failure.ts'
 import { secretIn } from './password.ts'
 
 /** Paths of PEM files. */
@@ -21,9 +22,20 @@ export function tlsFilesOf(options: Readonly<Record<string, unknown>>): TlsFiles
 export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
   if (files === undefined) return undefined
   const { ca, cert, key } = files
+  const passphrase = process.env['SLUICE_TLS_KEY_PASSWORD']
   return {
-    ...(ca !== undefined && { ca: secretIn(ca) }),
-    ...(cert !== undefined && { cert: secretIn(cert) }),
-    ...(key !== undefined && { key: secretIn(key) }),
+    ...(ca !== undefined && { ca: pemIn(ca) }),
+    ...(cert !== undefined && { cert: pemIn(cert) }),
+    ...(key !== undefined && { key: pemIn(key) }),
+    ...(passphrase !== undefined && { passphrase }),
   }
+}
+
+function pemIn(path: string): string {
+  const text = secretIn(path)
+  if (text.includes('-----BEGIN ')) return text
+  throw new CommandError(
+    'USAGE',
+    `The file ${path} is no PEM. If it is PKCS12, openssl pkcs12 -in ${path} -out user.pem makes one, whose password goes into SLUICE_TLS_KEY_PASSWORD.`,
+  )
 }

@@ -11,6 +11,11 @@ export const securitySettings = {
     '',
     'File with the node’s certificate and its key, PEM or PKCS12; read again for new connections when it changes.',
   ),
+  'ssl.key.location': text(
+    'static',
+    '',
+    'PEM file with the key, where the file of the certificate lacks it: tls.key beside tls.crt. Read again as that is.',
+  ),
   'ssl.keystore.password': secret('static', 'Password of a PKCS12 file with certificate and key.'),
   'ssl.keystore.certificate.chain': text(
     'static',

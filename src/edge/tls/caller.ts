@@ -80,6 +80,8 @@ function sentenceOf(
     return `${place} wants to see a certificate of its callers, and there is none (ssl.client.auth there).`
   if (/^ERR_SSL_.*ALERT/.test(code))
     return `${place} refuses the TLS handshake or the certificate that it was shown (${code}).`
+  if (code === 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' || code === 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY')
+    return `The certificate of ${place} comes from an authority that is not trusted here, or its chain has a gap: its file has its own certificate first, then each intermediate one (${code}).`
   if (/CERT|ISSUER|SIGNATURE|CA$/.test(code))
     return `The certificate of ${place} comes from an authority that is not trusted here (${code}).`
   return code.startsWith('ERR_SSL')

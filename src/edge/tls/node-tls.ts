@@ -96,9 +96,9 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
           { text: chain, name: 'ssl.keystore.certificate.chain' },
           { text: text('ssl.keystore.key'), name: 'ssl.keystore.key' },
         ]
-      : keystore === ''
-        ? []
-        : [{ path: keystore, password: text('ssl.keystore.password') }]
+      : [keystore, text('ssl.key.location')]
+          .filter((path) => path !== '')
+          .map((path) => ({ path, password: text('ssl.keystore.password') }))
   const trusted: Store | undefined =
     authorities !== ''
       ? { text: authorities, name: 'ssl.truststore.certificates' }

@@ -1,4 +1,5 @@
 /** Which listeners of a node are encrypted, in both directions. */
+import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
@@ -64,4 +65,15 @@ test('an encrypted listener needs a certificate, and calling one does not', () =
   expect(() => open(halfway)).toThrow('set ssl.keystore.location')
   const client = { listeners: 'CLIENT://h:1', 'listener.security.protocol.map': 'CONTROLLER:SSL' }
   expect(open(client).caller('CONTROLLER')?.checksHost).toBe(true)
+})
+
+test('a certificate and its key may have a file each', () => {
+  const [, certificate = '', key = ''] =
+    /^([^]*CERTIFICATE-----)([^]*)$/.exec(readFileSync(node, 'utf8')) ?? []
+  writeFileSync(`${node}.crt`, certificate)
+  writeFileSync(`${node}.key`, key)
+  const own = { ...halfway, 'ssl.keystore.location': `${node}.crt` }
+  expect(() => open(own)).toThrow('key')
+  const tls = open({ ...own, 'ssl.key.location': `${node}.key` })
+  expect(tls.entrance('SECURE')?.certificates.newest().pem.key).toContain('PRIVATE KEY')
 })
