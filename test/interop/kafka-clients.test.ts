@@ -12,7 +12,6 @@ import kafkajs, {
   Partitioners,
 } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { fetchedKafka } from '../bench/kafka/fetch.ts'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -24,7 +23,6 @@ const hasKcat = isPresent('kcat', '-V')
 const python = ['python3', '/usr/bin/python3'].find((path) =>
   isPresent(path, '-c', 'import confluent_kafka'),
 )
-const classPath = fetchedKafka()?.classPath
 
 let running: TemporaryCluster
 
@@ -321,26 +319,5 @@ test.skipIf(!isWhole || !isPresent('go', 'version'))(
     const printed = await outputOf('go', args, { cwd, limitMs: 300_000 })
     expect(printed.trim().split('\n')).toHaveLength(100)
     expect(await valuesIn('from-go')).toHaveLength(100)
-  },
-)
-
-test.skipIf(!isWhole || classPath === undefined)(
-  'Kafka’s own tools make, describe and fill a topic (only by `npm run interop`; skipped until `npm run bench -- --against kafka` has fetched them)',
-  async () => {
-    const tool = async (name: string, ...args: readonly string[]): Promise<string> => {
-      const command = ['-cp', classPath ?? '', `org.apache.kafka.tools.${name}`]
-      return outputOf('java', [...command, '--bootstrap-server', running.bootstrap, ...args])
-    }
-    await tool('TopicCommand', '--create', '--topic', 'from-java', '--partitions', '3')
-    expect(await tool('TopicCommand', '--describe', '--topic', 'from-java')).toContain(
-      'PartitionCount: 3',
-    )
-    const size = ['--num-records', '1000', '--record-size', '10', '--throughput', '-1']
-    await tool('ProducerPerformance', '--topic', 'from-java', ...size)
-    expect(await valuesIn('from-java')).toHaveLength(1000)
-    expect(await tool('MetadataQuorumCommand', 'describe', '--status')).toContain('LeaderId')
-    expect(await tool('LogDirsCommand', '--describe')).toContain('from-java-2')
-    expect(await tool('FeatureCommand', 'describe')).toContain('transaction.version')
-    expect(await tool('TransactionsCommand', 'list')).toContain('TransactionalId')
   },
 )

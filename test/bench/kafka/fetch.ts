@@ -13,7 +13,8 @@ export const kafkaVersion = '4.3.0'
 
 const log4jVersion = '2.25.4'
 const fetchLimitSeconds = 900
-const cache =
+/** The folder outside this tree for all that is fetched to compare and to test with. */
+export const cache =
   process.env['BENCH_KAFKA_CACHE'] ??
   join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'sluice-bench')
 

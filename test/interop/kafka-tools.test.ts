@@ -1,0 +1,271 @@
+/**
+ * The command-line tools of Apache Kafka against a cluster of three, row after row. Only by `npm run interop`, which fetches
+ * them with Maven.
+ */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
+import { fetchKafka } from '../bench/kafka/fetch.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { isPresent } from './present.ts'
+
+const isWanted = process.env['INTEROP'] === 'all' && isPresent('mvn', '--version')
+
+/** The class behind each `kafka-….sh`. */
+const classes: Readonly<Record<string, string>> = {
+  acls: 'AclCommand',
+  'broker-api-versions': 'BrokerApiVersionsCommand',
+  'client-metrics': 'ClientMetricsCommand',
+  cluster: 'ClusterTool',
+  'console-consumer': 'consumer.ConsoleConsumer',
+  'console-producer': 'ConsoleProducer',
+  'consumer-groups': 'consumer.group.ConsumerGroupCommand',
+  'consumer-perf-test': 'ConsumerPerformance',
+  'delete-records': 'DeleteRecordsCommand',
+  'e2e-latency': 'EndToEndLatency',
+  features: 'FeatureCommand',
+  'get-offsets': 'GetOffsetShell',
+  groups: 'GroupsCommand',
+  'leader-election': 'LeaderElectionCommand',
+  'log-dirs': 'LogDirsCommand',
+  'metadata-quorum': 'MetadataQuorumCommand',
+  'producer-perf-test': 'ProducerPerformance',
+  'reassign-partitions': 'reassign.ReassignPartitionsCommand',
+  'streams-application-reset': 'StreamsResetter',
+  'streams-groups': 'streams.StreamsGroupCommand',
+  topics: 'TopicCommand',
+  transactions: 'TransactionsCommand',
+  'verifiable-producer': 'VerifiableProducer',
+}
+
+/** Files that rows name, with an `@` before them. */
+const files: Readonly<Record<string, unknown>> = {
+  topics: { version: 1, topics: [{ topic: 'moved' }] },
+  move: { version: 1, partitions: [{ topic: 'moved', partition: 0, replicas: [3, 2] }] },
+  records: { version: 1, partitions: [{ topic: 'lines', partition: 0, offset: 1 }] },
+}
+
+const formatters = 'org.apache.kafka.tools.consumer'
+const reset = 'consumer-groups --reset-offsets --group readers --topic lines'
+const ofLines = '--entity-type topics --entity-name lines'
+
+/**
+ * A command without `kafka-` and `--bootstrap-server`, and what it prints. With `!` it fails. A command that is asked again
+ * until it prints that begins with `~`: brokers hear of a change one by one.
+ */
+const rows: readonly (readonly [command: string, prints: RegExp])[] = [
+  ['topics --create --topic lines --partitions 1 --config segment.jitter.ms=5', /Created topic/],
+  ['! topics --create --topic lines', /already exists/],
+  ['topics --create --topic lines --if-not-exists', /^$/],
+  ['topics --create --topic moved --replica-assignment 1:2', /Created topic/],
+  ['topics --create --topic many --partitions 3 --replication-factor 3', /Created topic/],
+  ['! topics --create --topic wide --replication-factor 9', /3 brokers are registered/],
+  ['! topics --create --topic odd --config compression.type=rar', /compression.type/],
+  ['~ topics --list', /^lines\nmany\nmoved$/m],
+  ['topics --alter --topic many --partitions 4', /^$/],
+  ['~ topics --describe --topic many', /PartitionCount: 4\s+ReplicationFactor: 3/],
+  ['topics --describe --topics-with-overrides', /lines.*segment.jitter.ms=5/],
+  ['topics --describe --under-replicated-partitions', /^$/],
+  ['topics --describe --under-min-isr-partitions', /^$/],
+  ['topics --describe --unavailable-partitions', /^$/],
+  ['topics --describe --at-min-isr-partitions --topic many', /^$/],
+
+  ['console-producer --topic lines --reader-property parse.key=true', /^$/],
+  ['console-consumer --topic lines --from-beginning --max-messages 3 --group readers', /a\nb\nc/],
+  ['console-consumer --topic lines --partition 0 --offset 2 --max-messages 1', /^c$/m],
+  [
+    'console-consumer --include li.* --from-beginning --max-messages 3 --group new --command-property group.protocol=consumer',
+    /a\nb\nc/,
+  ],
+  [
+    `console-consumer --topic __consumer_offsets --from-beginning --max-messages 1 --formatter ${formatters}.OffsetsMessageFormatter`,
+    /Processed a total of 1 /,
+  ],
+  ['get-offsets --topic lines', /^lines:0:3$/m],
+  ['get-offsets --topic lines --time earliest', /^lines:0:0$/m],
+  ['get-offsets --topic lines --time max-timestamp', /^lines:0:[012]$/m],
+  ['get-offsets --topic lines --time earliest-local', /^lines:0:0$/m],
+  ['get-offsets --topic-partitions lines:0 --time 1', /^lines:0:0$/m],
+  [
+    'producer-perf-test --topic many --num-records 500 --record-size 9 --throughput -1',
+    /^500 rec/m,
+  ],
+  [
+    'producer-perf-test --topic many --num-records 9 --record-size 9 --throughput -1 --transactional-id perf',
+    /^9 records/m,
+  ],
+  ['consumer-perf-test --topic many --num-records 500', /start.time/],
+  ['verifiable-producer --topic many --max-messages 3', /startup_complete/],
+  ['e2e-latency --topic ping --num-records 5 --producer-acks all --record-size 9', /Avg latency/],
+
+  ['consumer-groups --list', /^readers$/m],
+  ['consumer-groups --list --state --type', /new +Consumer +Empty/],
+  ['consumer-groups --describe --group readers', /readers +lines +0 +3 +3 +0/],
+  ['consumer-groups --describe --group readers --state', /Empty/],
+  ['consumer-groups --describe --group new --members --verbose', /no active members/],
+  ['consumer-groups --describe --all-groups', /new +lines/],
+  ['consumer-groups --describe --group nobody', /nobody/],
+  [`${reset} --to-earliest --dry-run`, /lines +0 +0/],
+  [`${reset} --shift-by -1 --execute`, /lines +0 +2/],
+  [`${reset} --to-datetime 2001-01-01T00:00:00.000 --execute`, /lines +0 +0/],
+  [`${reset} --by-duration PT0S --execute`, /lines +0 +3/],
+  [`${reset} --to-current --export --dry-run`, /^lines,0,3$/m],
+  ['consumer-groups --delete-offsets --group readers --topic lines', /Successful/],
+  ['groups --list', /new +Consumer/],
+  ['consumer-groups --delete --group new', /was successful/],
+  ['streams-groups --list', /^$/],
+  ['streams-application-reset --application-id app --input-topics lines', /Done/],
+  ['delete-records --offset-json-file @records', /low_watermark: 1/],
+
+  [`configs --alter ${ofLines} --add-config cleanup.policy=[compact,delete]`, /Completed/],
+  [`~ configs --describe ${ofLines}`, /DEFAULT_CONFIG:log.cleanup.policy=delete/],
+  [`configs --describe ${ofLines} --all`, /min.insync.replicas=2/],
+  [`configs --alter ${ofLines} --delete-config cleanup.policy`, /Completed/],
+  ['configs --describe --entity-type topics', /segment.jitter.ms=5/],
+  ['configs --alter --broker 1 --add-config log.cleaner.threads=2', /Completed/],
+  ['configs --alter --broker-defaults --add-config log.retention.ms=700000000', /Completed/],
+  ['~ configs --describe --broker-defaults', /log.retention.ms=700000000/],
+  ['configs --describe --broker 1 --all', /log.cleaner.threads=2/],
+  ['configs --describe --entity-type brokers', /broker 3/],
+  ['configs --describe --broker-logger 1', /broker-logger 1/],
+  ['configs --describe --entity-type groups', /^/],
+  ['configs --describe --entity-type client-metrics', /^$/],
+  ['client-metrics --list', /^$/],
+  ['configs --alter --user ann --add-config SCRAM-SHA-256=[password=tea]', /Completed/],
+  ['configs --alter --user ann --client shop --add-config request_percentage=50', /Completed/],
+  ['configs --alter --user-defaults --add-config producer_byte_rate=90000000', /Completed/],
+  ['configs --alter --ip 127.0.0.2 --add-config connection_creation_rate=9', /Completed/],
+  ['~ configs --describe --entity-type ips', /connection_creation_rate=9/],
+  ['configs --describe --user ann --client shop', /request_percentage=50/],
+  ['configs --describe --entity-type users', /SCRAM-SHA-256=iterations=4096/],
+  ['configs --alter --user ann --delete-config SCRAM-SHA-256', /Completed/],
+
+  ['acls --add --allow-principal User:ann --consumer --topic lines --group readers', /Adding/],
+  [
+    'acls --add --allow-principal User:ann --producer --topic li --resource-pattern-type prefixed --transactional-id t --idempotent',
+    /Adding/,
+  ],
+  [
+    'acls --add --deny-principal User:eve --deny-host 127.0.0.2 --operation All --cluster',
+    /Adding/,
+  ],
+  ['acls --list --topic lines --resource-pattern-type match', /name=li, patternType=PREFIXED/],
+  ['acls --list --principal User:eve', /permissionType=DENY/],
+  ['acls --remove --force --topic lines', /^$/],
+  ['acls --list --topic lines', /^$/],
+
+  [
+    'reassign-partitions --generate --topics-to-move-json-file @topics --broker-list 2,3',
+    /Proposed/,
+  ],
+  [
+    'reassign-partitions --execute --reassignment-json-file @move --throttle 9000000',
+    /Successfully/,
+  ],
+  ['~ reassign-partitions --list', /No partition reassignments/],
+  ['~ reassign-partitions --verify --reassignment-json-file @move', /completed[^]*Clearing/],
+  ['reassign-partitions --cancel --reassignment-json-file @move', /None of the specified/],
+  ['leader-election --election-type preferred --all-topic-partitions', /^/],
+  ['leader-election --election-type unclean --topic lines --partition 0', /already elected/],
+  ['log-dirs --describe --topic-list moved --broker-list 3', /"partition":"moved-0"/],
+  ['broker-api-versions', /Produce\(0\): 0 to 13/],
+  ['cluster cluster-id', /Cluster ID: \S{22}/],
+  ['cluster list-endpoints --include-fenced-brokers', /3 +127.0.0.1/],
+  ['! cluster unregister --id 9', /9/],
+  ['metadata-quorum describe --status', /LeaderId: +\d/],
+  ['metadata-quorum describe --replication --human-readable', /Follower/],
+  ['features describe', /metadata.version.*FinalizedVersionLevel: 4.3-IV0/],
+  ['features downgrade --feature transaction.version=1', /downgraded to 1/],
+  ['features upgrade --feature transaction.version=2 --dry-run', /can be upgraded/],
+  ['features upgrade --release-version 4.3', /transaction.version was upgraded to 2/],
+
+  ['transactions list', /open\s+\d+\s+\d+\s+Ongoing/],
+  ['transactions list --transactional-id-pattern per.*', /perf/],
+  ['transactions describe --transactional-id open', /Ongoing.*held-0/],
+  ['transactions describe-producers --topic held --partition 0', /\s0\s*$/m],
+  ['transactions find-hanging --topic held', /StartOffset/],
+  ['transactions abort --topic held --partition 0 --start-offset 0', /^$/],
+  ['~ transactions describe --transactional-id open', /CompleteAbort/],
+  ['transactions forceTerminateTransaction --transactionalId perf', /^$/],
+  [
+    `console-consumer --topic __transaction_state --from-beginning --max-messages 1 --formatter ${formatters}.TransactionLogMessageFormatter`,
+    /"transactionalId"/,
+  ],
+  ['topics --delete --topic m.*', /^$/],
+  ['~ topics --list --exclude-internal', /^held\nlines\nping$/],
+]
+
+let cluster: TemporaryCluster
+let client: Client
+let jvm: ChildProcessWithoutNullStreams
+let answers: AsyncIterator<string, undefined>
+
+/** Runs a tool, and gives its exit status and all that it printed. */
+async function run(command: string): Promise<{ readonly status: number; readonly text: string }> {
+  const [name = '', ...words] = command.replaceAll('@', `${cluster.dir}/`).split(' ')
+  const server = ['--bootstrap-server', cluster.bootstrap]
+  // Only `cluster` wants the servers behind its subcommand.
+  const args = name === 'cluster' ? [...words, ...server] : [...server, ...words]
+  const main =
+    name === 'configs' ? 'kafka.admin.ConfigCommand' : `org.apache.kafka.tools.${classes[name]}`
+  jvm.stdin.write(`${[btoa('1\ta\n2\tb\n3\tc\n'), main, ...args].join('\t')}\n`)
+  const [status, printed = ''] = (await answers.next()).value?.split(' ') ?? []
+  return { status: Number(status), text: Buffer.from(printed, 'base64').toString().trim() }
+}
+
+/** Leaves the transaction `open` open in the topic `held`. */
+async function openTransaction(): Promise<void> {
+  await client.admin.createTopic('held', { partitions: 1 })
+  const producer = client.producer({ transactionalId: 'open', transactionTimeoutMs: 800_000 })
+  await new Promise<void>((resolve, reject) => {
+    const never = new Promise<never>(() => undefined)
+    producer
+      .transaction(async (tx) => {
+        await tx.send('held', { value: 'x' })
+        resolve()
+        return never
+      })
+      .catch(reject)
+  })
+}
+
+describe.skipIf(!isWanted)(
+  'Kafka’s tools (only by `npm run interop`; skipped without Maven)',
+  () => {
+    beforeAll(async () => {
+      const { classPath } = await fetchKafka()
+      const set = [
+        'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+        ...['super.users=User:ANONYMOUS', 'group.initial.rebalance.delay.ms=0'],
+        ...['offsets.topic.num.partitions=3', 'transaction.state.log.num.partitions=3'],
+      ]
+      cluster = await startTemporaryCluster({ set })
+      for (const [name, json] of Object.entries(files))
+        writeFileSync(join(cluster.dir, name), JSON.stringify(json))
+      client = new Client({ bootstrap: cluster.bootstrap })
+      await openTransaction()
+      const program = new URL('KafkaTools.java', import.meta.url).pathname
+      const quiet = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Dlog4j2.level=OFF']
+      jvm = spawn('java', [...quiet, '-cp', classPath, program])
+      jvm.stderr.resume()
+      answers = createInterface(jvm.stdout)[Symbol.asyncIterator]()
+    }, 1_000_000)
+
+    afterAll(async () => {
+      jvm.kill('SIGKILL')
+      await client.close({ timeoutMs: 0 }).catch(() => undefined) // its transaction never ends
+      await cluster[Symbol.asyncDispose]()
+    })
+
+    test.each(rows)('%s', async (row, prints) => {
+      const [, sign, command = ''] = /^([!~]?) ?(.*)$/.exec(row) ?? []
+      const right = { status: sign === '!' ? 1 : 0, text: expect.stringMatching(prints) as string }
+      if (sign === '~')
+        await expect.poll(async () => run(command), { timeout: 15_000 }).toEqual(right)
+      else expect(await run(command)).toEqual(right)
+    })
+  },
+)

@@ -1,0 +1,99 @@
+/**
+ * Tests of librdkafka, on which Confluent's clients for Python, Go, .NET and Node stand, against a cluster of three. Only by
+ * `npm run interop`: it takes the library's sources out of Confluent's package for Node, and compiles them once.
+ */
+import { existsSync } from 'node:fs'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { cache } from '../bench/kafka/fetch.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { isPresent, outputOf } from './present.ts'
+
+const isWanted =
+  process.env['INTEROP'] === 'all' && ['make', 'g++'].every((one) => isPresent(one, '--version'))
+
+/** It has librdkafka 2.16.0. */
+const version = '1.11.1'
+const folder = join(cache, `kafka-javascript-${version}`)
+const sources = join(folder, 'package/deps/librdkafka')
+const runner = join(sources, 'tests/test-runner')
+const buildMs = 900_000
+
+/**
+ * Tests by their numbers. None of them needs Kafka's scripts, or calls an address but those of the cluster. Those of groups
+ * run with both protocols.
+ */
+const ofRecords = {
+  '0011': 'batches, and errors of single records',
+  '0017': 'compression',
+  '0054': 'offsets by time',
+  '0090': 'idempotence',
+}
+const ofGroups = {
+  '0030': 'commits',
+  '0033': 'subscriptions by pattern',
+  '0081': 'administration',
+  '0102': 'static members',
+  '0103': 'transactions',
+  '0129': 'aborted records',
+}
+
+async function build(): Promise<void> {
+  const run = async (cwd: string, program: string, ...args: readonly string[]): Promise<string> =>
+    outputOf(program, args, { cwd, limitMs: buildMs })
+  await mkdir(folder, { recursive: true })
+  const pack = ['pack', '--silent', `@confluentinc/kafka-javascript@${version}`]
+  await run(folder, 'tar', '-xzf', (await run(folder, 'npm', ...pack)).trim())
+  const without = ['optimization', 'debug-symbols', 'curl', 'zstd', 'gssapi', 'lz4-ext', 'ssl']
+  await run(sources, './configure', '--no-download', ...without.map((part) => `--disable-${part}`))
+  const jobs = `-j${availableParallelism()}`
+  await run(sources, 'make', jobs, 'libs')
+  await run(sources, 'make', jobs, '-C', 'tests', 'test-runner')
+}
+
+describe.skipIf(!isWanted)(
+  'librdkafka (only by `npm run interop`; skipped without make and g++)',
+  () => {
+    let cluster: TemporaryCluster
+
+    beforeAll(async () => {
+      if (!existsSync(runner)) await build()
+      const set = [
+        ...['auto.create.topics.enable=true', 'num.partitions=4'],
+        'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+        ...['super.users=User:ANONYMOUS', 'group.initial.rebalance.delay.ms=0'],
+      ]
+      cluster = await startTemporaryCluster({ set })
+      const settings = `bootstrap.servers=${cluster.bootstrap}\ntest.timeout.multiplier=2\n`
+      await writeFile(join(cluster.dir, 'test.conf'), settings)
+    }, 3 * buildMs)
+
+    afterAll(async () => {
+      await cluster[Symbol.asyncDispose]()
+    })
+
+    const rowsOf = (protocol: string, tests: Readonly<Record<string, string>>): string[][] =>
+      Object.entries(tests).map(([number, what]) => [number, what, protocol])
+
+    test.concurrent.each([
+      ...rowsOf('classic', { ...ofRecords, ...ofGroups }),
+      ...rowsOf('consumer', ofGroups),
+    ])('%s: %s, with group.protocol=%s', async (number, _, protocol) => {
+      const libraries = `${join(sources, 'src')}:${join(sources, 'src-cpp')}`
+      const variables = [
+        ...[`LD_LIBRARY_PATH=${libraries}`, `DYLD_LIBRARY_PATH=${libraries}`, 'TEST_LEVEL=1'],
+        ...[
+          `TESTS=${number}`,
+          `TEST_CONSUMER_GROUP_PROTOCOL=${protocol}`,
+          'TEST_KAFKA_VERSION=4.3.0',
+        ],
+      ]
+      // -L: no tests that bring brokers of their own. The runner reads test.conf where it runs.
+      const options = { cwd: cluster.dir, limitMs: 450_000 }
+      const printed = await outputOf('env', [...variables, runner, '-L', '-p1'], options)
+      expect(printed).toMatch(new RegExp(`\\| ${number}_.*PASSED`))
+    })
+  },
+)
