@@ -175,6 +175,7 @@ test('bench tells how much is written and read', async () => {
   const written = await json('bench', 'produce', 'measured', '--records', '2000')
   expect(written).toMatchObject({ acknowledged: 2000, failed: 0, latencyMs: {} })
   expect(await json('bench', 'consume', 'measured')).toMatchObject({ records: 2000 })
+  expect(await json('bench', 'consume', 'measured', '--records', '7')).toMatchObject({ records: 7 })
   expect((await on('bench', 'produce', 'nowhere')).stderr).toMatch(/There is no topic nowhere/)
 })
 

@@ -32,6 +32,7 @@ test('metrics count what happens, and each alert fires when its trouble is there
 
     const healthy = await scrape(running.status)
     expect(healthy).toMatch(/^kafka_server_brokertopicmetrics_messagesin_total\{topic="all"\} 2$/m)
+    expect(healthy).toMatch(/^# TYPE kafka_topic_partition_current_offset gauge$/m)
     expect(healthy).toMatch(/^kafka_server_brokertopicmetrics_bytesin_total\{topic="all"\} \d+$/m)
     expect(healthy).toMatch(
       /^kafka_network_requestmetrics_totaltimems_count\{request="produce"\} \d/m,

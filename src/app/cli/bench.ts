@@ -108,24 +108,18 @@ async function read(
   const shell = Shell.of(command)
   const countMax = wholeNumber(records, { what: '--records', min: 1 })
   const figures = await withClient(shell, async (client) => {
-    const ends = await client.admin.listOffsets(topic, { type: 'latest' })
-    const left = new Map(ends.map(({ partition, offset = 0 }) => [partition, offset]))
-    const starts = await client.admin.listOffsets(topic, { type: 'earliest' })
-    for (const { partition, offset = 0 } of starts)
-      if (offset === left.get(partition)) left.delete(partition)
+    await client.admin.listOffsets(topic, { type: 'latest' }) // connects to the leaders before the time counts
     await using consumer = client.consumer({ from: 'earliest' })
     const startedAtMs = performance.now()
     let count = 0
     let bytes = 0
-    if (left.size > 0)
-      for await (const batch of consumer.batches(topic, { signal: shell.signal })) {
-        for (const { value } of batch) {
-          count += 1
-          bytes += value?.length ?? 0
-        }
-        if (batch.nextOffset >= (left.get(batch.partition) ?? 0)) left.delete(batch.partition)
-        if (left.size === 0 || count >= countMax) break
+    for await (const batch of consumer.batches(topic, { signal: shell.signal, until: 'end' })) {
+      for (const { value } of batch) {
+        bytes += value?.length ?? 0
+        if (++count === countMax) break
       }
+      if (count === countMax) break
+    }
     const seconds = (performance.now() - startedAtMs) / 1000
     return {
       records: count,

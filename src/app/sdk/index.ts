@@ -64,6 +64,7 @@ export {
   type NewMirror,
   type PromoteOptions,
 } from '../../engine/client/mirror-admin.ts'
+export { type AclAdmin, type NewAcl, type UserAdmin } from '../../engine/client/security-admin.ts'
 export { type Producer } from '../../engine/client/producer.ts'
 export { type Queue } from '../../engine/client/queue/queue.ts'
 export {

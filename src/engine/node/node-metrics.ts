@@ -161,6 +161,16 @@ function topicMetrics(hosted: readonly HostedPartition[]): readonly Metric[] {
   return [
     counter('messagesin', 'Records that producers wrote to partitions led here.', 'records'),
     counter('bytesin', 'Bytes of the same.', 'bytes'),
+    gauge(
+      'kafka_topic_partition_current_offset',
+      'End of a partition that is led here, for readers.',
+      hosted
+        .filter(({ state }) => state.leader() !== undefined)
+        .map(({ topicName: topic, partition, state }) => ({
+          labels: { topic, partition: String(partition) },
+          value: state.highWatermark(),
+        })),
+    ),
   ]
 }
 

@@ -19,11 +19,13 @@ test('tables with different numbers of partitions are joined by a key that their
       await client.admin.createTopic(name, { partitions })
     }
     const builder = new StreamsBuilder()
-    const join = (customer: string, name: string): string => `${customer} is ${name}`
-    const foreignKey = (customer: string): string => customer
     builder
       .table(orders)
-      .join(builder.table(customers), join, { foreignKey, store: 'billed', value: serde.string })
+      .join(builder.table(customers), (customer, name) => `${customer} is ${name}`, {
+        foreignKey: (customer) => customer,
+        store: 'billed',
+        value: serde.string,
+      })
       .toStream()
       .to(bills)
     const newest = new Map<string, string>()
