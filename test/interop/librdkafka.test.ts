@@ -93,7 +93,7 @@ describe.skipIf(!isWanted)(
       // -L: no tests that bring brokers of their own. The runner reads test.conf where it runs.
       const options = { cwd: cluster.dir, limitMs: 450_000 }
       const printed = await outputOf('env', [...variables, runner, '-L', '-p1'], options)
-      expect(printed).toMatch(new RegExp(`\\| ${number}_.*PASSED`))
+      expect(printed).toMatch(new RegExp(` ${number}_\\w+ +\\| +PASSED`))
     })
   },
 )
