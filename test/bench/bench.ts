@@ -22,6 +22,7 @@ import { floor } from './suites/floor.ts'
 import { groups } from './suites/groups.ts'
 import { idle } from './suites/idle.ts'
 import { fanout } from './suites/fanout.ts'
+import { mirror } from './suites/mirror.ts'
 import { memory } from './suites/memory.ts'
 import { partitions } from './suites/partitions.ts'
 import { endurance } from './suites/endurance.ts'
@@ -81,6 +82,7 @@ const suites: Readonly<Record<string, Suite>> = {
   fanout,
   tiered,
   encryption,
+  mirror,
   recovery,
   startup,
   memory,

@@ -1,6 +1,6 @@
 /**
  * Apache Kafka from Maven's repository, into a cache folder outside this tree: the server, its own
- * performance tools, Kafka Streams, and a logger. `BENCH_KAFKA_CACHE` says where; needs a JDK (17 or newer) and Maven.
+ * performance tools, Kafka Streams, Connect with MirrorMaker 2, and a logger. `BENCH_KAFKA_CACHE` says where; needs a JDK (17 or newer) and Maven.
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
@@ -30,6 +30,8 @@ const dependencies = [
   ['org.apache.kafka', 'kafka_2.13', kafkaVersion],
   ['org.apache.kafka', 'kafka-tools', kafkaVersion],
   ['org.apache.kafka', 'kafka-streams', kafkaVersion],
+  ['org.apache.kafka', 'connect-file', kafkaVersion],
+  ['org.apache.kafka', 'connect-mirror', kafkaVersion],
   ['org.apache.logging.log4j', 'log4j-slf4j-impl', log4jVersion],
 ] as const
 /** Named after what was fetched, so that a cache without the newest dependency is filled up. */

@@ -1,0 +1,50 @@
+/** A mirror and a consumer of the same topic, by turns: how fast each takes all of it from one broker. */
+import { setTimeout as pause } from 'node:timers/promises'
+import { Client } from '../../../src/app/sdk/index.ts'
+import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
+import { fill, runLoad } from '../cases/sluice-side.ts'
+import { type Row, type Suite } from '../row.ts'
+import { byTurns } from '../turns.ts'
+
+const lookMs = 50
+
+/** MB a second. The mirror's time runs from its start until the last record is on the disk of the other cluster. */
+export const mirror: Suite = async ({ isQuick }) => {
+  await using source = await startTemporaryCluster({ nodeCount: 1 })
+  await using target = await startTemporaryCluster({ nodeCount: 1 })
+  await using there = new Client({ bootstrap: source.bootstrap })
+  await using here = new Client({ bootstrap: target.bootstrap })
+  const rows: Row[] = []
+  for (const recordBytes of [100, 1024]) {
+    const topic = `mirror-${recordBytes}`
+    const recordCount = Math.floor((isQuick ? 2e8 : 2e9) / recordBytes)
+    await there.admin.createTopic(topic, { partitions: 6 })
+    await fill(there, topic, { recordBytes }, recordCount)
+    const copy = async (): Promise<number> => {
+      const startedAtMs = performance.now()
+      await here.admin.mirrors.start({ from: source.bootstrap, topics: topic })
+      while ((await countIn(here, topic)) < recordCount) await pause(lookMs)
+      const elapsedMs = performance.now() - startedAtMs
+      await here.admin.mirrors.stop()
+      await here.admin.deleteTopic(topic)
+      return (recordCount * recordBytes) / 1000 / elapsedMs
+    }
+    const consume = async (): Promise<number> => {
+      const work = { type: 'consume', recordBytes, recordCount } as const
+      const load = { bootstrap: source.bootstrap, topic, work, brokerPids: [] }
+      const { recordsPerSecond } = await runLoad({ ...load, warmUpSeconds: 0, seconds: 600 })
+      return (recordsPerSecond * recordBytes) / 1e6
+    }
+    const name = `mirror against a consumer, ${recordBytes} B`
+    rows.push(
+      await byTurns({ name, unit: 'MB/s', goal: 1, ours: copy, theirs: consume }, isQuick ? 1 : 3),
+    )
+    await there.admin.deleteTopic(topic)
+  }
+  return rows
+}
+
+async function countIn({ admin }: Client, topic: string): Promise<number> {
+  const ends = await admin.listOffsets(topic, { type: 'latest' })
+  return ends.reduce((sum, { offset = 0 }) => sum + offset, 0)
+}
