@@ -1,5 +1,5 @@
 /** Topics move from one Sluice cluster to another and back, by the commands, over Kafka's protocol with TLS and every kind of login. */
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -13,6 +13,7 @@ import { startTemporaryCluster, type TemporaryCluster } from '../processes/tempo
 
 const password = 'MARKED secret'
 const authority = new Authority()
+const own = authority.issue('client', { subject: '/CN=client' })
 const logged: unknown[] = []
 const printed: string[] = []
 let issuer: Server
@@ -50,6 +51,7 @@ beforeAll(async () => {
       'listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
       `ssl.keystore.location=${authority.issue('node', { subject: '/CN=node' })}`,
       `ssl.truststore.location=${authority.file}`,
+      'ssl.client.auth=required',
       'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
       `sasl.jaas.config=ScramLoginModule required username="admin" password="${password}";`,
       `sasl.oauthbearer.jwks.endpoint.url=${origin}/jwks`,
@@ -58,7 +60,8 @@ beforeAll(async () => {
     ],
   })
   const sasl = { username: 'admin', password }
-  there = new Client({ bootstrap: old.bootstrap, tls: { ca: authority.text }, sasl })
+  const tls = { ca: authority.text, cert: readFileSync(own) }
+  there = new Client({ bootstrap: old.bootstrap, tls, sasl })
   const log = (...line: readonly unknown[]): void => {
     logged.push(line)
   }
@@ -90,6 +93,7 @@ function from(changes: Readonly<Record<string, string>> = {}): readonly string[]
     'bootstrap.servers': old.bootstrap,
     'security.protocol': 'SASL_SSL',
     'ssl.truststore.location': authority.file,
+    'ssl.keystore.location': own,
     'sasl.mechanism': 'SCRAM-SHA-512',
     'sasl.jaas.config': `ScramLoginModule required username="admin" password="${password}";`,
     ...changes,
@@ -126,14 +130,15 @@ test('a source that cannot be reached as it is described is refused with what to
     [{ 'sasl.mechanism': 'GSSAPI' }, /cannot log in by GSSAPI/],
     [{ 'security.protocol': 'PLAINTEXT' }, /if it expects TLS, set security.protocol/],
     [{ 'security.protocol': 'SSL' }, /if it expects a login, set security.protocol/],
+    [{ 'ssl.keystore.location': '' }, /wants to see a certificate of its callers/],
     [{ 'ssl.truststore.location': '' }, /authority that is not trusted here/],
   ] as const
   for (const [changes, why] of wrong) {
     const { status, stderr } = await run('mirror', 'start', ...from(changes), '--topics', 'orders')
     expect([status === 0, stderr]).toEqual([false, expect.stringMatching(why)])
   }
-  const own = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
-  expect(own.stderr).toContain('is this cluster itself')
+  const itself = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
+  expect(itself.stderr).toContain('is this cluster itself')
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
 })
 

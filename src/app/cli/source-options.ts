@@ -14,6 +14,7 @@ import { readLoginOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
+import { decodeText } from '../input/encoding.ts'
 import { CommandError } from './failure.ts'
 
 export interface SourceOptions {
@@ -42,6 +43,7 @@ export function sourceAccessOf({ from: given, fromConfig }: SourceOptions): Sour
   const from = addresses
     .split(',')
     .map((one) => one.trim().replace(/^\w+:\/\//, ''))
+    .filter((one) => one !== '')
     .map((one) => (/:\d+$/.test(one) ? one : `${one}:${kafkaPort}`))
     .join()
   const protocol = (properties['security.protocol'] ?? 'PLAINTEXT').trim().toUpperCase()
@@ -130,8 +132,14 @@ function tlsOf(properties: Properties): SourceTls {
 }
 
 function textIn(path: string): string {
+  const decoded = decodeText(bytesIn(path))
+  if (decoded.ok) return decoded.text
+  throw usage(`${path} ${decoded.reason}.`)
+}
+
+function bytesIn(path: string): Uint8Array {
   try {
-    return readFileSync(path === '-' ? 0 : path, 'utf8').replace(/^\uFEFF/, '')
+    return readFileSync(path === '-' ? 0 : path)
   } catch (cause) {
     throw usage(
       `The file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}.`,

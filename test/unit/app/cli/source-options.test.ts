@@ -1,0 +1,43 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { sourceAccessOf } from '../../../../src/app/cli/source-options.ts'
+
+const dir = mkdtempSync(join(tmpdir(), 'sluice-source-'))
+
+afterAll(() => {
+  rmSync(dir, { recursive: true })
+})
+
+function accessOf(content: string | Uint8Array): unknown {
+  const fromConfig = join(dir, 'client.properties')
+  writeFileSync(fromConfig, content)
+  return sourceAccessOf({ fromConfig })
+}
+
+const head = 'bootstrap.servers=a:9092,b:9092\nsecurity.protocol=SASL_PLAINTEXT\n'
+const java = `${head}sasl.mechanism=PLAIN\nsasl.jaas.config=PlainLoginModule required username="ann" password="p;w";\n`
+
+test.each([
+  ['Java’s clients', java],
+  ['Windows', `\uFEFF${java.replaceAll('\n', '\r\n')}`],
+  ['PowerShell', Buffer.from(`\uFEFF${java}`, 'utf16le')],
+  ['people', java.replaceAll('\n', ' \n').replace(' username', ' \\\n  username').replace('SASL_PLAINTEXT', 'sasl_plaintext')],
+  ['those who name protocols and leave out ports', java.replace('a:9092,b:9092', 'SASL_PLAINTEXT://a:9092, b,')],
+  ['librdkafka', `${head}sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=p;w\n`],
+])('a client’s properties are read as written by %s', (_, content) => {
+  expect(accessOf(content)).toEqual({
+    from: 'a:9092,b:9092',
+    login: { mechanism: 'PLAIN', username: 'ann', password: 'p;w' },
+  })
+})
+
+test.each([
+  [java.replace('security.protocol', 'security.protocl'), /counts only with security.protocol/],
+  [java.replace(' password="p;w"', ''), /needs username and password/],
+  [`${head}sasl.mechanism=AWS_MSK_IAM`, /cannot log in by AWS_MSK_IAM/],
+  ['security.protocol=SSL', /Name the source/],
+])('properties that would connect in another way than meant are refused', (content, why) => {
+  expect(() => accessOf(content)).toThrow(why)
+})

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest'
+import { checkMigrate, type SourceFacts, type TargetFacts } from '../../../../src/app/doctor/check-migrate.ts'
+
+const partition = { topic: 'orders', topicId: 'id', partition: 0, leaderId: 1, leaderEpoch: 0, replicaCount: 3 }
+const surveyed = { sourceId: 'kafka', topics: [], problems: [] }
+const source: SourceFacts = {
+  surveyed,
+  partitions: [partition],
+  brokerCount: 3,
+  unreached: [],
+  bytes: 1e9,
+  topicConfigs: new Map([['orders', { 'cleanup.policy': 'compact', 'delete.retention.ms': '86400000' }]]),
+  brokerConfigs: { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' },
+  groups: [{ groupId: 'billing', protocolType: 'consumer' }],
+  leftOutAclCount: 0,
+  quotaCount: 0,
+}
+const target: TargetFacts = {
+  clusterId: 'sluice',
+  level: 4,
+  hasAuthorizer: false,
+  brokerCount: 3,
+  freeBytes: 4e9,
+  topics: [],
+  copies: new Map(),
+  users: ['ann'],
+}
+const entry = { resourceType: 'topic', patternType: 'literal', name: 'orders', principal: 'User:ann', host: '*', operation: 'read', permission: 'allow' } as const
+
+function configs(values: Readonly<Record<string, string>>): Partial<SourceFacts> {
+  return { topicConfigs: new Map([['orders', values]]) }
+}
+
+const cases: readonly (readonly [string, Partial<SourceFacts>, Partial<TargetFacts>])[] = [
+  ['', {}, {}],
+  ['', {}, { topics: ['orders'], copies: new Map([['orders', 'kafka']]) }],
+  ['names', {}, { topics: ['orders'] }],
+  ['source', { unreached: ['kafka-2:9092 has no address'] }, {}],
+  ['level', {}, { level: 3 }],
+  ['ids', { partitions: [{ ...partition, topicId: undefined }] }, {}],
+  ['room', { bytes: 2e9 }, {}],
+  ['room', {}, { brokerCount: 1 }],
+  ['format', configs({ 'message.format.version': '0.10.2-IV0' }), {}],
+  ['tiered', configs({ 'remote.storage.enable': 'true' }), {}],
+  ['tombstones', configs({ 'cleanup.policy': 'compact', 'delete.retention.ms': '100' }), {}],
+  ['feature', { brokerConfigs: { 'authorizer.class.name': 'org.example.Ranger' } }, {}],
+  ['share-groups', { groups: [{ groupId: 'jobs', protocolType: 'share' }] }, {}],
+  ['acls', { surveyed: { ...surveyed, rights: { acls: [entry] } } }, {}],
+  ['users', { surveyed: { ...surveyed, logins: { users: ['ann', 'bob'] } } }, {}],
+  ['quotas', { quotaCount: 2 }, {}],
+]
+
+test.each(cases)('the doctor objects to “%s” and to nothing else', (check, there, here) => {
+  const findings = checkMigrate({ ...source, ...there }, { ...target, ...here })
+  expect(findings.flatMap((one) => (one.isOk ? [] : one.check)).join()).toBe(check)
+})
