@@ -7,7 +7,9 @@ import {
   batchBytes,
   isControl,
   isTransactional,
+  lastOffset,
   producerId,
+  recordCount,
 } from '../record/batch-header.ts'
 import { sealEmpty } from './compaction.ts'
 import { type AbortedRange } from './transactions.ts'
@@ -18,6 +20,26 @@ export function hideAborted(
   aborted: readonly AbortedRange[],
 ): readonly Uint8Array[] {
   return aborted.length === 0 ? slices : slices.flatMap((slice) => hideIn(slice, aborted))
+}
+
+/**
+ * The ranges that a reader of these slices may be told of. Kafka's clients skip a producer from a range's start until they meet
+ * its marker: told of one whose marker compaction has removed, they would skip the producer's next transactions too.
+ */
+export function withMarkers(
+  slices: readonly Uint8Array[],
+  aborted: readonly AbortedRange[],
+): readonly AbortedRange[] {
+  if (aborted.length === 0) return aborted
+  const markers = new Set<number>()
+  let lastRead = -1
+  for (const slice of slices) {
+    for (let at = 0; at < slice.length; at += batchBytes(slice, at)) {
+      lastRead = lastOffset(slice, at)
+      if (isControl(slice, at) && recordCount(slice, at) > 0) markers.add(lastRead)
+    }
+  }
+  return aborted.filter(({ last }) => last > lastRead || markers.has(last))
 }
 
 function hideIn(slice: Uint8Array, aborted: readonly AbortedRange[]): readonly Uint8Array[] {

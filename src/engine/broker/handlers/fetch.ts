@@ -16,7 +16,7 @@ import {
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { hasNewsForClient } from '../../../core/replica/delayed.ts'
-import { hideAborted } from '../../../core/replica/hide-aborted.ts'
+import { hideAborted, withMarkers } from '../../../core/replica/hide-aborted.ts'
 import { type AbortedRange } from '../../../core/replica/transactions.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
@@ -276,7 +276,8 @@ function shown(
   aborted: readonly AbortedRange[] | undefined,
 ): Pick<PartitionFetched, 'records' | 'aborted'> {
   if (aborted === undefined || records.length === 0) return { records }
-  return skipsAborted === true ? { records, aborted } : { records: hideAborted(records, aborted) }
+  if (skipsAborted === true) return { records, aborted: withMarkers(records, aborted) }
+  return { records: hideAborted(records, aborted) }
 }
 
 function refusalOf(
