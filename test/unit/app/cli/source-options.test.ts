@@ -23,8 +23,17 @@ test.each([
   ['Java’s clients', java],
   ['Windows', `\uFEFF${java.replaceAll('\n', '\r\n')}`],
   ['PowerShell', Buffer.from(`\uFEFF${java}`, 'utf16le')],
-  ['people', java.replaceAll('\n', ' \n').replace(' username', ' \\\n  username').replace('SASL_PLAINTEXT', 'sasl_plaintext')],
-  ['those who name protocols and leave out ports', java.replace('a:9092,b:9092', 'SASL_PLAINTEXT://a:9092, b,')],
+  [
+    'people',
+    java
+      .replaceAll('\n', ' \n')
+      .replace(' username', ' \\\n  username')
+      .replace('SASL_PLAINTEXT', 'sasl_plaintext'),
+  ],
+  [
+    'those who name protocols and leave out ports',
+    java.replace('a:9092,b:9092', 'SASL_PLAINTEXT://a:9092, b,'),
+  ],
   ['librdkafka', `${head}sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=p;w\n`],
 ])('a client’s properties are read as written by %s', (_, content) => {
   expect(accessOf(content)).toEqual({

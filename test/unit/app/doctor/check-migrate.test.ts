@@ -1,7 +1,18 @@
 import { expect, test } from 'vitest'
-import { checkMigrate, type SourceFacts, type TargetFacts } from '../../../../src/app/doctor/check-migrate.ts'
+import {
+  checkMigrate,
+  type SourceFacts,
+  type TargetFacts,
+} from '../../../../src/app/doctor/check-migrate.ts'
 
-const partition = { topic: 'orders', topicId: 'id', partition: 0, leaderId: 1, leaderEpoch: 0, replicaCount: 3 }
+const partition = {
+  topic: 'orders',
+  topicId: 'id',
+  partition: 0,
+  leaderId: 1,
+  leaderEpoch: 0,
+  replicaCount: 3,
+}
 const surveyed = { sourceId: 'kafka', topics: [], problems: [] }
 const source: SourceFacts = {
   surveyed,
@@ -9,8 +20,12 @@ const source: SourceFacts = {
   brokerCount: 3,
   unreached: [],
   bytes: 1e9,
-  topicConfigs: new Map([['orders', { 'cleanup.policy': 'compact', 'delete.retention.ms': '86400000' }]]),
-  brokerConfigs: { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' },
+  topicConfigs: new Map([
+    ['orders', { 'cleanup.policy': 'compact', 'delete.retention.ms': '86400000' }],
+  ]),
+  brokerConfigs: {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  },
   groups: [{ groupId: 'billing', protocolType: 'consumer' }],
   leftOutAclCount: 0,
   quotaCount: 0,
@@ -25,7 +40,15 @@ const target: TargetFacts = {
   copies: new Map(),
   users: ['ann'],
 }
-const entry = { resourceType: 'topic', patternType: 'literal', name: 'orders', principal: 'User:ann', host: '*', operation: 'read', permission: 'allow' } as const
+const entry = {
+  resourceType: 'topic',
+  patternType: 'literal',
+  name: 'orders',
+  principal: 'User:ann',
+  host: '*',
+  operation: 'read',
+  permission: 'allow',
+} as const
 
 function configs(values: Readonly<Record<string, string>>): Partial<SourceFacts> {
   return { topicConfigs: new Map([['orders', values]]) }
