@@ -93,9 +93,23 @@ function ofJsonSchema<T>(text: string): SchemaCodec<T> {
     throw new Error(misfit)
   }
   return jsonCodec(text, {
-    write: (value) => checkedJsonText(checked(value, ofWritten), undefined),
+    write: (value) => quickJsonText(checked(value, ofWritten)),
     read: (bytes) => checked(deserialize(bytes), ofRead),
   })
+}
+
+/**
+ * For a value that fits its schema. The look at each of its parts for what JSON cannot hold costs a third of a record, so it
+ * is taken only when the text has a trace of that: `NaN` is written as `null`, a `Set` as `{}`, bytes as `{"0":…}`.
+ */
+function quickJsonText(value: unknown): string {
+  try {
+    const text = JSON.stringify(value)
+    if (!text.includes('null') && !text.includes('{}') && !text.includes('0":')) return text
+  } catch {
+    // The close look says why.
+  }
+  return checkedJsonText(value, undefined)
 }
 
 /** Source: Standard JSON Schema (https://standardschema.dev). A validator that turns text into dates describes only its input. */

@@ -6,6 +6,10 @@ import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
 import { library } from './library.ts'
 import { RecordMemory } from './record-memory.ts'
 
+interface Utf8Writer {
+  utf8Write(text: string, at: number, bytesMax: number): number
+}
+
 /** `json` turns values into checked text, and bytes back. A writer's schema is not needed to read JSON. */
 export function jsonCodec<T>(
   text: string,
@@ -17,8 +21,11 @@ export function jsonCodec<T>(
     file: { text, imports: [] },
     write: (value, id) => {
       const written = json.write(value)
-      memory.reserve(written.length < 4096 ? written.length * 3 : Buffer.byteLength(written))
-      return memory.take(memory.at + memory.block.write(written, memory.at), id)
+      const bytesMax = written.length < 4096 ? written.length * 3 : Buffer.byteLength(written)
+      memory.reserve(bytesMax)
+      // `write` looks at its arguments first, which costs a sixth of a small record.
+      const block = memory.block as Buffer & Utf8Writer
+      return memory.take(memory.at + block.utf8Write(written, memory.at, bytesMax), id)
     },
     readerFor: () => (bytes) => json.read(bytes.subarray(headBytes)),
   }

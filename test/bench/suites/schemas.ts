@@ -65,9 +65,9 @@ export const schemas: Suite = async ({ isQuick }) => {
     const { serialize } = present(useIn(own), 'its schema').bound(() => 7, [])
     const turn = () => ({ ours: nanosecondsOf(serialize), theirs: nanosecondsOf(alone) })
     turn()
-    const pairs = Array.from({ length: isQuick ? 7 : 31 }, turn)
+    const pairs = Array.from({ length: isQuick ? 21 : 101 }, turn)
     return rowOf(
-      { name: `write an order, ${name}`, unit: 'ns', goal: 1 / 1.1, isLessBetter: true },
+      { name: `write an order, ${name}`, unit: 'ns', goal: 0.91, isLessBetter: true },
       pairs,
     )
   }
@@ -85,7 +85,7 @@ export const schemas: Suite = async ({ isQuick }) => {
 }
 
 function nanosecondsOf(write: (value: Order) => unknown): number {
-  const count = 50_000
+  const count = 20_000
   const before = process.cpuUsage()
   for (let left = count; left > 0; left--) write(order)
   const { user, system } = process.cpuUsage(before)

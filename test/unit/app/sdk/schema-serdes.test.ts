@@ -361,3 +361,65 @@ test('the test driver runs such a topology without a cluster', () => {
     driver.pipe(newOrders, { key: 'ann', value: { item: 'tea', count, note: null } })
   expect(driver.read('sums').at(-1)?.value).toEqual({ item: 'tea', count: 5 })
 })
+
+test('what JSON cannot hold is refused also where the schema is open', () => {
+  const open = topic('open', { value: serde.json<unknown>({}, { registry: true }) })
+  for (const a of [NaN, new Set([1]), Uint8Array.of(1), 1n])
+    expect(() => recordOf(open, { value: { a } })).toThrow(/a is .*JSON cannot hold/)
+})
+
+test('records of another registry’s schema are read, though its defaults are wrong and its root is a union', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  for (const name of ['_schemas', 'orders']) await client.admin.createTopic(name, { partitions: 1 })
+  const fields = [{ name: 'item', type: ['null', 'string'], default: '' }]
+  const schema = JSON.stringify(['null', { ...first, fields }])
+  const producer = client.producer()
+  const key = '{"keytype":"SCHEMA","subject":"orders-value","version":1,"magic":1}'
+  await producer.send('_schemas', { key, value: JSON.stringify({ id: 1, schema }) })
+  await producer.send('orders', { value: Uint8Array.of(0, 0, 0, 0, 1, 2, 2, 2, 0x61) })
+  await client.admin.schemas.takeOver()
+  const mended = [
+    'null',
+    { ...first, fields: [{ name: 'item', type: ['null', 'string'], default: null }] },
+  ] as const
+  expect(await valuesOf(client, topic('orders', { value: serde.avro(mended) }), 1)).toEqual([
+    { item: 'a' },
+  ])
+  expect(
+    await client.admin.schemas.register('orders-value', { text: JSON.stringify(mended) }),
+  ).toMatchObject({ version: 2 })
+})
+
+test('keys and values with schemas pass through a foreign-key join, a global table and the groups of a table', async () => {
+  await using cluster = await started('prices', 'labels', 'totals')
+  await using client = cluster.client()
+  const [text, price] = [serde.avro('string'), serde.avro('double')]
+  const prices = topic('prices', { key: text, value: price })
+  const labels = topic('labels', { key: text, value: serde.avro('string') })
+  const totals = topic('totals', { key: text, value: price })
+  const builder = new StreamsBuilder()
+  builder
+    .table(orders)
+    .join(builder.table(prices), (order, each) => order.count * each, {
+      foreignKey: (order) => order.item,
+      store: 'costs',
+      value: price,
+    })
+    .groupBy((cost) => ['all', cost], { key: text, value: serde.avro('double') })
+    .reduce(
+      (sum, cost) => sum + cost,
+      (sum, cost) => sum - cost,
+      { store: 'total' },
+    )
+    .toStream()
+    .to(totals)
+  builder.globalTable(labels)
+  const producer = client.producer()
+  await producer.send(labels, { key: 'tea', value: 'green' })
+  await producer.send(prices, { key: 'tea', value: 1.5 })
+  await producer.send(orders, { key: 'ann', value: { item: 'tea', count: 2 } })
+  await using app = new StreamsApp(client, builder.build(), { applicationId: 'shop' })
+  await app.start()
+  expect(await valuesOf(client, totals, 1)).toEqual([3])
+})
