@@ -22,6 +22,29 @@ const checkout = join(scratch, 'checkout')
 const bundler = 'esbuild@0.28.2'
 const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
 
+/** Writes and reads in each format, whose library is to be loaded only then. */
+const bySchemas = `const { Client, serde, topic } = require('sluice')
+  const loaded = Object.keys(require.cache).filter((path) => /node_modules.(avsc|ajv|@bufbuild)/.test(path))
+  console.log('loaded at the start: ' + loaded.length)
+  const formats = {
+    avro: serde.avro({ type: 'record', name: 'Order', fields: [{ name: 'item', type: 'string' }] }),
+    protobuf: serde.protobuf('syntax = "proto3"; message Order { string item = 1; }'),
+    json: serde.json({ type: 'object', required: ['item'] }, { registry: true }),
+  }
+  async function main() {
+    const client = new Client({ bootstrap: process.argv[2] })
+    for (const [name, value] of Object.entries(formats)) {
+      await client.admin.createTopic(name)
+      await client.producer().send(topic(name, { value }), { value: { item: 'tea' } })
+      for await (const record of client.consumer({ from: 'earliest' }).subscribe(topic(name, { value }))) {
+        console.log(record.value.item)
+        break
+      }
+    }
+    await client.close()
+  }
+  main()`
+
 function run(cwd: string, command: string, args: readonly string[]): string {
   return execFileSync(command, args, {
     cwd,
@@ -105,6 +128,15 @@ test('made from a git URL, without optional packages, the README’s program run
     run(project, 'npx', ['--no-install', 'esbuild', 'requires.cts', ...how])
     expect(run(scratch, process.execPath, [bundle])).toMatch(said)
     expect(sluice('consume', 'orders', '--bootstrap', bootstrap)).toBe('{"item":"tea"}\n'.repeat(3))
+    sluice('schema', 'takeover', '--bootstrap', bootstrap)
+    writeFileSync(join(project, 'schemas.cjs'), bySchemas)
+    expect(run(project, process.execPath, [onlyCommonJs, 'schemas.cjs', bootstrap])).toBe(
+      'loaded at the start: 0\ntea\ntea\ntea\n',
+    )
+    for (const format of ['avro', 'protobuf', 'json'])
+      expect(sluice('consume', format, '--format', 'json', '--bootstrap', bootstrap)).toContain(
+        '"value":{"item":"tea"}',
+      )
   } finally {
     sluice('cluster', 'wipe', '--yes')
   }
