@@ -105,7 +105,8 @@ async function runOnce(
   // Loaded only here: processes need none of it.
   const containers = isOnProcesses ? undefined : await import('./stage/container-stage.ts')
   const possible = containers?.containerFaults() ?? processFaults()
-  const canUpgrade = await isInHistory(lastRelease)
+  // The last release knows no object store.
+  const canUpgrade = campaign.hasStore !== true && (await isInHistory(lastRelease))
   const kinds = possible.filter(
     (kind) => (campaign.kinds?.includes(kind) ?? true) && (kind !== 'upgrade' || canUpgrade),
   )
