@@ -2,6 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -82,7 +83,68 @@ test('schemas are added, checked and shown, and their records go in and out as J
     { error_code: 40403, message: 'There is no schema with the id 9.' },
   ])
 
+  // A copy of `_schemas` that lacks its last id comes back, as in SCHEMAS.md.
+  const copy = (await run('consume _schemas --format json')).stdout
+  expect((await run('schema add lost-value new.json')).stdout).toContain('with the id 3.')
+  for (const step of [
+    'schema takeover --undo',
+    'topic delete _schemas',
+    'topic create _schemas --partitions 1 --config cleanup.policy=compact',
+    'produce _schemas --format json',
+    'schema takeover',
+  ])
+    expect(await run(step, step.startsWith('produce') ? copy : '')).toMatchObject({ status: 0 })
+  expect((await run('consume orders --format json --max 1')).stdout).toBe(line)
+  expect((await run('schema add other-value new.json')).stdout).toMatch(/with the id \d{7,}\./)
+
   expect((await run('schema delete orders-value')).stdout).toContain('can still be read')
   expect((await run('schema delete orders-value --permanent')).status).toBe(2)
   expect((await run('schema delete orders-value --permanent --yes')).status).toBe(0)
+})
+
+test('over HTTP each broker asks for a login, and for the rights on the topic of a subject', async () => {
+  await using cluster = await startTemporaryCluster({
+    nodeCount: 2,
+    set: [
+      'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
+      'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="secret";',
+      'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'super.users=User:admin',
+    ],
+  })
+  const sasl = { username: 'admin', password: 'secret' }
+  await using client = new Client({ bootstrap: cluster.bootstrap, sasl })
+  await client.admin.users.set('ann', 'secret')
+  await client.admin.acls.add([
+    { principal: 'User:ann', resourceType: 'topic', name: 'orders', operation: 'write' },
+  ])
+  await client.admin.schemas.takeOver()
+
+  for (const { http } of cluster.status.nodes) {
+    const ask = async (user: string, line: string): Promise<Response> => {
+      const [method = '', path = ''] = line.split(' ')
+      return fetch(`http://${http}${path}`, {
+        method,
+        headers: user === '' ? {} : { authorization: `Basic ${btoa(`${user}:secret`)}` },
+        ...(/POST|PUT/.test(method) && { body: '{"schema":"\\"long\\"","compatibility":"NONE"}' }),
+      })
+    }
+    await expect.poll(async () => (await ask('ann', 'GET /subjects')).status).toBe(200)
+    for (const [user, line, status] of [
+      ['', 'GET /subjects', 401],
+      ['admin', 'POST /subjects/bills-value/versions', 200],
+      ['ann', 'POST /subjects/orders-value/versions', 200],
+      ['ann', 'GET /schemas/ids/1', 200],
+      ['ann', 'POST /subjects/bills-value/versions', 403],
+      ['ann', 'GET /subjects/bills-value/versions/1', 403],
+      ['ann', 'DELETE /subjects/orders-value', 403],
+      ['ann', 'PUT /config/orders-value', 403],
+      ['ann', 'PUT /config', 403],
+    ] as const)
+      expect([user, line, (await ask(user, line)).status]).toEqual([user, line, status])
+    expect(await (await ask('ann', 'GET /subjects')).json()).toEqual(['orders-value'])
+    expect(await (await ask('ann', 'GET /schemas/ids/1/subjects')).json()).toEqual(['orders-value'])
+    expect(await (await ask('ann', 'GET /schemas')).text()).not.toContain('bills')
+    expect(await (await ask('ann', 'GET /schemas/ids/1')).text()).not.toContain('bills')
+  }
 })
