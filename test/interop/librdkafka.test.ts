@@ -63,7 +63,7 @@ describe.skipIf(!isWanted)(
       const set = [
         ...['auto.create.topics.enable=true', 'num.partitions=4'],
         'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-        ...['super.users=User:ANONYMOUS', 'group.initial.rebalance.delay.ms=0'],
+        'super.users=User:ANONYMOUS',
       ]
       cluster = await startTemporaryCluster({ set })
       const settings = `bootstrap.servers=${cluster.bootstrap}\ntest.timeout.multiplier=2\n`

@@ -1,5 +1,5 @@
 /**
- * The settings that a share group may have of its own, under Kafka's names. They are config records of the resource
+ * The settings that a group may have of its own, under Kafka's names. They are config records of the resource
  * `group/NAME`, and may be set before the group exists. Some take their default from a setting of the node.
  */
 import { boolean, choice, int, type Setting, text, type ValuesOf } from './define.ts'
@@ -15,6 +15,12 @@ import { parseSettingValue, printSettingValue, type SettingValue } from './value
 
 /** The settings of Kafka 4.3. */
 const ofKafka = {
+  'consumer.session.timeout.ms': int(
+    'dynamic',
+    45_000,
+    'Silence after which a member of a consumer group or a streams group is removed, in ms. Members of the classic protocol bring their own.',
+    { min: 10_000 }, // two heartbeats of the default interval
+  ),
   'share.assignment.interval.ms': int(
     'dynamic',
     1000,
@@ -121,7 +127,8 @@ function defaultOf(
   [key, setting]: readonly [string, Setting],
 ): SettingValue {
   const ofNode = `group.${key}`
-  return isShareSetting(ofNode) ? dynamicSetting(layers, viewer, ofNode) : setting.default
+  const hasOne = isShareSetting(ofNode) || ofNode === 'group.consumer.session.timeout.ms'
+  return hasOne ? dynamicSetting(layers, viewer, ofNode) : setting.default
 }
 
 function isShareSetting(key: string): key is keyof typeof shareSettings {

@@ -17,7 +17,7 @@ export interface DeskParts {
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: GroupSettings
-  /** The settings in force for a share group. */
+  /** The settings in force for a group. */
   readonly configOf: (groupId: string) => GroupConfig
   /** The topics of the newest image. */
   readonly topics: () => Topics

@@ -394,7 +394,6 @@ function unknownGroup(groupId: string): DescribedGroup {
 
 function groupSettingsOf(settings: Settings): GroupSettings {
   return {
-    sessionTimeoutMs: settings['group.consumer.session.timeout.ms'],
     heartbeatIntervalMs: settings['group.consumer.heartbeat.interval.ms'],
     memberCountMax: settings['group.max.size'],
     classicSessionTimeoutMinMs: settings['group.min.session.timeout.ms'],

@@ -422,10 +422,11 @@ export class GroupDesk {
       group.type === 'consumer' && consumer !== undefined && classic !== undefined
         ? mustJoinAgain(group, consumer)
         : state === 'unrevoked'
+    const sessionMsOfGroup = this.#parts.configOf(group.id)['consumer.session.timeout.ms']
     this.#sessions.seen({
       groupId: group.id,
       memberId,
-      sessionTimeoutMs: classic?.sessionTimeoutMs ?? this.#parts.settings.sessionTimeoutMs,
+      sessionTimeoutMs: classic?.sessionTimeoutMs ?? sessionMsOfGroup,
       owedSinceEpoch: owesStep ? epoch : undefined,
       rebalanceTimeoutMs,
     })

@@ -105,7 +105,7 @@ export class Heartbeats {
     const outcome = await this.#hear(request, context, (view, again) =>
       decideConsumerGroupHeartbeat(view, again ?? request, caller),
     )
-    const { sessionTimeoutMs } = this.#parts.settings
+    const sessionTimeoutMs = this.#parts.configOf(request.groupId)['consumer.session.timeout.ms']
     return outcome.ok ? { ok: true, value: { ...outcome.value, sessionTimeoutMs } } : outcome
   }
 
@@ -167,7 +167,8 @@ export class Heartbeats {
     const answer = { ...outcome.value, heartbeatIntervalMs: 0 }
     const again = { groupId, memberId, memberEpoch: epoch }
     // A member that waits is silent, so it is answered well before its session ends.
-    const silentMs = Math.min(waitMsMax, this.#parts.settings.sessionTimeoutMs / 2)
+    const sessionMs = this.#parts.configOf(groupId)['consumer.session.timeout.ms']
+    const silentMs = Math.min(waitMsMax, sessionMs / 2)
     // Nobody rings when a topic is there that the group lacked.
     const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
     const isToldNow = assignment !== undefined && statuses.length === 0

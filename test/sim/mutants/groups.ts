@@ -71,8 +71,8 @@ export const groupMutants: readonly Mutant[] = [
     ...found,
     name: 'a member loses its partitions after a tenth of its session',
     file: desk,
-    find: 'classic?.sessionTimeoutMs ?? this.#parts.settings.sessionTimeoutMs',
-    replacement: '(classic?.sessionTimeoutMs ?? this.#parts.settings.sessionTimeoutMs) / 10',
+    find: 'classic?.sessionTimeoutMs ?? sessionMsOfGroup',
+    replacement: '(classic?.sessionTimeoutMs ?? sessionMsOfGroup) / 10',
   },
   {
     ...found,

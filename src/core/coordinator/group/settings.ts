@@ -2,8 +2,6 @@
 
 /** One value of each setting holds for all groups of a broker. */
 export interface GroupSettings {
-  /** A member of a consumer group that is silent for so long is removed. */
-  readonly sessionTimeoutMs: number
   /** How often members of consumer groups are told to report. */
   readonly heartbeatIntervalMs: number
   readonly memberCountMax: number

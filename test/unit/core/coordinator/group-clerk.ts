@@ -14,7 +14,6 @@ import { idOf } from '../../../golden/controller/clerk.ts'
 
 /** Kafka's defaults, but for the delay of a first rebalance. */
 export const groupSettings: GroupSettings = {
-  sessionTimeoutMs: 45_000,
   heartbeatIntervalMs: 5000,
   memberCountMax: 1000,
   classicSessionTimeoutMinMs: 6000,

@@ -71,6 +71,30 @@ test('a member that dies without a word loses its partitions, and only what it h
   await Promise.all([doomed.close(), client.close(), reading, others])
 })
 
+test("a silent member keeps its partitions for the session of its group, not for the broker's 6 s", async () => {
+  await using cluster = await startCluster(1)
+  const client = cluster.client()
+  const line = { isCut: false }
+  const doomed = clientBehind(cluster, async (_api, ask) => {
+    if (line.isCut) throw new TransportFault('disconnected', 'the line is cut')
+    return ask()
+  })
+  await client.admin.createTopic('shared', { partitions: 4 })
+  const session = { 'consumer.session.timeout.ms': '40000' }
+  await client.admin.alterConfig({ type: 'group', name: 'g' }, session)
+  const first = doomed.consumer({ group: 'g', instanceId: 'first' })
+  const second = client.consumer({ group: 'g' })
+  const reading = [readAll(first, 'shared', []), readAll(second, 'shared', [])]
+  await cluster.waitUntil(() => first.assignment().length === 2 && second.assignment().length === 2)
+  line.isCut = true
+  await cluster.advance(30_000)
+  expect(second.assignment()).toHaveLength(2)
+  await cluster.advance(35_000)
+  expect(second.assignment()).toHaveLength(4)
+  line.isCut = false
+  await Promise.all([doomed.close(), client.close(), ...reading])
+})
+
 test('a member that dies while its join waits for its commit keeps no partition', async () => {
   const settings = {
     'broker.session.timeout.ms': 60_000, // the coordinator stays the same
