@@ -199,6 +199,11 @@ test('the start of a run names every right that it lacks, with a command that gr
     const args = [...String(command).split(' '), '--bootstrap', running.bootstrap]
     expect(await sluice(args, { env })).toMatchObject({ status: 0 })
   }
+  // Each broker hears of the last right by itself, and the run may ask any.
+  for (const { http } of running.status.nodes) {
+    const there = new WebApi(http, `bob:${passwords.bob}`)
+    await expect.poll(async () => there.ask('GET /topics'), { timeout: 60_000 }).toHaveLength(2)
+  }
   const working = run()
   const members = async (): Promise<number> =>
     (await admin.admin.groups.describe('packing')).members.length

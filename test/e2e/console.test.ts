@@ -408,6 +408,14 @@ test('with a broker down the rest is told, and what cannot be read is named', as
     .getByText(/fenced/)
     .first()
     .waitFor()
+  await page.goto(`${base}#/why`)
+  await page
+    .getByRole('listitem')
+    .filter({ has: page.getByRole('link', { name: 'broker 3', exact: true }) })
+    .getByText(/fenced/)
+    .filter({ visible: true })
+    .first()
+    .waitFor()
 })
 
 test('settings hide records and forbid changes; behind a proxy the printed key opens the console once', async () => {

@@ -91,7 +91,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test('made from a git URL, without optional packages, the README’s program runs imported, required and bundled', () => {
+test('made from a git URL, without optional packages, the README’s program runs imported, required and bundled', async () => {
   run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', `git+file://${checkout}`])
   const project = join(scratch, 'project') // an empty project with the package in it
   mkdirSync(project)
@@ -102,7 +102,10 @@ test('made from a git URL, without optional packages, the README’s program run
   const sluice = (...args: string[]): string => run(project, command, args)
   expect(run(project, 'npx', ['--no-install', 'sluice', '--version'])).toMatch(/^sluice \d/)
   const up = ['cluster', 'up', '--nodes', '1', '--ports', 'auto', '--json']
-  const { bootstrap } = JSON.parse(sluice(...up)) as { bootstrap: string }
+  const { bootstrap, nodes } = JSON.parse(sluice(...up)) as {
+    bootstrap: string
+    nodes: { http: string }[]
+  }
   try {
     const [, program = ''] =
       /```ts\n([\s\S]*?)```/.exec(readFileSync(`${root}/README.md`, 'utf8')) ?? []
@@ -137,6 +140,10 @@ test('made from a git URL, without optional packages, the README’s program run
       expect(sluice('consume', format, '--format', 'json', '--bootstrap', bootstrap)).toContain(
         '"value":{"item":"tea"}',
       )
+    const get = async (path = ''): Promise<string> =>
+      (await fetch(`http://${nodes[0]?.http ?? ''}/${path}`)).text()
+    expect(await get(/assets\/\S+\.js/.exec(await get())?.[0])).toContain('api/v1')
+    expect((await get('api/v1/topics/orders/records?where=tea')).match(/"offset"/g)).toHaveLength(3)
   } finally {
     sluice('cluster', 'wipe', '--yes')
   }

@@ -11,7 +11,10 @@ let running: TemporaryCluster
 let api: WebApi
 
 beforeAll(async () => {
-  running = await startTemporaryCluster({ nodeCount: 1, set: ['auto.create.topics.enable=true'] })
+  running = await startTemporaryCluster({
+    nodeCount: 1,
+    set: ['auto.create.topics.enable=true', 'log.cleaner.backoff.ms=100'],
+  })
   api = new WebApi(running.status.nodes[0]?.http ?? '')
   await api.ask('POST /topics', { asked: { name: 'orders', partitions: 3 } })
 })
@@ -101,4 +104,69 @@ test('a change that is only shown changes nothing, and its command does the same
     ),
   ).toEqual([])
   await runShown(await api.ask('DELETE /topics/{topic}', { name, dryRun }))
+})
+
+test('a record of a registered schema is shown as JSON, and can be sent again as it was read', async () => {
+  expect((await sluice(['schema', 'takeover', '--bootstrap', running.bootstrap])).status).toBe(0)
+  const schema = JSON.stringify({
+    type: 'record',
+    name: 'Order',
+    fields: [{ name: 'item', type: 'string' }],
+  })
+  const registered = await fetch(
+    `http://${running.status.nodes[0]?.http ?? ''}/subjects/orders-value/versions`,
+    { method: 'POST', body: JSON.stringify({ schema }) },
+  )
+  expect(await registered.json()).toMatchObject({ id: 1 })
+  const [name, value] = ['orders', '\0\0\0\0\u0001\u0006tea']
+  // The key only begins like one.
+  await api.ask('POST /topics/{topic}/records', {
+    name,
+    asked: { records: [{ key: '\0\0\0\0\u0009', value }] },
+  })
+  const { records } = await api.ask('GET /topics/{topic}/records', { name })
+  expect(records).toMatchObject([{ value, readableValue: { schemaId: 1, json: '{"item":"tea"}' } }])
+  expect(records[0]).not.toHaveProperty('readableKey')
+  await api.ask('POST /topics/{topic}/records', { name, asked: { records } })
+  expect(
+    (await api.ask('GET /topics/{topic}/records', { name, asked: { where: 'tea' } })).records,
+  ).toHaveLength(2)
+})
+
+test('of a compacted topic what is left comes from either end, and odd records come as they are', async () => {
+  const name = 'latest'
+  const config = {
+    'cleanup.policy': 'compact',
+    'segment.ms': '100',
+    'min.cleanable.dirty.ratio': '0',
+  }
+  await api.ask('POST /topics', { asked: { name, partitions: 1, config } })
+  const odd = {
+    key: 'odd',
+    value: '',
+    timestampMs: 0,
+    headers: { ['__proto__']: null, '': ['a', 'a'] },
+  }
+  const many = Array.from({ length: 20_000 }, () => ({ key: 'often', value: 'x' }))
+  await api.ask('POST /topics/{topic}/records', { name, asked: { records: [odd, ...many] } })
+  const keysOf = async (order: 'oldest' | 'newest'): Promise<readonly unknown[]> => {
+    const { records } = await api.ask('GET /topics/{topic}/records', { name, asked: { order } })
+    return [...new Set(records.map(({ key }) => key))]
+  }
+  // Only segments that were rolled are compacted.
+  await expect
+    .poll(
+      async () => {
+        await api.ask('POST /topics/{topic}/records', {
+          name,
+          asked: { records: [{ key: 'last', value: 'x' }] },
+        })
+        return keysOf('newest')
+      },
+      { ...patiently, interval: 300 },
+    )
+    .toEqual(['last', 'often', 'odd'])
+  expect(await keysOf('oldest')).toEqual(['odd', 'often', 'last'])
+  const { records } = await api.ask('GET /topics/{topic}/records', { name, asked: { max: 1 } })
+  expect(Object.entries(records[0]?.headers ?? {})).toEqual(Object.entries(odd.headers))
 })

@@ -44,7 +44,7 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
         const found = events.filter(({ what, why, type, name }) =>
           isFound(what, why ?? '', `${type} ${name}`),
         )
-        const runs = runsOf(found.toReversed())
+        const runs = runsOf(found).toReversed()
         return (
           <>
             {found.length === 0 && (
@@ -85,27 +85,24 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
 
 type Events = [EventView, ...EventView[]]
 
-/** A broker that dies is an event of every topic: those of one moment and one reason are one entry, the broker's own first. */
+/** A broker that dies is an event of every topic, and a new topic one of every broker: the events of one moment are one entry. */
 function runsOf(events: readonly EventView[]): readonly Events[] {
   const runs = new Map<string, Events>()
-  const ofBrokers = new Set(events.flatMap(({ type, at }) => (type === 'broker' ? at : [])))
   for (const [index, event] of events.entries()) {
-    const { type, at, why } = event
-    const isEffect = type === 'topic' && why !== null
-    const key =
-      ofBrokers.has(at) && (isEffect || type === 'broker')
-        ? at
-        : isEffect
-          ? `${at} ${why}`
-          : String(index)
+    const key = event.type === 'broker' || event.type === 'topic' ? event.at : String(index)
     const run = runs.get(key)
     if (run === undefined) runs.set(key, [event])
-    else if (type === 'broker' && run[0].type !== 'broker') run.unshift(event)
     else run.push(event)
   }
-  return [...runs.values()].flatMap((run): readonly Events[] =>
-    run.length > 3 ? [run] : run.map((event) => [event]),
-  )
+  return [...runs.values()].flatMap((run): readonly Events[] => {
+    if (run.length <= 3) return run.map((event) => [event])
+    // The cause comes first: neither a broker's count of partitions, nor what happened to a topic because of something else.
+    const cause =
+      run.find(({ type, what, why }) =>
+        type === 'broker' ? !/ (more|fewer) partition/.test(what) : why === null,
+      ) ?? run[0]
+    return [[cause, ...run.filter((event) => event !== cause)]]
+  })
 }
 
 function Run(props: {

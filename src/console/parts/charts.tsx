@@ -120,7 +120,7 @@ function optionsOf(colour: string, width: number, pointed: HTMLElement | null): 
   return {
     width,
     height,
-    padding: [8, 14, 0, 0],
+    padding: [8, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
     scales: { y: { range: (_plot, _min, max) => [0, Math.max(1, max * 1.1)] } },

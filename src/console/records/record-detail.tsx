@@ -12,6 +12,7 @@ import {
   hexDump,
   hexOf,
   jsonPieces,
+  lineOf,
   textOf,
   whyNotJson,
 } from './record-text.ts'
@@ -26,11 +27,11 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
   const source = all.findLast(([name]) => name === 'dead-letter-topic')?.[1]
   return (
     <div class="detail">
-      {key !== null && <Bytes title="Key" field={key} />}
+      {key !== null && <Bytes title="Key" field={key} readable={record.readableKey} />}
       {value === null ? (
         <Note tone="plain">It has no value: in a compacted topic it deletes its key.</Note>
       ) : (
-        <Bytes title="Value" field={value} />
+        <Bytes title="Value" field={value} readable={record.readableValue} />
       )}
       {all.length > 0 && (
         <div>
@@ -55,7 +56,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
         </div>
       )}
       <div class="actions">
-        <Copy label="Copy record" text={JSON.stringify(record)} />
+        <Copy label="Copy record" text={lineOf(record)} />
         <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />
         <ChangeButton
           title="Send again"
@@ -102,16 +103,15 @@ export function Glimpse({
   )
 }
 
-function Bytes({
-  title,
-  field,
-}: {
+function Bytes(props: {
   readonly title: string
   readonly field: NonNullable<JsonBytes>
+  readonly readable: RecordView['readableValue']
 }): VNode {
+  const { title, field, readable } = props
   const bytes = bytesOf(field)
-  const text = textOf(field)
-  const isText = typeof field === 'string'
+  const text = readable?.json ?? textOf(field)
+  const isText = readable !== undefined || typeof field === 'string'
   const fault = isText ? whyNotJson(text) : 'binary'
   const isLaidOut = fault === undefined && text.length <= shownLengthMax
   const form = useSignal<'json' | 'text' | 'hex'>(isLaidOut ? 'json' : isText ? 'text' : 'hex')
@@ -121,7 +121,11 @@ function Bytes({
     <div>
       <div class="section-head">
         <h3>
-          {title} <span class="dim">{size(bytes.length)}</span>
+          {title}{' '}
+          <span class="dim">
+            {size(bytes.length)}
+            {readable && `, by schema ${readable.schemaId}`}
+          </span>
         </h3>
         <span class="actions">
           <Choice
@@ -130,7 +134,10 @@ function Bytes({
             value={form.value}
             choose={(value) => (form.value = value)}
           />
-          <Copy label={`Copy ${title.toLowerCase()}`} text={isText ? text : field.base64} />
+          <Copy
+            label={`Copy ${title.toLowerCase()}`}
+            text={readable?.json ?? (typeof field === 'string' ? field : field.base64)}
+          />
         </span>
       </div>
       {isText && fault !== undefined && /^\s*[[{]/.test(text) && (

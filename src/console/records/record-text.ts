@@ -67,6 +67,11 @@ export function headersOf({ headers }: RecordView): readonly (readonly [string, 
   )
 }
 
+/** The record as `sluice produce --format json` takes it. */
+export function lineOf(record: RecordView): string {
+  return JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined })
+}
+
 /** A table for spreadsheets. A cell that one would take for a formula gets an apostrophe before it. */
 export function csvOf(records: readonly RecordView[]): string {
   const cell = (field: JsonBytes): string => {
@@ -76,7 +81,11 @@ export function csvOf(records: readonly RecordView[]): string {
     return `"${safe.replaceAll('"', '""')}"`
   }
   const rows = records.map((record) => {
-    const { partition, offset, timestampMs, key, value, headers } = record
+    const { partition, offset, timestampMs, headers } = record
+    const [key, value] = [
+      record.readableKey?.json ?? record.key,
+      record.readableValue?.json ?? record.value,
+    ]
     const time = timestampMs < 0 ? null : new Date(timestampMs).toJSON()
     return [
       partition,

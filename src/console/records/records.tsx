@@ -6,7 +6,7 @@ import { Badge, Meter, Note, Sentence, Toggle } from '../parts/basics.tsx'
 import { adjust, place, type Place } from '../place.ts'
 import { count, counted, time } from '../words.ts'
 import { Glimpse, RecordDetail } from './record-detail.tsx'
-import { csvOf, whyNotJson } from './record-text.ts'
+import { csvOf, lineOf, whyNotJson } from './record-text.ts'
 import { type Asked, liveCountMax, type Records, useRecords } from './use-records.ts'
 
 const starts = {
@@ -231,7 +231,7 @@ function Progress({
             type="button"
             aria-label="Download as JSON"
             onClick={() => {
-              save('jsonl', records.map((record) => `${JSON.stringify(record)}\n`).join(''))
+              save('jsonl', records.map((record) => `${lineOf(record)}\n`).join(''))
             }}
           >
             JSON
@@ -258,7 +258,8 @@ function Row({
   readonly record: RecordView
   readonly isLinked: boolean
 }): VNode {
-  const { timestampMs, partition, offset, key, value, headers } = record
+  const { timestampMs, partition, offset, headers, readableKey, readableValue } = record
+  const [key, value] = [readableKey?.json ?? record.key, readableValue?.json ?? record.value]
   const isOpen = useSignal(isLinked)
   const reason = headers['dead-letter-reason']
   const isBroken =
@@ -292,6 +293,7 @@ function Row({
               <Glimpse field={reason} lengthMax={40} />
             </Badge>
           )}
+          {readableValue && <Badge tone="plain">schema {readableValue.schemaId}</Badge>}
           {isBroken && <Badge tone="warn">broken JSON</Badge>}
           {value !== null && typeof value !== 'string' && <Badge tone="plain">binary</Badge>}
           <Glimpse field={value} />

@@ -91,6 +91,8 @@ const newRecord = object(
     timestampMs: said('Default: now.', whole),
     topic: said('Ignored, so that a record can be sent as it was read.', text),
     offset: said('Ignored too.', whole),
+    readableKey: said('Ignored too.', anything),
+    readableValue: said('Ignored too.', anything),
   },
 )
 

@@ -125,6 +125,11 @@ export const headersView = said(
   dictionary(either(jsonBytes, list(jsonBytes))),
 )
 
+const readableView = said(
+  'Where a schema of the registry reads the bytes: their JSON, as a text.',
+  object({ schemaId: whole, json: text }, { message: text }),
+)
+
 export const recordView = object(
   {
     topic: text,
@@ -135,7 +140,11 @@ export const recordView = object(
     value: jsonBytes,
     headers: headersView,
   },
-  { headerOrder: said('Only where the object would lose the order.', list(text)) },
+  {
+    readableKey: readableView,
+    readableValue: readableView,
+    headerOrder: said('Only where the object would lose the order.', list(text)),
+  },
 )
 export type RecordView = Json<typeof recordView>
 

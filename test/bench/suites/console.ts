@@ -31,7 +31,7 @@ export const consoleSuite: Suite = async ({ isQuick }) => {
     const times: number[] = []
     for (let turn = 0; turn < 3; turn++) {
       // A page of its own has nothing in its cache.
-      await using page = await browser.newPage()
+      await using page = await browser.newPage({ bypassCSP: true })
       await page.goto(`http://${address}/#/${place}`)
       const isThere =
         "document.querySelector('tbody tr') && !document.querySelector('.loading') && performance.now()"

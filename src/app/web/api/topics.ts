@@ -146,7 +146,9 @@ export const topicHandlers = {
         wrong === undefined ? 'There is no record.' : message,
       )
     }
-    const lines = records.map((record) => JSON.stringify(record))
+    const lines = records.map((record) =>
+      JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined }),
+    )
     const plain = lines.map(plainRecordOf)
     const isInline = lines.reduce((sum, line) => sum + line.length, 0) <= inlineLengthMax
     const produce = commandLine('produce', isInline ? [name] : [name, 'records.jsonl'], {

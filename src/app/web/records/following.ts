@@ -11,6 +11,7 @@ import { positionOf } from '../../cli/positions.ts'
 import { type SeenTopic, topicOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
 import { type Search } from './partition-search.ts'
+import { readableBy } from './readable.ts'
 import { chosen, cursorIn, invalid, rangesOf, searchOf } from './reading.ts'
 import { takeStep } from './step.ts'
 
@@ -48,11 +49,12 @@ export async function followRecords(
     { search, topic, partitions, isSample, isFromLatest: from === 'latest' },
     [...ranges, ...(cursor === undefined ? [] : cursorIn(cursor, topic))],
   )
+  const readable = await readableBy(reach)
   return {
     events: async (send) => {
       for (let told = ''; !signal.aborted;) {
         const { records, ...json } = await follower.look()
-        for (const record of records) await send({ event: 'record', json: record })
+        for (const record of await readable(records)) await send({ event: 'record', json: record })
         const id = follower.cursor()
         const news = `${id} ${JSON.stringify(json)}`
         if (news !== told)

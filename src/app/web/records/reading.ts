@@ -16,6 +16,7 @@ import { type LedPartition, offsetsAt } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { requireRight } from '../survey/seen-survey.ts'
 import { passingProblem, type Search } from './partition-search.ts'
+import { readableBy } from './readable.ts'
 import { takeStep } from './step.ts'
 
 type Asked = Takes<'GET /topics/{topic}/records'>
@@ -49,7 +50,7 @@ export async function readRecords(reach: Reach, name: string, asked: Asked): Pro
   const problems = [...(given === undefined ? known.problems : []), ...step.problems]
   const cursor = left.length === 0 ? null : cursorOf(left)
   return {
-    records: step.records,
+    records: await (await readableBy(reach))(step.records),
     cursor,
     passedCount: offsetCountOf(given ?? ranges) - leftCount,
     leftCount,

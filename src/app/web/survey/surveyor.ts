@@ -36,6 +36,7 @@ export class Surveyor {
   readonly #lifecycle: Lifecycle
   #last: Survey | undefined
   #tookMs = 0
+  #isDue = false
   #running: Promise<Survey> | undefined
   /** Surveys that began before this time do not show a change that was made through this node. */
   #changedAtMs = -Infinity
@@ -47,9 +48,7 @@ export class Surveyor {
     this.#lifecycle = new Lifecycle(telemetry)
     this.#lifecycle.spawn('survey', async (signal) => {
       while (!signal.aborted) {
-        await this.recent().catch((cause: unknown) => {
-          telemetry.log('debug', 'survey-failed', { cause })
-        })
+        await this.#takeQuietly()
         await sleep(backgroundOf(clock), intervalMs, signal)
       }
     })
@@ -64,6 +63,11 @@ export class Surveyor {
     }
     if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * restShare))
       return last
+    // A large cluster's survey would not end in time, and would hold up the answers of a page that has just opened.
+    if (this.#tookMs > patienceMs / 2) {
+      this.#takeSoon()
+      return last
+    }
     return Promise.race([this.#take(), sleep(this.#clock, patienceMs).then(() => last)])
   }
 
@@ -76,6 +80,23 @@ export class Surveyor {
     await this.#lifecycle.close()
   }
 
+  #takeSoon(): void {
+    if (this.#isDue || this.#running !== undefined) return
+    this.#isDue = true
+    this.#lifecycle.spawn('survey-soon', async (signal) => {
+      await sleep(this.#clock, patienceMs, signal)
+      if (!signal.aborted) await this.#takeQuietly()
+      this.#isDue = false
+    })
+  }
+
+  /** For surveys that nobody waits for. */
+  async #takeQuietly(): Promise<void> {
+    await this.#take().catch((cause: unknown) => {
+      this.#shared.started.ports.telemetry.log('debug', 'survey-failed', { cause })
+    })
+  }
+
   async #take(): Promise<Survey> {
     this.#running ??= this.#takeOne().finally(() => {
       this.#running = undefined
@@ -86,7 +107,9 @@ export class Surveyor {
   async #takeOne(): Promise<Survey> {
     const done = new AbortController()
     const caller = { principal: ownNode, clientId: 'console', peer: 'this node:0' }
-    const reach = new Reach(this.#shared, { caller, signal: done.signal })
+    // A node that stops does not wait for brokers that are silent.
+    const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
+    const reach = new Reach(this.#shared, { caller, signal })
     const before = this.#last
     try {
       const survey = await takeSurvey(reach, this.#clock.nowMs(), before)
