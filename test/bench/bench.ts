@@ -23,6 +23,7 @@ import { groups } from './suites/groups.ts'
 import { idle } from './suites/idle.ts'
 import { fanout } from './suites/fanout.ts'
 import { mirror } from './suites/mirror.ts'
+import { later } from './suites/later.ts'
 import { memory } from './suites/memory.ts'
 import { partitions } from './suites/partitions.ts'
 import { endurance } from './suites/endurance.ts'
@@ -86,6 +87,7 @@ const suites: Readonly<Record<string, Suite>> = {
   recovery,
   startup,
   memory,
+  later,
   idle,
   failover,
   endurance: endurance(numberOf(values.minutes, 10)),

@@ -17,3 +17,9 @@ export function residentMiB(pid: number): number {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/VmRSS:\s+(\d+) kB/.exec(text)?.[1]) / 1024
 }
+
+/** Resident memory of a process without the files that it has mapped, whose pages the system takes back as it needs them. */
+export function anonymousMiB(pid: number): number {
+  const text = readFileSync(`/proc/${pid}/status`, 'utf8')
+  return Number(/RssAnon:\s+(\d+) kB/.exec(text)?.[1]) / 1024
+}
