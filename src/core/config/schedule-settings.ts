@@ -19,7 +19,7 @@ export const scheduleSettings = {
   'scheduled.topic.replication.factor': int(
     'static',
     3,
-    'Replicas of that topic, or as many as there are brokers; counts when it is made.',
+    'Replicas of that topic, or as many as there are brokers.',
     { min: 1, max: 32_767 },
   ),
 } as const

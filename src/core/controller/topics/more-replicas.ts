@@ -1,5 +1,5 @@
 /**
- * Gives the topics that keep groups and transactions more replicas when brokers come. They are made with as
+ * Gives the topics that keep groups, transactions and records for later more replicas when brokers come. They are made with as
  * many as there are brokers at the first group, so a cluster that is started node by node would lose its
  * groups with its first broker.
  *
@@ -8,7 +8,12 @@
  * default of `min.insync.replicas` is 1 for two replicas, and 2 for three, of which two are in sync then.
  */
 import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
-import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../api/internal-topics.ts'
+import {
+  offsetsTopic,
+  scheduledTopic,
+  shareStateTopic,
+  transactionsTopic,
+} from '../../api/internal-topics.ts'
 import { type Settings } from '../../config/settings.ts'
 import { knowsMoves } from '../../metadata/features.ts'
 import {
@@ -33,6 +38,7 @@ const factorKeys = {
   [shareStateTopic]: 'share.coordinator.state.topic.replication.factor',
   [transactionsTopic]: 'transaction.state.log.replication.factor',
   [schemasTopic]: 'offsets.topic.replication.factor',
+  [scheduledTopic]: 'scheduled.topic.replication.factor',
 } as const satisfies Readonly<Record<string, keyof Settings>>
 
 /** Adds replicas where some are missing. `isWaiting`: a broker that came just now may get some soon. */
