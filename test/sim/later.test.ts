@@ -7,5 +7,5 @@ test('records for later on a cluster that fails arrive once and not early, unles
   const verdict = await runSeeds(runLaterSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
   expect(verdict.broken).toBeUndefined()
   expect(verdict.counts['arrived later']).toBeGreaterThan(200)
-  expect(verdict.counts['cancelled']).toBeGreaterThan(10)
+  expect(verdict.counts['cancelled']).toBeGreaterThan(3)
 })

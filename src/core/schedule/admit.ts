@@ -3,7 +3,7 @@
  * Each record becomes one entry, keyed by the offset that it is about to get, with the sender as the broker knows
  * it. Producers, sequences and transactions stay as they came, so retries and markers work as in every log.
  */
-import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
+import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
 import { refuse, type Outcome } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
@@ -20,6 +20,8 @@ import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { type Judge } from './judge.ts'
 import { entryKey, type Stamp } from './records.ts'
+
+const dayMs = 86_400_000
 
 export interface Admission {
   readonly judge: Judge
@@ -45,10 +47,11 @@ function entryBatches(bytes: Uint8Array, admission: Admission): Outcome<Uint8Arr
   let id: number = admission.endOffset
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     const records: RecordToEncode[] = []
+    const writer = new ByteWriter(2 * batchBytes(bytes, at))
     for (const record of readRecords(bytes, at)) {
       const entry = entryOf(record, admission)
       if (!entry.ok) return entry
-      records.push({ key: entryKey(id++), value: encodeEntry(entry.value), timestampMs })
+      records.push({ key: entryKey(id++), value: encodeEntry(entry.value, writer), timestampMs })
     }
     const producer = {
       id: producerId(bytes, at),
@@ -78,7 +81,7 @@ function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome
     return refuse('INVALID_RECORD', `${wish.topic} has no partition ${wish.partition}`)
   const waitMs = wish.kind === 'delay' ? wish.ms : Math.max(0, wish.ms - now.timeOfDayMs)
   if (waitMs > judge.delayMsMax()) {
-    const message = `a record for ${wish.topic} is due in ${waitMs} ms, and scheduled.delay.max.ms is ${judge.delayMsMax()}: times are in milliseconds; send it later or raise that`
+    const message = `a record for ${wish.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), and scheduled.delay.max.ms is ${judge.delayMsMax()}: send it nearer to its time or raise that`
     return refuse('INVALID_RECORD', message)
   }
   const entry: Entry = {

@@ -3,9 +3,11 @@
  * it. Its bytes begin with its lane and its time, so that the index can place it without reading the rest.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
+import { setInt32, uint32At } from '../../base/fields.ts'
 import { partitionIndex, topicId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
-import { recordBytesMax, type RecordHeader } from '../record/batch-writer.ts'
+import { type RecordHeader } from '../record/batch-writer.ts'
 
 const kinds = ['at', 'delay', 'dead'] as const
 
@@ -50,15 +52,23 @@ export interface Placing {
 /** Length of a target and a kind. */
 export const laneBytes = 21
 
-export function encodeEntry(entry: Entry): Uint8Array {
+/** The bytes of an entry. Many entries may share one writer, and so one buffer: each gets a view of its part. */
+export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array {
   const { key, value, headers } = entry
-  const writer = new ByteWriter(128 + recordBytesMax(key, value, headers))
+  const from = writer.length
   writeTarget(writer, entry).uint8(kinds.indexOf(entry.kind)).int64(entry.dueMs).text(entry.topic)
   writer.text(entry.principal).text(entry.peer).text(entry.reason).varint(entry.timestampMs)
   writeField(writer, key)
   writeField(writer, value).varint(headers.length)
   for (const header of headers) writeField(writer.text(header.name), header.value)
-  return writer.finish()
+  const bytes = writer.int32(0).finish().subarray(from)
+  setInt32(bytes, bytes.length - 4, crc32c(bytes.subarray(0, -4)))
+  return bytes
+}
+
+/** Whether an entry has the CRC with which it ends. LevelDB does not check what it reads. */
+export function isSound(bytes: Uint8Array): boolean {
+  return bytes.length > 4 && crc32c(bytes.subarray(0, -4)) === uint32At(bytes, bytes.length - 4)
 }
 
 /** Throws `MalformedBytesError`. Key, value and headers are views of `bytes`. */

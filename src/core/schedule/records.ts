@@ -3,6 +3,7 @@
  * whole state of its key. The index keeps them as rows under the same keys.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
+import { setInt64 } from '../../base/fields.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type KeyedRecord, type RecordCodec } from '../term/machine.ts'
 import { readTarget, writeTarget, type Target } from './entry.ts'
@@ -34,7 +35,20 @@ export type ScheduleRecord =
 export const keyTypes = { entry: 1, shipment: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
 
 export function entryKey(id: number): Uint8Array {
-  return new ByteWriter(9).uint8(keyTypes.entry).int64(id).finish()
+  const key = smallBytes(9)
+  key[0] = keyTypes.entry
+  setInt64(key, 1, id)
+  return key
+}
+
+let slab = new Uint8Array(0)
+let slabAt = 0
+
+/** Zeroed memory for a key, cut from a larger piece: a buffer of its own for each took a tenth of all time. */
+export function smallBytes(length: number): Uint8Array {
+  if (slabAt + length > slab.length) [slab, slabAt] = [new Uint8Array(8192), 0]
+  slabAt += length
+  return slab.subarray(slabAt - length, slabAt)
 }
 
 export const scheduleCodec: RecordCodec<ScheduleRecord> = { encode, decode }

@@ -8,6 +8,7 @@
  * - A lane's `count` is the number of its rows, and none of them lies before its `first`.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
+import { setInt32, setInt64 } from '../../base/fields.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import {
   laneBytes,
@@ -18,7 +19,14 @@ import {
   type Placing,
   type Target,
 } from './entry.ts'
-import { entryKey, keyTypes, scheduleCodec, type ScheduleRecord, type Shipment } from './records.ts'
+import {
+  entryKey,
+  keyTypes,
+  scheduleCodec,
+  smallBytes,
+  type ScheduleRecord,
+  type Shipment,
+} from './records.ts'
 
 export interface Row {
   readonly key: Uint8Array
@@ -143,7 +151,9 @@ export class Schedule {
     if (lane.count === 0 || comparePlaces(place, lane.first) < 0) lane.first = place
     lane.count += 1
     draft.lanes.add(lane)
-    draft.put(laneRowKey(lane, place), new ByteWriter(4).int32(placing.entryBytes).finish())
+    const value = smallBytes(4)
+    setInt32(value, 0, placing.entryBytes)
+    draft.put(laneRowKey(lane, place), value)
   }
 
   #leave(id: Offset, placing: Placing, draft: RowDraft): void {
@@ -191,7 +201,11 @@ export function comparePlaces(left: LanePlace, right: LanePlace): number {
 
 /** The key of an entry's row in its lane. */
 export function laneRowKey(lane: Pick<Lane, 'key'>, { dueMs, id }: LanePlace): Uint8Array {
-  return new ByteWriter(17 + laneBytes).bytes(lane.key).int64(dueMs).int64(id).finish()
+  const key = smallBytes(17 + laneBytes)
+  key.set(lane.key)
+  setInt64(key, 1 + laneBytes, dueMs)
+  setInt64(key, 9 + laneBytes, id)
+  return key
 }
 
 /** A key behind all rows of the lane that has this key. */
@@ -215,5 +229,5 @@ function heldKey({ producerId, from }: HeldBatch): Uint8Array {
 }
 
 function nameOf(lane: Uint8Array): string {
-  return String.fromCharCode(...lane)
+  return String(Reflect.apply(String.fromCharCode, undefined, lane))
 }

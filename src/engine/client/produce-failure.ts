@@ -78,13 +78,15 @@ export function errorOf(
   const reason = failure.message.startsWith(place)
     ? failure.message.slice(place.length)
     : failure.message
+  const outcome = isUnknown ? 'unknown' : 'refused'
+  // The reason names the record's own topic; where it was to wait means nothing to its sender.
+  if (queue.topic === scheduledTopic)
+    return new SluiceError(failure.code, `sending for later: ${reason}`, { outcome })
   const why =
     recordCodes.has(failure.code) && batch.writer.recordCount === 1
       ? `${place}${recordName(batch)}: ${reason}`
       : place + reason
-  return new SluiceError(failure.code, `sending to ${why}`, {
-    outcome: isUnknown ? 'unknown' : 'refused',
-  })
+  return new SluiceError(failure.code, `sending to ${why}`, { outcome })
 }
 
 /** How an error names the one record of a batch. */

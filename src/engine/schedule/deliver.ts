@@ -3,7 +3,6 @@
  * Every try, of this broker or of one that led before it, has the same producer, epoch and sequence, so the target
  * appends one of them at most.
  */
-import { present } from '../../base/assert.ts'
 import { epoch, offset, type NodeId } from '../../base/id.ts'
 import { isRetriable, outcomeOf, type ItemError } from '../../core/api/error-code.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
@@ -38,7 +37,9 @@ export async function deliver(
   signal: AbortSignal,
 ): Promise<ShipmentEnd | undefined> {
   const { clock, entropy, telemetry } = parts.ports
-  const { topic } = present(cargo.entries[0], 'a shipment with an entry').entry
+  const topic = cargo.entries[0]?.entry.topic
+  // After an unclean election a compacted log may have a shipment, and neither its end nor its entries.
+  if (topic === undefined) return {}
   const { topicId, partition, ids } = cargo.shipment
   const backoff = new Backoff(pauses, entropy)
   let tellAtMs = clock.nowMs() + patienceMs

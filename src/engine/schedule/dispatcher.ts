@@ -18,6 +18,7 @@ import { type Sender } from '../../core/schedule/entry.ts'
 import { scheduleCodec, type Shipment, type Stamp } from '../../core/schedule/records.ts'
 import { Round, shipmentCountMax, type Kept } from '../../core/schedule/round.ts'
 import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
+import { StorageFault } from '../ports/fault.ts'
 import { type LedLog } from '../term/led-log.ts'
 import { deliver, type ShipmentEnd } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
@@ -179,7 +180,11 @@ export class Dispatcher {
     for (const lane of round.dueLanes()) {
       if (round.isFull()) break
       const rows = await this.index.dueRows(lane, timeFor(lane.kind, now), shipmentCountMax)
-      round.ship(lane, await this.index.entries(round.pick(lane, rows)), producer)
+      const ids = round.pick(lane, rows)
+      const entries = await this.index.entries(ids)
+      if (entries.length < ids.length)
+        throw new StorageFault('corrupt', `${this.index.path} lacks entries`)
+      round.ship(lane, entries, producer)
     }
     return true
   }

@@ -19,7 +19,7 @@ import {
 } from '../../core/record/batch-header.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
 import { markerKind } from '../../core/record/transaction-marker.ts'
-import { decodeEntry, placingOf } from '../../core/schedule/entry.ts'
+import { decodeEntry, isSound, placingOf, type Placing } from '../../core/schedule/entry.ts'
 import {
   entryKey,
   keyTypes,
@@ -56,7 +56,7 @@ const syncMs = 10_000
 const turnRowCount = 256
 const turnBytes = 1024 * 1024
 /** A write is made once it has so many changes. */
-const writeCountMin = 8192
+const writeCountMin = 1024
 
 interface Position {
   readonly end: Offset
@@ -69,6 +69,8 @@ export class ScheduleIndex {
   readonly path: string
   readonly #options: OpenIndex
   readonly #store: KeyValueStore
+  /** Read once, an entry serves its round, its delivery and its deletion. */
+  readonly #shipping = new Map<Offset, Kept & { readonly placing: Placing }>()
   #position: Position = { end: offset(0), epoch: undefined }
   #writeCount = 0
   #synced = { end: offset(0), atMs: -Infinity }
@@ -147,12 +149,13 @@ export class ScheduleIndex {
     return rows
   }
 
-  /** Entries that a lane or a shipment names. */
+  /** Those of these entries that there are. They are about to be shipped, and stay in memory until they change. */
   async entries(ids: readonly Offset[]): Promise<readonly Kept[]> {
-    const kept: Kept[] = []
-    await this.#visit(ids, (id, bytes) => kept.push({ id, entry: decodeEntry(bytes) }))
-    if (kept.length < ids.length) throw new StorageFault('corrupt', `${this.path} lacks entries`)
-    return kept
+    const unread = ids.filter((id) => !this.#shipping.has(id))
+    await this.#visit(unread, (id, bytes) =>
+      this.#shipping.set(id, { id, entry: decodeEntry(bytes), placing: placingOf(bytes) }),
+    )
+    return ids.flatMap((id) => this.#shipping.get(id) ?? [])
   }
 
   async #visit(
@@ -168,6 +171,8 @@ export class ScheduleIndex {
 
   #read(id: Offset): Uint8Array | undefined {
     const bytes = this.#store.getNow(entryKey(id))
+    if (bytes !== undefined && !isSound(bytes))
+      throw new StorageFault('corrupt', `${this.path} has a damaged entry, ${id}`)
     this.#unturned.rowCount += 1
     this.#unturned.bytes += bytes?.length ?? 0
     return bytes
@@ -180,6 +185,12 @@ export class ScheduleIndex {
   }
 
   async #lookUp(ids: readonly Offset[], { placings }: RowDraft): Promise<void> {
+    for (const id of ids) {
+      const shipped = this.#shipping.get(id)
+      if (shipped === undefined) continue
+      this.#shipping.delete(id)
+      placings.set(id, shipped.placing)
+    }
     const unknown = ids.filter((id) => !placings.has(id))
     await this.#visit(unknown, (id, bytes) => placings.set(id, placingOf(bytes)))
   }

@@ -5,6 +5,7 @@
  * Invariant: one loop opens, replays and deletes the index and steps the dispatcher, so these never interleave.
  */
 import { type Moment } from '../../base/ages.ts'
+import { MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { type Stamp } from '../../core/schedule/records.ts'
@@ -96,7 +97,7 @@ export class ScheduleReplica {
         if (ms <= 0) await sleep(clock, 0)
         else await this.#woken.until(() => this.#isWoken, { signal, timeout: { clock, ms } })
       } catch (cause) {
-        if (!(cause instanceof StorageFault)) throw cause
+        if (!(cause instanceof StorageFault || cause instanceof MalformedBytesError)) throw cause
         telemetry.log('warn', 'schedule-index-failed', { path: this.#path(), cause })
         await this.#close({ condemns: true })
         await sleep(clock, backoff.nextMs(), signal)

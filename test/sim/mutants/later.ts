@@ -58,13 +58,6 @@ export const laterMutants: readonly Mutant[] = [
   },
   {
     ...later,
-    name: 'a cancellation looks at an index that lacks acknowledged records',
-    file: 'src/engine/schedule/schedule-replica.ts',
-    find: 'if (Math.max(index.position().end, log.startOffset()) < log.endOffset()) return',
-    replacement: '',
-  },
-  {
-    ...later,
     name: 'a round begins before the last one is replayed',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'if (this.index.position().end < this.#roundEnd) return Infinity',

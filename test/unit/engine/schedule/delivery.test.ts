@@ -202,6 +202,19 @@ for (const index of ['kept', 'lost'] as const) {
   })
 }
 
+test('a record that is damaged in the index arrives as the log has it', async () => {
+  await onSchedule(1, async ({ producer, cluster, sleep, values }) => {
+    await producer.send('jobs', { value: 'as it was sent', delayMs: 1000 })
+    await sleep(100)
+    const index = cluster.nodes[0]?.machine.disk.find('/data/scheduled/0')
+    const [row] = index?.type === 'database' ? index.database.rows : []
+    const bytes = row?.entry.value ?? new Uint8Array(0)
+    bytes.set(utf8('rot'), String.fromCharCode(...bytes).indexOf('was'))
+    await sleep(1500)
+    expect(values()).toEqual(['as it was sent'])
+  })
+})
+
 const jumps = [
   { name: 'jump ahead and come back', aheadMs: hourMs, forMs: 2000 },
   { name: 'jump back and come back', aheadMs: -hourMs, forMs: 2000 },

@@ -1,0 +1,74 @@
+/** Records for later as operators and careful programs meet them: metrics, a cluster that grows, a lost answer. */
+import { expect, test } from 'vitest'
+import { TransportFault } from '../../../../src/engine/ports/fault.ts'
+import { clientBehind, startCluster } from '../client/start-cluster.ts'
+import { onSchedule } from './on-schedule.ts'
+
+const hourMs = 3_600_000
+
+test('metrics say how many wait and how many are dead, by topic', async () => {
+  await onSchedule(1, async ({ client, producer, cluster, sleep }) => {
+    await client.admin.createTopic('gone')
+    await producer.send('gone', { value: 'x', delayMs: 500 })
+    await producer.send('jobs', { value: 'x', delayMs: hourMs })
+    await client.admin.deleteTopic('gone')
+    await sleep(1000)
+    const metrics = cluster.nodes.flatMap(
+      (node) => cluster.partsOf(node)?.broker()?.scheduleMetrics() ?? [],
+    )
+    const lines = metrics.flatMap(({ name, samples }) =>
+      samples
+        .filter(({ value }) => value > 0)
+        .map(({ labels, value }) => `${name} ${labels?.['topic'] ?? ''} ${value}`),
+    )
+    expect(lines).toEqual([
+      'sluice_scheduled_waiting_records jobs 1',
+      'sluice_scheduled_dead_letters gone 1',
+    ])
+  })
+})
+
+test('an index that has lost one write and kept a later one is built again', async () => {
+  await onSchedule(1, async ({ producer, cluster, sleep, values }) => {
+    await producer.send('jobs', { value: 'in the lost write', delayMs: 3000 })
+    await sleep(100)
+    const [node] = cluster.nodes
+    if (node === undefined) throw new Error('no node')
+    cluster.stop(node, 'kill')
+    const store = await node.machine
+      .start()
+      .ports.stores.open('/data/scheduled/0', { create: false })
+    const rows = await store.scan({ from: Uint8Array.of(0), to: Uint8Array.of(9) }, 100)
+    const position = rows.find(({ key }) => key[0] === 4)?.value ?? new Uint8Array(0)
+    const lost = rows
+      .filter(({ key }) => key[0] !== 4)
+      .map(({ key }) => ({ type: 'delete', key }) as const)
+    const older = {
+      type: 'put',
+      key: Uint8Array.of(4, 0, 0, 0, 0, 0, 0, 0, 0),
+      value: position,
+    } as const
+    await store.batch([...lost, older], { sync: true })
+    node.machine.kill()
+    cluster.start(node)
+    await sleep(6000)
+    expect(values()).toEqual(['in the lost write'])
+  })
+})
+
+test('a cancellation whose answer was lost does not claim that it came too late', async () => {
+  await using cluster = await startCluster(1)
+  let lossCount = 1
+  await using client = clientBehind(cluster, async (api, ask) => {
+    const answer = await ask()
+    if (api === 'change-scheduled' && lossCount-- > 0)
+      throw new TransportFault('disconnected', 'lost')
+    return answer
+  })
+  await client.admin.createTopic('jobs')
+  const { scheduleId } = await client.producer().send('jobs', { value: 'x', delayMs: hourMs })
+  await expect(client.admin.scheduled.cancel(scheduleId)).rejects.toMatchObject({
+    outcome: 'unknown',
+  })
+  expect(await client.admin.scheduled.counts()).toEqual([])
+})
