@@ -3,7 +3,8 @@
  * question about the cluster; other brokers are reached as usual, on the listener of the same name.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
+import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type Address } from '../../core/client/address.ts'
@@ -34,6 +35,10 @@ export function transportWithin(
         ...other,
         request: async (api, request, how) => {
           if (api === 'metadata') return own.request(api, request, how)
+          if (isForLater(listen, request)) {
+            const message = `${scheduledTopic} takes records only from the SDK, with deliverAtMs or delayMs`
+            return refuse('INVALID_TOPIC_EXCEPTION', message)
+          }
           // The other broker sees this node as its caller, so what the real one may do is decided here.
           const passing: RequestHandler = {
             handle: async (same, part) => other.request(same, part, how),
@@ -46,6 +51,20 @@ export function transportWithin(
       }
     },
   }
+}
+
+/**
+ * Whether a request writes to `__scheduled`. No guard knows the topics of such records: their leader checks those, and
+ * would go by the rights of this node.
+ */
+function isForLater({ topics }: ListenOptions, request: Apis[ApiName]['request']): boolean {
+  if (!isProduce(request)) return false
+  const id = topics?.idOf(scheduledTopic)
+  return request.partitions.some(({ topicId }) => topicId === id)
+}
+
+function isProduce(request: Apis[ApiName]['request']): request is Apis['produce']['request'] {
+  return 'acks' in request
 }
 
 function ownChannel(listen: ListenOptions, clock: Clock): Channel {

@@ -72,10 +72,7 @@ export class Schedules {
     const found = await this.#upToDate(request.partition, context)
     if (!found.ok) return found
     const { index } = found.value.dispatcher
-    const judge = newJudge(this.#parts)
-    const topics = countsOf(index.schedule.lanes.values()).filter(
-      ({ topic }) => judge.rightRefusal(context, 'describe', topic) === undefined,
-    )
+    const topics = countsOf(index.schedule.lanes.values())
     try {
       const entries = await listEntries(index, request, found.value.replica.now())
       return { ok: true, value: { topics, entries } }

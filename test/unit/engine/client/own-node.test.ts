@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
-import { clusterId, nodeId } from '../../../../src/base/id.ts'
+import { clusterId, nodeId, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { transportWithin } from '../../../../src/engine/client/own-node.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
+
+const scheduledId = topicId(`${'A'.repeat(21)}g`)
 
 test('what is passed on to another broker is decided here, by the rights of the real caller', async () => {
   const asked: string[] = []
@@ -20,6 +22,7 @@ test('what is passed on to another broker is decided here, by the rights of the 
     clusterId: clusterId('A'.repeat(22)),
     nodeId: nodeId(1),
     handler: {} as RequestHandler,
+    topics: { idOf: () => scheduledId, nameOf: () => '__scheduled' },
     guard: (handler: RequestHandler): RequestHandler => ({
       handle: async (api, request, context) =>
         context.principal === 'User:ann'
@@ -43,5 +46,14 @@ test('what is passed on to another broker is decided here, by the rights of the 
   expect(await from('User:bob')).toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
   expect(asked).toEqual([])
   expect(await from('User:ann')).toMatchObject({ code: 'NOT_READY' })
+  // The leader would check the topics of records for later against the rights of this node.
+  const entry = { topicId: scheduledId, partition: partitionIndex(0), records: new Uint8Array(0) }
+  const caller = { principal: 'User:ann', clientId: '', peer: '' }
+  const later = other.request(
+    'produce',
+    { ...request, partitions: [entry] },
+    { timeoutMs: 1, caller },
+  )
+  expect(await later).toMatchObject({ code: 'INVALID_TOPIC_EXCEPTION' })
   expect(asked).toEqual(['produce'])
 })
