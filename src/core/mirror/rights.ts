@@ -1,5 +1,5 @@
 /** Which access entries of a source come along with a mirror. */
-import { type Acl, wildcard } from '../security/acl.ts'
+import { type Acl, covers, wildcard } from '../security/acl.ts'
 import {
   operationNumbers,
   patternTypeNumbers,
@@ -35,9 +35,8 @@ export function planRights(
       continue
     }
     const isLiteral = patternType === 'literal'
-    const covers: Matches = (one) =>
-      isLiteral ? name === wildcard || name === one : one.startsWith(name)
-    if (resourceType === 'topic' && !taken.topics.some(covers)) continue
+    const isCovered: Matches = (topic) => covers({ patternType, name }, topic)
+    if (resourceType === 'topic' && !taken.topics.some(isCovered)) continue
     if (resourceType === 'group' && isLiteral && name !== wildcard && !taken.groups(name)) continue
     for (const { principal, host, ...entry } of entries) {
       const operation = wordOf(operationNumbers, entry.operation)

@@ -82,7 +82,10 @@ export interface AclFilter {
 }
 
 /** Whether a pattern is about the resource with this name. */
-function covers({ patternType, name }: Omit<ResourcePattern, 'resourceType'>, of: string): boolean {
+export function covers(
+  { patternType, name }: Omit<ResourcePattern, 'resourceType'>,
+  of: string,
+): boolean {
   return patternType === 'prefixed' ? of.startsWith(name) : name === of || name === wildcard
 }
 

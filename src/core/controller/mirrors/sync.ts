@@ -8,8 +8,9 @@ import {
 } from '../../api/mirrors.ts'
 import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
-import { type Acl, aclKey } from '../../security/acl.ts'
+import { type Acl, aclKey, covers } from '../../security/acl.ts'
 import { decided } from '../../term/machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
@@ -47,7 +48,7 @@ export function decideSyncMirror(
     addedCount += topic.partitionCount
     problems.push(...create(draft, topic, { ...facts, sourceId: mirror.sourceId }))
   }
-  const rights = request.rights && syncRights(draft, mirror, request.rights.acls)
+  const rights = request.rights && syncRights(draft, mirror, { ...request.rights, topics: wanted })
   const { aclKeys = mirror.aclKeys, problems: ofRights = [] } = rights ?? {}
   const users = request.logins?.users ?? mirror.users
   if (!isSame(aclKeys, mirror.aclKeys) || !isSame(users, mirror.users))
@@ -158,31 +159,48 @@ function update(
   return []
 }
 
-/** An entry that was here before the mirror is never removed by it. */
+/**
+ * Entries about topics follow the source's for the copies that it still has. Programs depend on those of a promoted topic, while the
+ * source withdraws them to shut writers out. An entry that was here before the mirror is never removed by it.
+ */
 function syncRights(
   draft: Draft,
   mirror: MirrorRecord,
-  acls: readonly Acl[],
+  { acls, topics }: { readonly acls: readonly Acl[]; readonly topics: readonly SurveyedTopic[] },
 ): { readonly aclKeys?: readonly string[]; readonly problems: readonly string[] } {
   const { image, viewer } = draft.view()
   if (viewer.settings['authorizer.class.name'] === '') {
     const problem = `The source has ${acls.length} access entries for what is copied, and everybody may do everything here: they come along once authorizer.class.name is set on every node.`
     return { problems: acls.length === 0 ? [] : [problem] }
   }
+  const surveyed = new Set(topics.map(({ name }) => name))
+  const followed: string[] = []
+  const left: string[] = []
+  for (const { topicId } of topicsOfMirror(image.mirrors, mirror.sourceId)) {
+    const { name } = present(image.topics.get(topicId), `topic ${topicId}`)
+    if (surveyed.has(name)) followed.push(name)
+    else left.push(name)
+  }
+  const isAbout = (acl: Acl, names: readonly string[]): boolean =>
+    acl.resourceType === 'topic' && names.some((name) => covers(acl, name))
   const problems: string[] = []
   const wanted = new Map<string, Acl>()
   for (const acl of acls) {
+    if (acl.resourceType === 'topic' && !isAbout(acl, followed)) continue
     const wrong = refuseEntry(acl)
     if (wrong === undefined) wanted.set(aclKey(acl), acl)
     else problems.push(`An access entry about ${acl.name} is not copied: ${wrong.message}`)
   }
   const added = [...wanted].filter(([key]) => !image.acls.has(key))
-  const gone = mirror.aclKeys.flatMap((key) => (wanted.has(key) ? [] : (image.acls.get(key) ?? [])))
+  const unwanted = mirror.aclKeys.flatMap((key) =>
+    wanted.has(key) ? [] : (image.acls.get(key) ?? []),
+  )
+  const gone = unwanted.filter((acl) => !isAbout(acl, left))
   draft.add([
     ...added.map(([, acl]) => ({ type: 'access-control-entry', ...acl }) as const),
     ...gone.map((acl) => ({ type: 'remove-access-control-entry', ...acl }) as const),
   ])
-  const kept = mirror.aclKeys.filter((key) => wanted.has(key))
+  const kept = mirror.aclKeys.filter((key) => draft.view().image.acls.has(key))
   return { aclKeys: [...new Set([...kept, ...added.map(([key]) => key)])], problems }
 }
 

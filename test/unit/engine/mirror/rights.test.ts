@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+import { besideKafka, type MirrorStage } from './stage.ts'
+
+const guarded = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+
+function entry(user: string, name: string, permission: Acl['permission'] = 'allow'): Acl {
+  const about = { resourceType: 'topic', patternType: 'literal', name } as const
+  return { ...about, principal: `User:${user}`, host: '*', operation: 'all', permission }
+}
+
+/** The entries here after the mirror has looked at the source a few times. */
+async function entriesAt({ brokers, client }: MirrorStage): Promise<readonly string[]> {
+  await brokers.sleep(1000)
+  const all = await client.admin.acls.list()
+  return all.map(({ principal, name }) => `${principal} ${name}`).toSorted()
+}
+
+test('the access entries of a promoted topic are this cluster’s: the source neither removes nor adds any', async () => {
+  await besideKafka(
+    1,
+    async (stage) => {
+      for (const name of ['orders', 'audit']) stage.log(name)
+      stage.kafka.acls = [entry('ann', 'orders'), entry('ann', 'audit')]
+      await stage.start()
+      await stage.mirrors.promote({ topics: 'orders' })
+      stage.kafka.acls = [entry('ann', 'orders', 'deny'), entry('bob', 'orders')]
+      expect(await entriesAt(stage)).toEqual(['User:ann orders'])
+      expect(await stage.client.admin.acls.list()).toMatchObject([{ permission: 'allow' }])
+    },
+    guarded,
+  )
+})
+
+test('a copy whose topic is deleted at the source keeps the entries that guard it', async () => {
+  await besideKafka(
+    1,
+    async (stage) => {
+      stage.log()
+      stage.kafka.acls = [entry('eve', 'orders', 'deny')]
+      await stage.start()
+      stage.kafka.topics.delete('orders')
+      expect(await entriesAt(stage)).toEqual(['User:eve orders'])
+    },
+    guarded,
+  )
+})
+
+test('a later topic of the source gives no rights on a topic of this cluster that has its name', async () => {
+  await besideKafka(
+    1,
+    async (stage) => {
+      stage.log()
+      await stage.client.admin.createTopic('salaries')
+      await stage.start()
+      stage.log('salaries')
+      stage.kafka.acls = [entry('eve', 'salaries'), entry('eve', 'orders')]
+      expect(await entriesAt(stage)).toEqual(['User:eve orders'])
+    },
+    guarded,
+  )
+})
