@@ -149,7 +149,7 @@ function checkTopics(
       (configs) =>
         configs['cleanup.policy']?.includes('compact') === true &&
         Number(configs['delete.retention.ms']) < tombstoneMsMin,
-      'a copy that is further behind than delete.retention.ms misses deletions and markers. Raise it at the source while the copy runs.',
+      'a copy that is further behind than delete.retention.ms may miss deletions and markers, and stops. Raise it at the source while the copy runs.',
     ),
   ]
   return findings.length > 0

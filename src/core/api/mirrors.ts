@@ -102,6 +102,8 @@ export const partitionCopy = shape({
   cut: optional(shape({ endOffset: offset, aborted: list(cutTransaction) })),
   /** The batch after which the source's producers are forgotten is committed. */
   isSealed: flag,
+  /** A compacted copy has everything that the source had at this time. */
+  currentAtMs: optional(whole),
 })
 export type PartitionCopy = Value<typeof partitionCopy>
 

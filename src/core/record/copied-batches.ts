@@ -13,6 +13,7 @@ import {
   nextOffset,
   producerEpoch,
   producerId,
+  recordCount,
   unknownCodec,
   verifyBatch,
 } from './batch-header.ts'
@@ -70,6 +71,16 @@ export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches
     at += batchBytes(bytes, at)
   }
   return { ok: true, batches: bytes.subarray(from, at), stretches }
+}
+
+/** Where the first record is missing among sound batches that go on at `endOffset`: between two, or in the one that begins there. */
+export function firstGap(batches: Uint8Array, endOffset: Offset): Offset | undefined {
+  let end = endOffset
+  for (let at = 0; at < batches.length; at += batchBytes(batches, at)) {
+    if (nextOffset(batches, at) - end > recordCount(batches, at)) return end
+    end = nextOffset(batches, at)
+  }
+  return undefined
 }
 
 function whatIsWrong(bytes: Uint8Array, at: number, end: Offset): WrongBatch | undefined {

@@ -48,7 +48,7 @@ export async function compareCopies(
     else {
       led.compared = { sourceEpoch: place.leaderEpoch, connection: over.connection }
       if (copy.beginsAt === undefined)
-        notes.push({ led, copy: { ...copy, beginsAt: offset(startOffset) } })
+        notes.push({ led, copy: { ...led.planNote(), beginsAt: offset(startOffset) } })
     }
   }
   await storeNotes(parts, notes)

@@ -38,6 +38,7 @@ type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions']
 
 interface AskedCopy extends PlacedCopy {
   readonly endOffset: Offset
+  readonly askedAtMs: number
 }
 
 interface Arrived {
@@ -115,9 +116,11 @@ export class Fetcher {
     if (ready.length === 0) return
     // An answer fills up from the front: each partition gets its turn there.
     const first = this.#roundCount++ % ready.length
+    const askedAtMs = this.#parts.ports.clock.wallMs()
     const asked = [...ready.slice(first), ...ready.slice(0, first)].map((copy) => ({
       ...copy,
       endOffset: copy.led.hosted.log.endOffset(),
+      askedAtMs,
     }))
     const answer = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
     const mayAppend = (copy: AskedCopy): boolean =>
@@ -199,7 +202,9 @@ export class Fetcher {
   }
 
   /** The batches to append, or the note that stops the copy; undefined when it rests. */
-  #check({ led, endOffset }: AskedCopy, fetched: Fetched): CopiedBatches | Note | undefined {
+  #check(asked: AskedCopy, fetched: Fetched): CopiedBatches | Note | undefined {
+    const { led, endOffset, askedAtMs } = asked
+    const { hosted, progress } = led
     if (fetched.errorCode !== 0) {
       led.rest(refusedSentence(fetched.errorCode))
       this.#parts.doubt()
@@ -208,6 +213,11 @@ export class Fetcher {
     const checked = checkCopied(fetched.records ?? new Uint8Array(0), endOffset)
     if (checked.ok) {
       led.goOn()
+      const source = { endOffset: fetched.highWatermark, atMs: askedAtMs }
+      progress.heard(source, { highWatermark: hosted.state.highWatermark(), endOffset })
+      const arrived = { ...checked, endOffset, wallMs: this.#parts.ports.clock.wallMs() }
+      const halt = progress.judge(led.noted(), hosted.config(), arrived)
+      if (halt !== undefined) return haltNote(led, halt)
       const next = led.nextOffset()
       // A source whose records are all gone still has its end, and the next record belongs there.
       const isEmptied = endOffset < next && fetched.highWatermark === next

@@ -4,6 +4,7 @@ import { type Halt, type PartitionCopy } from '../../core/api/mirrors.ts'
 import { copyAt } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { type CopyEnd, nextOffsetOf } from '../../core/mirror/history.ts'
+import { CopyProgress } from '../../core/mirror/progress.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type MirrorParts } from './mirror-parts.ts'
@@ -18,6 +19,7 @@ export class LedCopy {
   readonly hosted: HostedPartition
   readonly leader: Leader
   readonly leaderEpoch: Epoch
+  readonly progress = new CopyProgress()
   /** Where the source has the partition; absent while that is not known. */
   place: SourcePartition | undefined
   /** The source's history was found to agree, under this leader of it and over this connection. */
@@ -40,6 +42,15 @@ export class LedCopy {
 
   noted(): PartitionCopy {
     return copyAt(this.#parts.metadata.current().mirrors, this.hosted)
+  }
+
+  /** `noted`, or a note with a newer time at which the copy was current. */
+  planNote(): PartitionCopy {
+    return this.progress.planNote(
+      this.noted(),
+      this.hosted.config(),
+      this.#parts.ports.clock.wallMs(),
+    )
   }
 
   topic(): MirroredTopicRecord | undefined {

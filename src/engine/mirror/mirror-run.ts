@@ -137,6 +137,9 @@ export class MirrorRun {
     for (const led of copies) {
       const address = layout && placeCopy(led, layout, notes)
       if (address === undefined) continue
+      const copy = led.planNote()
+      // The first note is the fetcher's, and has the time too.
+      if (copy.beginsAt !== undefined && copy !== led.noted()) notes.push({ led, copy })
       const fetcher = this.#fetcherFor(address)
       if (assigned.get(fetcher)?.push(led) === undefined) assigned.set(fetcher, [led])
     }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { offsetsOf } from '../broker/stage.ts'
-import { besideKafka } from './stage.ts'
+import { besideKafka, type MirrorStage } from './stage.ts'
 
 test('Kafka’s clients hear of an aborted transaction only while its marker is there: else they would skip the producer’s next one', async () => {
   await besideKafka(
@@ -46,4 +46,48 @@ test('Kafka’s clients hear of an aborted transaction only while its marker is 
     },
     { 'log.cleaner.backoff.ms': '100' },
   )
+})
+
+const keptMs = 100_000
+const keeping = { 'cleanup.policy': 'compact', 'delete.retention.ms': String(keptMs) }
+
+/** Writes two records, of which compaction has removed the first. */
+function leaveGap(stage: MirrorStage, topic: string): void {
+  stage.log(topic).write({ values: ['gone'], timestampMs: stage.wallMs() }).isCompacted = true
+  stage.fill(stage.log(topic), 1)
+}
+
+test('a compacted copy that was behind for longer than deletions are kept stops at a gap, and only there', async () => {
+  await besideKafka(1, async (stage) => {
+    for (const name of ['orders', 'no-gap']) stage.kafka.create(name, 1, keeping)
+    stage.kafka.create('patient', 1, { ...keeping, 'delete.retention.ms': String(10 * keptMs) })
+    for (const name of stage.kafka.topics.keys()) leaveGap(stage, name)
+    await stage.start()
+    for (const name of stage.kafka.topics.keys()) await stage.reaches('caught-up', name)
+    await stage.mirrors.stop()
+    for (const name of ['orders', 'patient']) leaveGap(stage, name)
+    stage.fill(stage.log('no-gap'), 2)
+    await stage.brokers.sleep(keptMs)
+    await stage.start()
+    const stopped = await stage.reaches('stopped')
+    expect(stopped.endOffset).toBe(2)
+    expect(stopped.message).toMatch(/compacted offset 2 .* delete.retention.ms/)
+    for (const name of ['no-gap', 'patient']) await stage.reaches('caught-up', name)
+    await stage.mirrors.restart('orders')
+    await stage.reaches('caught-up')
+  })
+})
+
+test('a compacted copy that keeps up takes gaps however old it is, under a new leader too', async () => {
+  await besideKafka(1, async (stage) => {
+    const { brokers } = stage
+    stage.kafka.create('orders', 1, keeping)
+    leaveGap(stage, 'orders')
+    await stage.start({ syncMs: 60_000 })
+    await brokers.sleep(1.5 * keptMs)
+    brokers.cluster.stop(brokers.node(1), 'power-loss')
+    leaveGap(stage, 'orders')
+    brokers.cluster.start(brokers.node(1))
+    expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: 4 })
+  })
 })
