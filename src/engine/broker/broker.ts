@@ -186,6 +186,11 @@ export class Broker {
     return this.#parts.schedules.metrics()
   }
 
+  /** Metrics of the copies that this broker leads. */
+  mirrorMetrics(): readonly Metric[] {
+    return this.#parts.mirrors.metrics()
+  }
+
   /** The replicas hosted here, for the simulator's checks and for tools. */
   hosted(): Iterable<HostedPartition> {
     return this.#parts.partitions.all()

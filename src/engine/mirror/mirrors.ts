@@ -16,6 +16,8 @@ import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import { type Chosen, parseChoice, someOf } from '../../core/mirror/names.ts'
 import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
+import { type Metric } from '../ports/telemetry.ts'
+import { copyMetrics } from './copy-metrics.ts'
 import { type LedCopy } from './led-copy.ts'
 import { type MirrorParts } from './mirror-parts.ts'
 import { MirrorRun } from './mirror-run.ts'
@@ -122,6 +124,11 @@ export class Mirrors {
     const partly = `More transactions may be torn: ${someOf(unread)} could not be read in time.`
     const problems = [...(run?.steward.problems() ?? []), ...(unread.length > 0 ? [partly] : [])]
     return { ok: true, value: { copies, problems } }
+  }
+
+  metrics(): readonly Metric[] {
+    const copies = [...this.#runs.values()].flatMap((run) => run.copies())
+    return copyMetrics(copies, this.#parts.metadata.current().mirrors)
   }
 
   #look(): void {

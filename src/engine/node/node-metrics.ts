@@ -102,6 +102,7 @@ export async function brokerMetrics(
     ...topicMetrics(hosted),
     ...(await diskMetrics(broker, image)),
     ...broker.scheduleMetrics(),
+    ...broker.mirrorMetrics(),
     ...groupMetrics(await broker.groupProgress()),
   ]
 }

@@ -1,0 +1,34 @@
+/** Metrics of the copies that a broker leads. A scrape asks the source nothing: the figures are those of the last fetch. */
+import { type MirrorsImage } from '../../core/metadata/image/mirrors.ts'
+import { type Metric } from '../ports/telemetry.ts'
+import { type LedCopy } from './led-copy.ts'
+
+/** None without a copy that is not promoted. */
+export function copyMetrics(all: readonly LedCopy[], { sources }: MirrorsImage): readonly Metric[] {
+  const copies = all.filter((led) => led.topic()?.phase === 'copying')
+  if (copies.length === 0) return []
+  const gauge = (name: string, help: string, of: (led: LedCopy) => number | undefined): Metric => ({
+    name: `sluice_mirror_${name}`,
+    help,
+    type: 'gauge',
+    samples: copies.flatMap((led) => {
+      const value = of(led)
+      const labels = { topic: led.hosted.topicName, partition: String(led.hosted.partition) }
+      return value === undefined ? [] : [{ labels, value }]
+    }),
+  })
+  const isWaiting = (led: LedCopy): boolean =>
+    led.problem() !== undefined || sources.get(led.topic()?.sourceId ?? '')?.phase === 'stopped'
+  return [
+    gauge('behind_offsets', 'Offsets of the source that a copy lacks.', ({ progress, hosted }) => {
+      const end = progress.sourceEndOffset()
+      return end === undefined ? undefined : Math.max(0, end - hosted.state.highWatermark())
+    }),
+    gauge('waiting', '1 while a copy waits, for the source or for this cluster.', (led) =>
+      Number(led.isCopying() && isWaiting(led)),
+    ),
+    gauge('stopped', '1 when a copy has stopped, and does not go on by itself.', (led) =>
+      Number(!led.isCopying()),
+    ),
+  ]
+}

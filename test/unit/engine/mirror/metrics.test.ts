@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import { besideKafka } from './stage.ts'
+
+test('metrics say how far a copy is behind, that it waits and that it has stopped; a promoted topic has none', async () => {
+  await besideKafka(1, async (stage) => {
+    const shows = async (wanted: string): Promise<string> =>
+      stage.eventually(async () => {
+        const all = (await stage.brokers.node(1).node?.metrics()) ?? []
+        const shown = all
+          .filter(({ name }) => name.startsWith('sluice_mirror_'))
+          .map(
+            ({ name, samples }) =>
+              `${name.replace('sluice_mirror_', '')}=${samples[0]?.value ?? ''}`,
+          )
+        return shown.join(' ') === wanted && wanted
+      })
+    stage.fill(stage.log(), 50)
+    await stage.start({ bytesPerSecondMax: 1 })
+    await shows('behind_offsets=49 waiting=0 stopped=0')
+    await stage.start()
+    await shows('behind_offsets=0 waiting=0 stopped=0')
+    stage.kafka.away.set(1, 'down')
+    await shows('behind_offsets=0 waiting=1 stopped=0')
+    stage.log().elect(2, 3)
+    await shows('behind_offsets=0 waiting=0 stopped=1')
+    await stage.mirrors.promote({ now: true })
+    expect(await shows('')).toBe('')
+  })
+})
