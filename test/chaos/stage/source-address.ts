@@ -10,8 +10,9 @@ const connect = Socket.prototype.connect as (this: Socket, ...rest: unknown[]) =
 
 Socket.prototype.connect = function (this: Socket, ...rest: unknown[]) {
   // `net.connect` hands over what it was given as one array, options first.
-  const given = rest[0] as NetConnectOpts | readonly [NetConnectOpts]
-  const options = (Array.isArray(given) ? given[0] : given) as NetConnectOpts
-  if ('port' in options) options.localAddress ??= address
+  const list: unknown[] = Array.isArray(rest[0]) ? rest[0] : rest
+  const options = list[0] as NetConnectOpts
+  // A copy: an HTTP agent finds its sockets by their options, and would take closed ones for busy for ever.
+  if ('port' in options) list[0] = { ...options, localAddress: options.localAddress ?? address }
   return connect.apply(this, rest)
 }
