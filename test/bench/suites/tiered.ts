@@ -77,7 +77,7 @@ async function measure(
 
 async function reading({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
   const { admin } = client
-  const recordCount = isQuick ? 300_000 : 1_000_000
+  const recordCount = isQuick ? 200_000 : 1_000_000
   await admin.createTopic('local', { partitions })
   await admin.createTopic('old', {
     partitions,

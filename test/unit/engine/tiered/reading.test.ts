@@ -304,3 +304,20 @@ test('one fetch brings old records of many partitions, and a batch that is large
     { 'remote.log.cache.bytes': '400000' },
   )
 })
+
+test('the workers of a queue get the records that only the store has', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.send(0, 30)
+    await stage.leftBrokers([1], 30)
+    const offsets: number[] = []
+    const stop = new AbortController()
+    await stage.client.queue('t', { group: 'workers', from: 'earliest' }).run(
+      ({ offset: at }) => {
+        if (offsets.push(at) === 30) stop.abort()
+      },
+      { signal: stop.signal },
+    )
+    expect(offsets.map(String)).toEqual(numbers(0, 30))
+  })
+})
