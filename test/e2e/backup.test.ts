@@ -54,8 +54,11 @@ async function readByKafka(kafka: Kafka, topic: string): Promise<readonly string
 
 test('Kafka’s client reads committed records from the store, and from the topic that was restored after its deletion', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
-  const config = { 'remote.storage.enable': 'true', 'local.retention.bytes': '0' }
-  await client.admin.createTopic('orders', { partitions: 1, config })
+  const config = ['--config', 'remote.storage.enable=true', '--config', 'local.retention.bytes=0']
+  expect(await on('topic', 'create', 'orders', '--partitions', '1', ...config)).toMatchObject({
+    status: 0,
+    stderr: '',
+  })
   const producer = client.producer({ transactionalId: 'till' })
   await producer.transaction(async (kept) => kept.send('orders', { value: 'first' }))
   const aborting = producer.transaction(async (aborted) => {
