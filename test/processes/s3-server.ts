@@ -37,6 +37,9 @@ export const s3Login = {
   AWS_EC2_METADATA_DISABLED: 'true',
 } as const
 
+// Set when this file is loaded: processes that are kept for commands may begin before the server does, and hand their variables on to nodes.
+Object.assign(process.env, s3Login)
+
 const host = '127.0.0.1'
 const bucket = 'records'
 const startMsMax = 120_000
@@ -45,10 +48,9 @@ export function hasS3Server(): boolean {
   return spawnSync('weed', ['version'], { stdio: 'ignore', timeout: 20_000 }).status === 0
 }
 
-/** Starts it with one empty bucket, and gives this process and its children the login. */
+/** Starts it with one empty bucket. */
 export async function startS3Server(): Promise<S3Server> {
   if (!hasS3Server()) throw new Error('SeaweedFS is needed: the program weed is not in PATH')
-  Object.assign(process.env, s3Login)
   const folder = await mkdtemp(join(tmpdir(), 'sluice-s3-'))
   const port = await freePort()
   const child = spawn('weed', await argumentsOf(folder, port), { stdio: 'ignore', cwd: folder })
