@@ -34,7 +34,6 @@ const ofRecords = {
 const ofGroups = {
   '0030': 'commits',
   '0033': 'subscriptions by pattern',
-  '0081': 'administration',
   '0102': 'static members',
   '0103': 'transactions',
   '0129': 'aborted records',
@@ -79,7 +78,8 @@ describe.skipIf(!isWanted)(
 
     test.concurrent.each([
       ...rowsOf('classic', { ...ofRecords, ...ofGroups }),
-      ...rowsOf('consumer', ofGroups),
+      // With the classic protocol 0081 waits for groups more than six minutes.
+      ...rowsOf('consumer', { ...ofGroups, '0081': 'administration' }),
     ])('%s: %s, with group.protocol=%s', async (number, _, protocol) => {
       const libraries = `${join(sources, 'src')}:${join(sources, 'src-cpp')}`
       const variables = [
