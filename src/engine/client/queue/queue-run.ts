@@ -38,6 +38,8 @@ const tickMs = 500
 const unbegunMsMax = 1000
 /** The worker takes ahead what it has lately done in about so long, so that handlers do not wait for the network. */
 const aheadMs = 200
+/** Time without a record to work on counts so much less: else a worker with a slow network would never take ahead. */
+const idleWeight = 0.1
 const aheadCountMax = 4096
 /** So long the last words may take at the end. */
 const flushMs = 10_000
@@ -134,15 +136,21 @@ export class QueueRun<K, V> {
 
   #wantedCount(): number {
     if (this.#alone !== undefined) return 0
-    const nowMs = this.#clock.nowMs()
-    const recent = this.#recent
-    recent.count *= Math.exp((recent.atMs - nowMs) / aheadMs)
-    recent.atMs = nowMs
-    const aheadCount = Math.min(aheadCountMax, Math.floor(recent.count))
+    this.#age()
+    const aheadCount = Math.min(aheadCountMax, Math.floor(this.#recent.count))
     const heldCount = this.#running.size + this.#waiting.length - this.#head
     const count = this.#parts.concurrency + aheadCount - heldCount
     // A busy worker asks for many at a time.
     return count >= aheadCount / 2 ? count : 0
+  }
+
+  /** Brings `#recent` up to now. To be called before the number of lanes changes. */
+  #age(): void {
+    const nowMs = this.#clock.nowMs()
+    const recent = this.#recent
+    const weight = this.#laneCount === 0 ? idleWeight : 1
+    recent.count *= Math.exp((weight * (recent.atMs - nowMs)) / aheadMs)
+    recent.atMs = nowMs
   }
 
   #take(jobs: readonly Job<K, V>[]): void {
@@ -170,6 +178,7 @@ export class QueueRun<K, V> {
   }
 
   #lane(work: () => Promise<void>): void {
+    this.#age()
     this.#laneCount += 1
     this.#background.spawn('lane', async () => {
       try {
@@ -177,6 +186,7 @@ export class QueueRun<K, V> {
       } catch (cause) {
         this.#fail(cause)
       }
+      this.#age()
       this.#laneCount -= 1
       this.#idle.ring()
       this.#fetcher.lookSoon()

@@ -287,6 +287,24 @@ test('records that a busy worker has taken ahead go to an idle one', async () =>
   await Promise.all([first, second])
 })
 
+test('a quick handler far from its broker gets more records with each answer', async () => {
+  await using cluster = await startCluster(1)
+  await using near = cluster.client()
+  await fill(near, numbers(500))
+  let fetchCount = 0
+  await using far = clientBehind(cluster, async (api, ask) => {
+    const answer = await ask()
+    if (api !== 'share-fetch') return answer
+    fetchCount += 1
+    await cluster.advance(300)
+    return answer
+  })
+  let count = 0
+  const queue = far.queue(jobs, group)
+  await queue.run(async () => (++count === 500 ? queue.close() : undefined))
+  expect(fetchCount).toBeLessThan(30)
+})
+
 test('a handler that outlasts the end of its run keeps its lock, and one that is told to stop was no try', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
