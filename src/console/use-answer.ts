@@ -21,7 +21,7 @@ document.addEventListener('visibilitychange', () => {
   if (!document.hidden) returnCount.value += 1
 })
 
-/** Asks now, and again `everyMs` after each answer; 0: only once. */
+/** Asks now, and again `everyMs` after each answer; 0: only once. A missing right ends the asking: each refusal is a line in the audit. */
 export function useAnswer<E extends EndpointName>(
   endpoint: E,
   question: Question<E> = {},
@@ -32,10 +32,10 @@ export function useAnswer<E extends EndpointName>(
   useEffect(() => {
     const abort = new AbortController()
     let timer: number | undefined
-    const learn = (next: (before: typeof known) => typeof known): void => {
+    const learn = (next: (before: typeof known) => typeof known, isLast = false): void => {
       if (abort.signal.aborted) return
       setKnown(next)
-      if (everyMs > 0 && !document.hidden) timer = setTimeout(look, everyMs)
+      if (everyMs > 0 && !isLast && !document.hidden) timer = setTimeout(look, everyMs)
     }
     const look = (): void => {
       ask(endpoint, { ...question, signal: abort.signal }).then(
@@ -45,7 +45,10 @@ export function useAnswer<E extends EndpointName>(
         (cause: unknown) => {
           const error = apiErrorOf(cause)
           const isPassing = error.status === 0 || error.status >= 429
-          learn((before) => ({ ...(isPassing && before.key === key && before), key, error }))
+          learn(
+            (before) => ({ ...(isPassing && before.key === key && before), key, error }),
+            error.status === 403,
+          )
         },
       )
     }

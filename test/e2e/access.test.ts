@@ -151,6 +151,36 @@ test('over HTTP a user may do exactly the same, whichever node leads or coordina
   for (const name of ['readers', 'others']) await root.ask('DELETE /groups/{group}', { name })
 })
 
+test('the audit has what was refused over HTTP, with its address, and nothing that a list left out', async () => {
+  const address = running.status.nodes[0]?.http ?? ''
+  await admin.admin.users.set('cy', 'own')
+  await admin.admin.groups.resetOffsets('unseen', 'earliest', { topic: 'orders' })
+  await new WebApi(address, `admin:${passwords.admin}`).ask('GET /groups/{group}', {
+    name: 'unseen',
+  })
+  const cy = new WebApi(address, 'cy:own')
+  await expect.poll(async () => cy.ask('GET /groups'), { timeout: 60_000 }).toEqual([])
+  for (const name of ['topics', 'brokers', 'streams', 'why'] as const) await cy.ask(`GET /${name}`)
+  await expect(cy.ask('DELETE /users/{user}', { name: 'ann' })).rejects.toThrow('403')
+  await expect(new WebApi(address, 'mistyped:own').ask('GET /node')).rejects.toThrow('401')
+
+  const host: unknown = expect.stringMatching(/^127\.0\.0\.1:\d+$/)
+  const lines: unknown[] = []
+  const audit = admin.topic('audit', { value: serde.json<Record<string, unknown>>() })
+  await using consumer = admin.consumer()
+  for await (const { value } of consumer.subscribe(audit, { from: 'beginning' })) {
+    const isLast = String(value['reason']).includes('"mistyped"')
+    if (isLast || value['principal'] === 'User:cy') lines.push(value)
+    if (isLast) break
+  }
+  expect(lines).toMatchObject([
+    { isAllowed: false, operation: 'alter', resource: 'cluster', host },
+    { isAllowed: false, request: 'login', host },
+  ])
+  await admin.admin.groups.delete('unseen')
+  await admin.admin.users.remove('cy')
+})
+
 test.runIf(hasBrowser)(
   'the console asks for a login, which the link of sluice console has, once',
   async () => {

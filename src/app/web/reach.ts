@@ -10,6 +10,7 @@ import { operationOf } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
 import { addressText } from '../../core/client/address.ts'
+import { type ResourceType } from '../../core/security/acl.ts'
 import { HttpRefusal, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
 import { type DoorRules } from '../../core/web/admission.ts'
 import { type WebLogins } from '../../edge/http/web-logins.ts'
@@ -88,12 +89,15 @@ export class NodeReach {
 
 export class Reach {
   readonly shared: NodeReach
+  /** `http.changes.enable`. */
+  readonly allowsChanges: boolean
   readonly #caller: WebCaller
   readonly #signal: AbortSignal
   #client: Client | undefined
 
   constructor(shared: NodeReach, { caller, signal }: Pick<WebRequest, 'caller' | 'signal'>) {
     this.shared = shared
+    this.allowsChanges = shared.started.settings['http.changes.enable']
     this.#caller = caller
     this.#signal = signal
   }
@@ -144,6 +148,16 @@ export class Reach {
       if (!cluster.isClosed) cluster.refreshSoon()
       return refusalOf(cause, `broker ${id}`)
     }
+  }
+
+  /**
+   * Whether a list may show a resource to the caller. Unlike `check-rights` this leaves no refusal in the audit: the caller has not asked
+   * for what is left out. Call it after a request that this node has answered, since a node that is starting knows no rights yet.
+   */
+  maySee(type: ResourceType, name: string): boolean {
+    this.requireBroker()
+    const seen = this.shared.listen.topicsSeenBy?.(this.#caller)
+    return seen?.refusalTo?.('describe', { type, name }) === undefined
   }
 
   /** Throws `HttpRefusal` on a node that is only a controller. */

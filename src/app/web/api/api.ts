@@ -63,7 +63,7 @@ async function answer(
       'RECORDS_HIDDEN',
       'This node shows no records over HTTP: http.records.enable is false.',
     )
-  if (kind === 'change' && !settings['http.changes.enable'])
+  if (kind === 'change' && !reach.allowsChanges)
     throw new HttpRefusal(
       403,
       'CHANGES_FORBIDDEN',

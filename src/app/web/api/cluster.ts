@@ -2,6 +2,7 @@
 import { type ExplainRequest } from '../../../core/api/explain.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { findNode } from '../../../core/metadata/describe.ts'
+import { clusterName } from '../../../core/security/acl.ts'
 import { openApiDocument } from '../../../core/web/openapi.ts'
 import { type EventView } from '../../../core/web/views.ts'
 import { HttpRefusal } from '../../../edge/http/routes.ts'
@@ -175,9 +176,15 @@ async function timelineOf(
     return []
   }
   const topics = cluster.topics.map(({ name }) => name).filter((name) => !isInternalTopic(name))
-  const subjects: readonly ExplainRequest[] = [
+  const nodes: readonly ExplainRequest[] = [
     { type: 'controller', name: '' },
     ...cluster.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
+  ]
+  const seesNodes = reach.maySee('cluster', clusterName)
+  if (!seesNodes)
+    leftOut.add('The events of brokers and controllers take the right to describe the cluster.')
+  const subjects: readonly ExplainRequest[] = [
+    ...(seesNodes ? nodes : []),
     ...few('topic', topics, cluster.metadataOffset <= timelineLogLengthMax),
     ...few(
       'group',

@@ -7,7 +7,6 @@ import {
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonBytes } from '../../cli/json-record.ts'
 import { type Reach } from '../reach.ts'
-import { refusalsTo } from '../survey/seen-survey.ts'
 import { type Call, counted, type Handlers, type PlannedChange } from './handlers.ts'
 
 /** Letters are counted by reading them, on the broker's own thread: so long at most. */
@@ -15,17 +14,8 @@ const countingMsMax = 5000
 const listedCountMax = 100
 
 export const queueHandlers = {
-  'GET /queues': async ({ reach }) => {
-    // Other brokers leave out what this node may not know of, which is nothing.
-    const counts = await reach.client().admin.scheduled.counts()
-    const refusals = await refusalsTo(
-      reach,
-      'describe',
-      'topic',
-      counts.map(({ topic }) => topic),
-    )
-    return counts.filter((_, index) => refusals[index] === undefined)
-  },
+  // The guard of `list-scheduled` leaves out the topics that the caller may not know of.
+  'GET /queues': async ({ reach }) => reach.client().admin.scheduled.counts(),
 
   'GET /topics/{topic}/queue': async ({ reach, name, asked: { reason } }) => {
     const { scheduled } = reach.client().admin

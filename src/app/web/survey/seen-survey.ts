@@ -4,7 +4,6 @@
  */
 import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
-import { type Refusal } from '../../../core/api/error-code.ts'
 import { type AskedOperation, clusterName, type ResourceType } from '../../../core/security/acl.ts'
 import { type DayHistory } from '../../../core/web/day-history.ts'
 import { type Progress, standstillOf } from '../../../core/web/standstill.ts'
@@ -22,22 +21,17 @@ import { type Reach } from '../reach.ts'
 import { type GroupPlace, type Survey, type SurveyedGroup } from './surveyed.ts'
 import { seriesName, Surveyor } from './surveyor.ts'
 
-/** For each name, why the caller may not do this with it; undefined where it may. */
-export async function refusalsTo(
+/** Throws `SluiceError` unless the caller may do this with each name. The audit is told of a refusal. */
+export async function requireRight(
   reach: Reach,
   operation: AskedOperation,
   resourceType: ResourceType,
   names: readonly string[] = [clusterName],
-): Promise<readonly (Refusal | undefined)[]> {
+): Promise<void> {
   reach.requireBroker()
   const rights = names.map((name) => ({ operation, resourceType, name }))
   const { results } = valueOf(await reach.ask('check-rights', { rights }))
-  return results.map(({ error }) => error && { ok: false, ...error })
-}
-
-/** Throws `SluiceError` unless the caller may do this. */
-export async function requireRight(...asked: Parameters<typeof refusalsTo>): Promise<void> {
-  for (const refusal of await refusalsTo(...asked)) if (refusal !== undefined) valueOf(refusal)
+  for (const { error } of results) if (error !== undefined) valueOf({ ok: false, ...error })
 }
 
 type Cluster = Awaited<ReturnType<typeof clusterOf>>
@@ -67,16 +61,16 @@ export class SeenSurvey {
   }
 
   static async of(reach: Reach): Promise<SeenSurvey> {
-    const [ofCluster] = await refusalsTo(reach, 'describe', 'cluster')
+    reach.requireBroker()
     const surveyor = reach.shared.part(Surveyor)
     const survey = await surveyor.recent()
-    const names = [...survey.groups.keys()].toSorted()
-    const refusals = await refusalsTo(reach, 'describe', 'group', names)
-    const groups = names.flatMap((name, index) =>
-      refusals[index] ? [] : (survey.groups.get(name) ?? []),
-    )
-    return new SeenSurvey(await clusterOf(reach), survey, groups, {
-      seesDisks: ofCluster === undefined,
+    const cluster = await clusterOf(reach)
+    const groups = [...survey.groups.keys()]
+      .filter((name) => reach.maySee('group', name))
+      .toSorted()
+      .flatMap((name) => survey.groups.get(name) ?? [])
+    return new SeenSurvey(cluster, survey, groups, {
+      seesDisks: reach.maySee('cluster', clusterName),
       history: surveyor.history,
     })
   }
