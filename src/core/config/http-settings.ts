@@ -30,6 +30,6 @@ export const httpSettings = {
   'http.changes.enable': boolean(
     'static',
     true,
-    'Whether the console and /api/v1 may write records and change the cluster.',
+    'Whether the console, /api/v1 and the REST protocol of the schema registry may write records and change the cluster.',
   ),
 } as const

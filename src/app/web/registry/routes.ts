@@ -1,6 +1,7 @@
 /** The REST protocol of Confluent's Schema Registry: each route is one or two operations of `core/api/schemas.ts`, asked with the caller's rights. */
 import { type Apis } from '../../../core/api/apis.ts'
 import { isRetriable, type Refusal } from '../../../core/api/error-code.ts'
+import { operationOf } from '../../../core/api/operations.ts'
 import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
 import {
   type RegistryApi,
@@ -33,13 +34,13 @@ import {
 } from './requests.ts'
 
 /** The registry needs no more of a node than this. */
-export type RegistryReach = Pick<Reach, 'ask'>
+export type RegistryReach = Pick<Reach, 'ask' | 'allowsChanges'>
 
 type Ask = <A extends RegistryApi>(
   api: A,
   request: Apis[A]['request'],
 ) => Promise<Apis[A]['response']>
-type Answer = (request: WebRequest, ask: Ask) => Promise<unknown>
+type Answer = (request: WebRequest, ask: Ask, reach: RegistryReach) => Promise<unknown>
 type Listed = Apis['list-schemas']['request']
 
 /** A schema's text is escaped once more in its body. */
@@ -60,14 +61,36 @@ function route(method: Method, path: string, answer: Answer): Route<RegistryReac
     path,
     bodyBytesMax,
     answer: async (request, reach) => {
-      const json = await answer(request, async (api, asked) => {
+      const ask: Ask = async (api, asked) => {
+        if (!reach.allowsChanges && operationOf(api).isRead !== true) throw changeForbidden()
         const outcome = await reach.ask(api, asked)
         if (outcome.ok) return outcome.value
         throw refusalOf(outcome)
-      })
+      }
+      const json = await answer(request, ask, reach)
       return json instanceof PlainText ? { bytes: json.text } : { json }
     },
   }
+}
+
+/** With the code that the mode `READONLY` gives. */
+function changeForbidden(): HttpRefusal {
+  const message =
+    'This node changes nothing over HTTP: http.changes.enable is false. Use sluice schema, or another node.'
+  return refusal(42205, message)
+}
+
+/** Serializers register their schema at each start, also a known one: where changes are forbidden, that still gives its id. */
+async function knownId(
+  reach: RegistryReach,
+  { subject, schema, normalize, id, version }: Apis['register-schema']['request'],
+): Promise<number> {
+  const asked = { subject, schema, normalize, withDeleted: false }
+  const outcome = await reach.ask('look-up-schema', asked)
+  if (!outcome.ok) throw outcome.code.endsWith('NOT_FOUND') ? changeForbidden() : refusalOf(outcome)
+  const { found } = outcome.value
+  if ((id ?? found.id) === found.id && (version ?? found.version) === found.version) return found.id
+  throw changeForbidden()
 }
 
 function refusalOf({ code, message }: Refusal): HttpRefusal {
@@ -180,12 +203,13 @@ const subjectRoutes = [
       ({ version }) => version,
     ),
   ),
-  route('POST', '/subjects/{subject}/versions', async (request, ask) => {
+  route('POST', '/subjects/{subject}/versions', async (request, ask, reach) => {
     const asked = {
       subject: subjectIn(request),
       ...schemaIn(request),
       normalize: isSet(request, 'normalize'),
     }
+    if (!reach.allowsChanges) return { id: await knownId(reach, asked) }
     return { id: (await ask('register-schema', asked)).registered.id }
   }),
   route('GET', '/subjects/{subject}/versions/{version}', async (request, ask) =>

@@ -12,16 +12,20 @@ type Step = readonly [request: string, body: unknown, answer: unknown]
 
 const { routes } = registry
 
-async function talk(steps: readonly Step[], { isOn = true } = {}): Promise<void> {
+/** From the step at `frozenIndex` on, the node has `http.changes.enable=false`. */
+async function talk(
+  steps: readonly Step[],
+  { isOn = true, frozenIndex = Infinity } = {},
+): Promise<void> {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await (isOn ? client.admin.schemas.takeOver() : client.admin.listTopics())
   const view = client.connection()
-  const reach: RegistryReach = {
+  const reach: Pick<RegistryReach, 'ask'> = {
     ask: async (api, request) =>
       view.requestAt(present(view.candidates()[0], 'a broker'), api, request, { timeoutMs: 5000 }),
   }
-  for (const [line, body, expected] of steps) {
+  for (const [index, [line, body, expected]] of steps.entries()) {
     const [method, path = '', query] = line.split(/[ ?]/)
     const route = present(
       routes.find((one) => one.method === method && matchPath(one.path, path) !== undefined),
@@ -36,12 +40,16 @@ async function talk(steps: readonly Step[], { isOn = true } = {}): Promise<void>
       caller: { principal: '', clientId: '', peer: '' },
       signal: new AbortController().signal,
     }
-    const answer = await route.answer(request, reach).then(
-      (given): unknown =>
-        'json' in given ? JSON.parse(JSON.stringify(given.json)) : 'bytes' in given && given.bytes,
-      (cause: unknown) =>
-        cause instanceof HttpRefusal ? `${cause.status} ${cause.code} ${cause.message}` : cause,
-    )
+    const answer = await route
+      .answer(request, { ...reach, allowsChanges: index < frozenIndex })
+      .then(
+        (given): unknown =>
+          'json' in given
+            ? JSON.parse(JSON.stringify(given.json))
+            : 'bytes' in given && given.bytes,
+        (cause: unknown) =>
+          cause instanceof HttpRefusal ? `${cause.status} ${cause.code} ${cause.message}` : cause,
+      )
     if (expected instanceof RegExp) expect(answer, line).toMatch(expected)
     else expect(answer, line).toEqual(expected)
   }
@@ -54,6 +62,27 @@ const none = undefined
 
 test('before the takeover every answer says how to turn it on', async () => {
   await talk([['GET /subjects', none, /^422 42299 .*sluice schema takeover$/]], { isOn: false })
+})
+
+test('a node that forbids changes gives the ids of known schemas, and changes nothing', async () => {
+  const forbidden = /^422 42205 .*http\.changes\.enable is false/
+  await talk(
+    [
+      ['POST /subjects/s/versions', first, { id: 1 }],
+      ['POST /subjects/s/versions', first, { id: 1 }],
+      ['POST /subjects/s/versions', second, forbidden],
+      ['POST /subjects/new/versions', first, forbidden],
+      ['POST /subjects/s/versions', { ...first, id: 7 }, forbidden],
+      ['DELETE /subjects/s', none, forbidden],
+      ['DELETE /subjects/s/versions/1', none, forbidden],
+      ['PUT /config', { compatibility: 'NONE' }, forbidden],
+      ['PUT /mode/s', { mode: 'READONLY' }, forbidden],
+      ['DELETE /config', none, forbidden],
+      ['POST /compatibility/subjects/s/versions', second, { is_compatible: true }],
+      ['GET /subjects/s/versions', none, [1]],
+    ],
+    { frozenIndex: 1 },
+  )
 })
 
 test('subjects, versions and ids', async () => {
