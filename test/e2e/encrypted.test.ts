@@ -1,5 +1,7 @@
 /** A cluster of three processes that encrypt everything, clients of both protocols, and what those without the right certificate are told. */
 import { readFileSync } from 'node:fs'
+import { get } from 'node:https'
+import { json } from 'node:stream/consumers'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, type TlsOptions } from '../../src/app/sdk/index.ts'
@@ -86,6 +88,30 @@ test('the command line takes its certificates from options or the environment', 
   expect((await sluice(['topic', 'list', '--bootstrap', bootstrap])).stderr).toContain(
     'This port is encrypted',
   )
+})
+
+test('the HTTP port knows its callers by their certificates, and answers nobody else', async () => {
+  const place = `${running.status.nodes[0]?.http ?? ''}/api/v1`
+  const ask = async (path: string, cert?: string): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      const options = { ca: authority.text, cert, key: cert, agent: false }
+      get(`https://${place}${path}`, options, (answer) => {
+        resolve(json(answer))
+      }).on('error', reject)
+    })
+  expect(await ask('/node', text(alice))).toMatchObject({ principal: 'User:CN=alice' })
+  expect(await ask('/topics/orders/records', text(alice))).toMatchObject({
+    records: [{ value: 'from the SDK' }, { value: 'from kafkajs' }],
+    problems: [],
+  })
+  const ended = /ECONNRESET|EPIPE|hang up|alert/
+  await expect(ask('/node')).rejects.toThrow(ended)
+  expect(await (await fetch(`http://${place}/node`)).json()).toMatchObject({
+    error: { code: 'CERTIFICATE_REQUIRED' },
+  })
+  using stranger = new Authority('somebody else')
+  const untrusted = text(stranger.issue('other', { subject: '/CN=alice' }))
+  await expect(ask('/node', untrusted)).rejects.toThrow(ended)
 })
 
 test('who cannot be trusted, or does not trust the cluster, is told why', async () => {

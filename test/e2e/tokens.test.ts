@@ -107,6 +107,22 @@ test('a token lets in whom it names, unless it is over, forged, or for or by som
   )
 })
 
+test('over HTTP a token has the rights of whom it names, and its session ends with it', async () => {
+  const api = `http://${running.status.nodes[0]?.http ?? ''}/api/v1`
+  const statusWith = async (authorization: string): Promise<number> =>
+    (await fetch(`${api}/topics/orders`, { headers: { authorization } })).status
+  expect(await statusWith(`Bearer ${await tokenFor('ann')}`)).toBe(200)
+  expect(await statusWith(`Bearer ${await tokenFor('bob')}`)).toBe(403)
+  expect(await statusWith(`Bearer ${await tokenFor('ann', { by: strangers })}`)).toBe(401)
+  expect(await statusWith(`Bearer ${await tokenFor('ann', { seconds: -5 })}`)).toBe(401)
+
+  const headers = { authorization: `Bearer ${await tokenFor('ann', { seconds: 6 })}` }
+  const begun = await fetch(`${api}/session`, { method: 'POST', headers })
+  const session = `Session ${((await begun.json()) as { token: string }).token}`
+  expect(await statusWith(session)).toBe(200)
+  await expect.poll(async () => statusWith(session), { timeout: 60_000, interval: 500 }).toBe(401)
+})
+
 test('a command takes its token from a file', async () => {
   const file = join(running.dir, 'token')
   writeFileSync(file, await tokenFor('ann'))
