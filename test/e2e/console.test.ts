@@ -281,9 +281,14 @@ test.runIf(hasBrowser)(
     await page.goto(base)
     await page.getByText('does not get past offset 1').waitFor(patiently)
     await page.getByRole('link', { name: 'Look at the record' }).click()
-    await page.getByText('It begins like JSON and is none').waitFor()
+    await page.getByText('This is not valid JSON').waitFor()
     expect(await page.locator('pre').allInnerTexts()).toEqual([markup, broken])
     expect(await page.locator('dd').allInnerTexts()).toEqual([markup, 'null'])
+
+    // A consumer that has crashed at a record has left its group.
+    await page.goto(`${base}#/groups/careful`)
+    await page.getByRole('link', { name: 'Look at the next record' }).click()
+    await page.locator('pre').getByText('one').waitFor()
 
     await page.goto(`${base}#/topics/orders`)
     await page.getByRole('button', { name: 'Offset 0 of partition 1' }).press('Enter')
@@ -433,6 +438,8 @@ test('settings hide records and forbid changes; behind a proxy the printed key o
     await expect(third.ask(name as 'GET /node', { name: 'orders' })).rejects.toThrow(
       kind === 'change' ? '403 CHANGES_FORBIDDEN' : '403 RECORDS_HIDDEN',
     )
+  const deleted = await fetch(`http://${http}/subjects/orders-value`, { method: 'DELETE' })
+  expect(await deleted.text()).toContain('http.changes.enable is false')
   if (browser === undefined) return
 
   await using proxy = createServer((asked, response) => {

@@ -114,9 +114,9 @@ export function Standing(props: {
   const { group, standstill } = props
   const { cause, message, topic } = standstill
   const past = [link(['why'], { type: 'group', name: group }), 'See who came and went'] as const
+  const showsRecords = node.value?.showsRecords === true
   const next = {
-    record:
-      node.value?.showsRecords === true ? [recordLink(standstill), 'Look at the record'] : past,
+    record: showsRecords ? [recordLink(standstill), 'Look at the record'] : past,
     transaction: [link(['transactions']), 'See open transactions'],
     'no-leader': [link(['topics', topic, 'partitions']), 'See the partitions'],
     'no-members': past,
@@ -126,6 +126,12 @@ export function Standing(props: {
   return (
     <Note tone="warn">
       <b>{props.children}</b> <Sentence text={message} /> <a href={next[0]}>{next[1]}</a>
+      {cause === 'no-members' && showsRecords && (
+        <>
+          {' · '}
+          <a href={recordLink(standstill)}>Look at the next record</a>
+        </>
+      )}
     </Note>
   )
 }

@@ -79,7 +79,7 @@ function Replicas({
     <>
       <Note tone={upCount < voters.length ? 'warn' : 'good'}>
         <b>Node {leaderId} leads.</b> {upCount} of {counted(voters.length, 'voter')} up to date:{' '}
-        {spareCount > 0 ? `${spareCount} may fail.` : 'none more may fail.'}
+        {spareCount > 0 ? `${spareCount} may fail.` : 'one more failure stops the quorum.'}
       </Note>
       <Section title="Replicas of the metadata log">
         <Table

@@ -198,12 +198,13 @@ function partitionColumns(name: string): readonly Column<Partition>[] {
 }
 
 function Replica({ id, partition }: { readonly id: number; readonly partition: Partition }): VNode {
-  if (partition.addingReplicas.includes(id)) return <Badge tone="warn">{id} moving in</Badge>
-  if (partition.removingReplicas.includes(id)) return <Badge tone="warn">{id} moving out</Badge>
+  if (partition.addingReplicas.includes(id)) return <Badge tone="warn">broker {id} moving in</Badge>
+  if (partition.removingReplicas.includes(id))
+    return <Badge tone="warn">broker {id} moving out</Badge>
   return partition.isr.includes(id) ? (
     <Badge tone="plain">{id}</Badge>
   ) : (
-    <Badge tone="bad">{id} out of sync</Badge>
+    <Badge tone="bad">broker {id} out of sync</Badge>
   )
 }
 

@@ -141,7 +141,7 @@ function Bytes(props: {
         </span>
       </div>
       {isText && fault !== undefined && /^\s*[[{]/.test(text) && (
-        <Note tone="warn">It begins like JSON and is none: {visible(fault)}</Note>
+        <Note tone="warn">This is not valid JSON: {visible(fault)}</Note>
       )}
       <pre tabIndex={0} class={form.value}>
         {form.value === 'json' &&

@@ -64,7 +64,7 @@ export function standstillOf(
   return at(
     worst,
     'record',
-    `${owner} has ${nameOf(worst)} and does not get past offset ${offset}: it fails or hangs at that record or one soon after, or does not commit.`,
+    `The consumer "${owner}" does not get past offset ${offset} of ${nameOf(worst)}: it fails or hangs at that record or one soon after, or does not commit.`,
   )
 }
 
