@@ -1,5 +1,5 @@
 /** An object store in a folder, with a real node: Kafka's clients read from it, and the commands bring a topic back. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -94,6 +94,31 @@ test('Kafka’s client reads committed records from the store, and from the topi
       'Topic again exists, and a restore writes over nothing',
     ) as unknown,
   })
+})
+
+test('list and restore name the partitions that a copy lacks, and restore says which of two topics of a name it took', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const createCopied = async (): Promise<string> => {
+    await client.admin.createTopic('halved', {
+      partitions: 2,
+      config: { 'remote.storage.enable': 'true' },
+    })
+    const { id } = await client.admin.describeTopic('halved')
+    return until('both partitions have a manifest', 60_000, async () => {
+      const keys = await readdir(folder, { recursive: true }).catch(() => [])
+      return keys.filter((key) => key.includes(id) && key.endsWith('manifest.json')).toSorted()[1]
+    })
+  }
+  const second = await createCopied()
+  await client.admin.deleteTopic('halved')
+  await createCopied()
+  await rm(join(folder, second))
+  expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
+    /halved .*no copy of partition 1/,
+  )
+  const { stderr } = await on('backup', 'restore', 'halved', '--store', url, '--as', 'half')
+  expect(stderr).toContain('The store has no copy of partition 1 of halved: restored empty.')
+  expect(stderr).toMatch(/several topics halved, and this was .*, which was deleted/)
 })
 
 test.each([

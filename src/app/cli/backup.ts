@@ -100,6 +100,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
       ago(row.copiedAtMs),
       [
         ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
+        ...(lackingIn(row) === '' ? [] : [`no copy of ${lackingIn(row)}`]),
         ...(row.hasSetAside ? ['more with --set-aside'] : []),
         ...(restoreKey in row.config ? ['being restored'] : []),
       ].join(', '),
@@ -121,6 +122,8 @@ interface BackupSummary {
   readonly copiedAtMs: number | null
   readonly deletedAtMs: number | null
   readonly hasSetAside: boolean
+  /** Partitions that have no manifest: their leaders never reached the store, or it has lost them. */
+  readonly partitionsWithoutCopy: readonly number[]
   readonly partitions: readonly {
     readonly start: number
     readonly end: number
@@ -136,6 +139,7 @@ function summaryOf({
   deletedAtMs,
 }: TopicBackup): BackupSummary {
   const all = [...manifests.values()]
+  const indexes = Array.from({ length: facts.partitionCount }, (_, partition) => partition)
   const newestOf = (some: typeof all): number | null => {
     const atMs = some.reduce((newest, { copiedAtMs }) => Math.max(newest, copiedAtMs), -1)
     return atMs < 0 ? null : atMs
@@ -149,12 +153,20 @@ function summaryOf({
     copiedAtMs: newestOf(all),
     deletedAtMs: deletedAtMs ?? null,
     hasSetAside: all.some(({ setAside }) => setAside.length > 0),
-    partitions: Array.from({ length: facts.partitionCount }, (_, partition) => {
+    partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
+    partitions: indexes.map((partition) => {
       const manifest = manifests.get(partition)
       if (manifest === undefined) return { start: 0, end: 0, copiedAtMs: null }
       return { start: manifest.start, end: endOf(manifest), copiedAtMs: newestOf([manifest]) }
     }),
   }
+}
+
+/** Such as `partitions 1, 4`; empty when the store has all. */
+function lackingIn({ partitionsWithoutCopy: lacking }: BackupSummary): string {
+  return lacking.length === 0
+    ? ''
+    : `partition${lacking.length === 1 ? '' : 's'} ${lacking.join(', ')}`
 }
 
 async function restore(
@@ -179,6 +191,7 @@ async function restore(
       }
       try {
         restored.push(await restoreTopic(client, { backups, backup }, { ...options, onCopied }))
+        remarkOnCopy(shell, backup, found)
         remarkOnRetention(
           shell,
           backup,
@@ -255,6 +268,19 @@ function choose(
     const message = `The store has ${ids.length} topics ${name}: ${ids.join(', ')}. Name one by its id, or give --cluster.`
     throw new CommandError('USAGE', message)
   })
+}
+
+/** Says so when the copy lacks partitions, or is one of several with its name. */
+function remarkOnCopy(shell: Shell, backup: TopicBackup, { topics }: FoundBackups): void {
+  const { facts, topicId, deletedAtMs } = backup
+  const lacking = lackingIn(summaryOf(backup))
+  if (lacking !== '')
+    shell.note(`The store has no copy of ${lacking} of ${facts.name}: restored empty.`)
+  if (topics.filter((other) => other.facts.name === facts.name).length === 1) return
+  const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
+  shell.note(
+    `The store has several topics ${facts.name}, and this was ${which}. Name another by its id.`,
+  )
 }
 
 /** Records keep their times, so retention may take at once what was just brought back. */
