@@ -1,5 +1,5 @@
 /**
- * The manifest of a partition says what the bucket has of it. This file plans its changes; `engine/tiered/manifest-file.ts` writes them.
+ * The manifest of a partition says what the bucket has of it. This file plans its changes; `engine/tiered/manifest-keeper.ts` writes them.
  *
  *   start                                  end
  *     │ object │ object │ object │ object │                   in the bucket
@@ -166,10 +166,14 @@ export function withStart(manifest: Manifest, start: Offset): Manifest {
   }
 }
 
-/** The manifest of a topic that has left the bucket; the same manifest when it names nothing. */
-export function emptied(manifest: Manifest): Manifest {
+/**
+ * The manifest of a topic that has left the bucket; the same manifest when it names nothing. It starts where the brokers' records do, not
+ * where its objects ended: should the topic come back, the brokers delete what lies below the start.
+ */
+export function emptied(manifest: Manifest, localStart: Offset): Manifest {
   if (manifest.objects.length + manifest.setAside.length === 0) return manifest
-  return { ...withStart(manifest, endOf(manifest)), setAside: [] }
+  const start = offset(Math.max(manifest.start, localStart))
+  return { ...manifest, start, objects: [], pages: [], epochs: [], setAside: [] }
 }
 
 /** The manifest with these facts; the same manifest when only their offset differs. */

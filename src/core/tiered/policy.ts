@@ -19,7 +19,7 @@ export interface TierPolicy {
   readonly mode: 'copying' | 'keeping' | 'emptying'
   /** On brokers. */
   readonly local: Kept
-  /** On brokers and in the bucket together. */
+  /** On brokers and in the bucket together; without bounds when `cleanup.policy` is empty. */
   readonly total: Kept
 }
 
@@ -39,7 +39,9 @@ export function tierPolicy(
 ): TierPolicy | undefined {
   const own = image.configs.get(topicResource(name))
   if (own === undefined || isInternalTopic(name) || !knowsExtensions(image)) return undefined
-  const total = { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
+  const total = config['cleanup.policy'].includes('delete')
+    ? { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
+    : { retentionMs: -1, retentionBytes: -1 }
   if (!asksForStore(image, name)) {
     const isEmptied = own['remote.log.delete.on.disable'] === 'true'
     return isEmptied ? { mode: 'emptying', local: total, total } : undefined

@@ -11,7 +11,7 @@ import { topicResource } from '../../core/config/effective-config.ts'
 import { settledReplicas } from '../../core/metadata/image/move.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
-import { objectName } from '../../core/tiered/keys.ts'
+import { manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
 import { endOf, type Manifest, planClaim, type TopicFacts } from '../../core/tiered/manifest.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -111,6 +111,7 @@ export class ManifestKeeper {
     // The local start lies beyond the manifest when retention has moved it while the topic did not use the store.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
     const found = await this.#parts.errands.run(async () => this.#stored.load())
+    if (found === undefined) await this.#refuseIfLost()
     this.assertLeads(leader)
     const { leaderEpoch } = leader.registration()
     const foundEpoch = found?.manifest.leaderEpoch ?? leaderEpoch
@@ -132,6 +133,23 @@ export class ManifestKeeper {
       isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
     const setAside = [...manifest.setAside, ...aside]
     return this.#write(leader, { ...manifest, setAside }, found?.version)
+  }
+
+  /**
+   * A manifest is written before the first object, so one that is absent though there are or were objects has been lost. A new one would begin
+   * at the local start: readers would pass the older records by, and the sweeper would remove them.
+   */
+  async #refuseIfLost(): Promise<void> {
+    const { bucket, errands } = this.#parts
+    const { prefix } = this.#stored
+    const { log, topicName, partition } = this.#hosted
+    if (log.startOffset() === 0) return
+    const names = await errands.run(async () => bucket.list(prefix))
+    const hasObjects = names.some((name) => writerEpoch(name) !== undefined)
+    if (!hasObjects && (this.copy()?.objects.length ?? 0) === 0) return
+    throw new ObjectStoreFault(
+      `${bucket.url} lacks ${prefix}${manifestName}, which lists the old records of ${topicName}-${partition}: put it back. To give those records up, remove all below ${prefix} and restart the partition's brokers`,
+    )
   }
 
   /** The bucket may be all that is left of these records, so they can be restored for as long as those of a deleted topic. */

@@ -93,13 +93,15 @@ export class TierUpkeep {
   }
 
   async #empty(leader: Leader): Promise<boolean> {
-    const { keeper } = this.#parts
+    const { keeper, partition } = this.#parts
     if (this.#foundNothing === leader) return false
     if (keeper.current() === undefined && (await keeper.look()) === undefined) {
       this.#foundNothing = leader
       return false
     }
-    await this.#change(leader, (found) => emptied(withTopic(found, keeper.topicFacts(leader))))
+    await this.#change(leader, (found) =>
+      emptied(withTopic(found, keeper.topicFacts(leader)), partition.log.startOffset()),
+    )
     return this.#sweep(leader)
   }
 

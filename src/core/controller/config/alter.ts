@@ -28,7 +28,7 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
 import { refuseGroup, refuseGroupChanges } from './group.ts'
-import { refuseRemote } from './remote.ts'
+import { refuseCompactingDefault, refuseRemote } from './remote.ts'
 import { refuseSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
@@ -86,7 +86,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
       ? (refuseTogether(after) ??
         refuseLosing(resource.name, after) ??
         refuseRemote(draft.view(), { before: present, after }))
-      : undefined
+      : refuseCompactingDefault(draft.view(), records)
   if (refusal !== undefined) return refusal
   const ofGroup = resource.type === 'group' ? refuseGroupChanges(image, records) : undefined
   if (ofGroup !== undefined) return ofGroup

@@ -67,6 +67,25 @@ function refuseStorage(
   return hasStore && !wasOn ? refuseExtension(image, 'A topic in the object store') : undefined
 }
 
+/** Refuses a default of the cluster or of a broker that would compact a topic in the object store: its old records could not be read then. */
+export function refuseCompactingDefault(
+  { image, viewer }: ClusterView,
+  records: readonly ConfigRecord[],
+): Refusal | undefined {
+  const policy = records.find(({ key }) => key === 'log.cleanup.policy')?.value ?? ''
+  if (!policy.includes('compact') || viewer.settings['remote.log.storage.url'] === '')
+    return undefined
+  const topic = [...image.topics.values()].find(({ name }) => {
+    const own = image.configs.get(topicResource(name)) ?? {}
+    return own[enable] === 'true' && own['cleanup.policy'] === undefined
+  })
+  if (topic === undefined) return undefined
+  return refuse(
+    'INVALID_CONFIG',
+    `Topics with ${enable} cannot be compacted. Give topic ${topic.name} cleanup.policy=delete first, so that log.cleanup.policy does not count for it.`,
+  )
+}
+
 /** The record by which the cluster remembers that a deleted topic may have objects; none for other topics. */
 export function deletedTopicRecords(
   image: MetadataImage,

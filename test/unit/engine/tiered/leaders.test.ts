@@ -283,3 +283,29 @@ test('a manifest that cannot be read is not written over, and nothing is deleted
     expect(stage.replica(1)?.log.startOffset()).toBe(5)
   })
 })
+
+test.each([
+  ['its manifest, and the leader restarts', 'manifest.json', true],
+  ['everything, as a folder does that is not mounted', '', false],
+])('nothing is begun anew or swept in a store that lacks %s', async (_, end, isRestarted) => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+    const { objects } = stage.store
+    const taken = [...objects].filter(([key]) => key.endsWith(end))
+    for (const [key] of taken) objects.delete(key)
+    const left = stage.keys('.records')
+    if (isRestarted) {
+      stage.on.cluster.stop(stage.node(1), 'kill')
+      stage.on.cluster.start(stage.node(1))
+    }
+    await stage.send(5, 6)
+    await stage.on.sleep(5000)
+    expect(stage.keys('.records')).toEqual(expect.arrayContaining([...left]))
+    expect((await doctor(stage))[0]?.message).toMatch(/lacks .*manifest\.json.*put it back/)
+    for (const [key, bytes] of taken) objects.set(key, bytes)
+    await stage.leftBrokers([1], 6)
+    expect(await stage.values()).toEqual(numbers(0, 6))
+  })
+})

@@ -146,3 +146,44 @@ test('the newest records are uploaded after the interval, however few they are, 
     { 'remote.log.upload.interval.ms': '5000' },
   )
 })
+
+test('a topic that leaves the store and comes back keeps the records that its brokers have', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+    await stage.alter({ 'local.retention.bytes': '-1' })
+    await stage.send(5, 10)
+    await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)
+    await stage.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    await stage.on.until(() => stage.keys('.records').length === 0)
+    await stage.alter({ 'remote.storage.enable': 'true' })
+    await stage.on.sleep(2000)
+    expect(await stage.values()).toEqual(numbers(5, 10))
+    expect(stage.manifest()?.objects[0]?.base).toBe(5)
+  })
+})
+
+test('an empty cleanup.policy keeps all records in the store, whatever the retention says', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1], { 'cleanup.policy': '', 'retention.ms': '1', 'retention.bytes': '1' })
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+    await stage.on.sleep(2000)
+    expect(await stage.values()).toEqual(numbers(0, 5))
+  })
+})
+
+test('a default of the cluster or of a broker cannot make a topic in the store a compacted one', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    const compact = { 'log.cleanup.policy': 'compact' }
+    const cluster = { type: 'cluster', name: '' } as const
+    for (const resource of [cluster, { type: 'broker', name: '1' } as const])
+      await expect(stage.admin.alterConfig(resource, compact)).rejects.toThrow(
+        /Give topic t cleanup\.policy=delete first/,
+      )
+    await stage.alter({ 'cleanup.policy': 'delete' })
+    await stage.admin.alterConfig(cluster, compact)
+  })
+})
