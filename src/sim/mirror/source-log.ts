@@ -98,8 +98,9 @@ export class SourceLog {
       this.history = this.history.filter(({ base }) => base < first.base)
       this.endOffset = first.base
       this.servedTo = Math.min(this.servedTo, first.base)
-      const last = this.history.at(-1)
-      if (last !== undefined) last.isCompacted = false
+      // Compaction never takes a log's last batch. In the lost history it stays taken out: a copy of that one lacks it.
+      const last = this.history.pop()
+      if (last !== undefined) this.history.push({ ...last, isCompacted: false })
     }
     this.leaderId = leaderId
     this.leaderEpoch += 1
