@@ -4,7 +4,12 @@
  * appends one of them at most.
  */
 import { epoch, offset, type NodeId } from '../../base/id.ts'
-import { isRetriable, outcomeOf, type ItemError } from '../../core/api/error-code.ts'
+import {
+  isRetriable,
+  outcomeOf,
+  type ErrorCode,
+  type ItemError,
+} from '../../core/api/error-code.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { goneReason } from '../../core/schedule/judge.ts'
 import { type Shipment } from '../../core/schedule/records.ts'
@@ -23,7 +28,16 @@ export interface Cargo {
 /** How a shipment ended: without a reason, its records are in their topic. */
 export interface ShipmentEnd {
   readonly reason?: string
+  /** The target has none of the records, and may take some of them without the others. */
+  readonly isDivisible?: boolean
 }
+
+/** Refusals that one record may bring upon its whole batch. */
+const recordCodes: readonly ErrorCode[] = [
+  'INVALID_RECORD',
+  'INVALID_TIMESTAMP',
+  'MESSAGE_TOO_LARGE',
+]
 
 const requestTimeoutMs = 10_000
 const pauses = { initialMs: 10, maxMs: 1000 }
@@ -52,7 +66,9 @@ export async function deliver(
     if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
     if (isFinal(error, cargo)) {
       const doubt = mayHaveArrived ? ' (an earlier try may have arrived)' : ''
-      return { reason: `${error.message}${doubt}` }
+      // Records that may have arrived must not go again under another epoch.
+      const isDivisible = !mayHaveArrived && ids.length > 1 && recordCodes.includes(error.code)
+      return { reason: `${error.message}${doubt}`, isDivisible }
     }
     mayHaveArrived ||= outcomeOf(error.code) === 'unknown'
     if (clock.nowMs() >= tellAtMs) {

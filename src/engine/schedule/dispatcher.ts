@@ -65,6 +65,8 @@ export class Dispatcher {
   readonly #abort = new AbortController()
   readonly #inherited: ReadonlySet<Shipment>
   readonly #sendings = new Map<string, Sending>()
+  /** Most entries in the next shipment to a target that has refused one: halved until the bad record is alone, then doubled. */
+  readonly #countsMax = new Map<string, number>()
   #changes: Change[] = []
   /** The changes of the round that is being decided, with their answers. */
   #decided = new Map<Change, ScheduledChange[]>()
@@ -110,7 +112,8 @@ export class Dispatcher {
   /** Does what can be done now; resolves with the ms after which there may be more. Rejects with `StorageFault`. */
   async step(): Promise<number> {
     if (this.index.position().end < this.#roundEnd) return Infinity
-    await this.#send()
+    // Until a round of this leader is committed, the last one may come back with an end of the shipments in its log.
+    if (this.#stamp !== undefined) await this.#send()
     const refusal = this.#refusal(this.#log())
     if (refusal !== undefined) {
       this.#refuseChanges(refusal)
@@ -118,8 +121,11 @@ export class Dispatcher {
     }
     const now = this.#options.now()
     const round = new Round(this.index.schedule, newJudge(this.#options.parts), now)
-    for (const { shipment, entries, end } of this.#sendings.values())
-      if (end !== undefined && !round.isFull()) round.end(shipment, entries, end.reason)
+    for (const { shipment, entries, end } of this.#sendings.values()) {
+      if (end === undefined || round.isFull()) continue
+      // The entries of a divisible shipment stay in their lane, and go again in smaller ones.
+      round.end(shipment, end.isDivisible === true ? [] : entries, end.reason)
+    }
     await this.#decideChanges(round)
     const mayShip = await this.#ship(round, now)
     // A round for changes is never empty: only its commit proves that this broker still leads and knew all.
@@ -146,9 +152,17 @@ export class Dispatcher {
       const cargo = { ...sending, isInherited, timeOfDayMs: () => now().timeOfDayMs }
       parts.background.spawn('shipment', async () => {
         sending.end = await deliver(parts, cargo, this.#abort.signal)
+        if (sending.end !== undefined) this.#resize(key, shipment.ids.length, sending.end)
         wake()
       })
     }
+  }
+
+  #resize(key: string, count: number, { reason, isDivisible }: ShipmentEnd): void {
+    const doubled = 2 * (this.#countsMax.get(key) ?? shipmentCountMax)
+    if (isDivisible === true) this.#countsMax.set(key, Math.ceil(count / 2))
+    else if (doubled >= shipmentCountMax) this.#countsMax.delete(key)
+    else if (reason === undefined) this.#countsMax.set(key, doubled)
   }
 
   async #decideChanges(round: Round): Promise<void> {
@@ -179,7 +193,8 @@ export class Dispatcher {
     if (producer === undefined) return false
     for (const lane of round.dueLanes()) {
       if (round.isFull()) break
-      const rows = await this.index.dueRows(lane, timeFor(lane.kind, now), shipmentCountMax)
+      const countMax = this.#countsMax.get(lane.targetKey) ?? shipmentCountMax
+      const rows = await this.index.dueRows(lane, timeFor(lane.kind, now), countMax)
       const ids = round.pick(lane, rows)
       const entries = await this.index.entries(ids)
       if (entries.length < ids.length)
