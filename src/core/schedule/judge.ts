@@ -9,10 +9,14 @@ import { refuse, type Outcome, type Refusal } from '../api/error-code.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import { dynamicSetting, topicConfig, type ConfigViewer } from '../config/effective-config.ts'
+import { validationKeys } from '../config/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
+import { refuseCopy } from '../metadata/image/read-only.ts'
+import { keepsSchemas } from '../metadata/schemas-topic.ts'
 import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
+import { schemaIdAt } from '../schema/framing.ts'
 import { type AskedOperation } from '../security/acl.ts'
 import { type Entry, type Sender } from './entry.ts'
 
@@ -56,12 +60,16 @@ export class Judge {
   writable(caller: Sender, name: string): Outcome<TopicImage> {
     const refusal = this.rightRefusal(caller, 'write', name)
     if (refusal !== undefined) return refusal
-    if (isInternalTopic(name))
+    if (isInternalTopic(name) || keepsSchemas(this.image, name))
       return refuse('INVALID_RECORD', `${name} is written by the cluster only`)
     const id = this.image.topicIds.get(name)
     const topic = id === undefined ? undefined : this.image.topics.get(id)
-    if (topic !== undefined) return { ok: true, value: topic }
-    return refuse('INVALID_RECORD', `there is no topic ${name}: create it first`)
+    if (topic === undefined)
+      return refuse('INVALID_RECORD', `there is no topic ${name}: create it first`)
+    // A copy that is being promoted takes records in a moment, and a delivery waits for that.
+    const copy = refuseCopy(this.image, topic.id)
+    if (copy?.code === 'POLICY_VIOLATION') return refuse('INVALID_RECORD', copy.message)
+    return { ok: true, value: topic }
   }
 
   /** Why an entry's topic would not take its record at that time of day; undefined when it would. */
@@ -75,6 +83,11 @@ export class Judge {
     }
     if (key === undefined && isCompacted(config))
       return refuse('INVALID_RECORD', `${topic} is compacted and takes no record without a key`)
+    const side = sideWithoutSchema(entry, config)
+    if (side !== undefined) {
+      const message = `a record for ${topic} has a ${side} without the id of a schema, and the topic takes none (${validationKeys[side]})`
+      return refuse('INVALID_RECORD', message)
+    }
     if (timestampMs === -1 || config['message.timestamp.type'] === 'LogAppendTime') return undefined
     const behindMs = config['message.timestamp.before.max.ms']
     const isOld = behindMs !== -1 && timestampMs < atMs - behindMs
@@ -95,7 +108,11 @@ export class Judge {
   /** Why a caller may not cancel or retry an entry: its sender may, and whoever may delete records of its topic. */
   changeRefusal(caller: Sender, entry: Entry): Refusal | undefined {
     if (caller.principal === entry.principal) return undefined
-    return this.rightRefusal(caller, 'delete', entry.topic)
+    const refusal = this.rightRefusal(caller, 'delete', entry.topic)
+    if (refusal === undefined || this.rightRefusal(caller, 'describe', entry.topic) === undefined)
+      return refusal
+    // Ids are easy to guess, and the caller may not know that this topic is there.
+    return refuse(refusal.code, `${caller.principal} has no rights on the topic of this record`)
   }
 
   /** The entry as the caller's own, due now, for the topic that has its topic's name now. */
@@ -116,6 +133,14 @@ export class Judge {
     const due = { kind: 'at', dueMs: timeOfDayMs, reason: '' } as const
     return { ok: true, value: { ...entry, ...target, ...due, principal, peer } }
   }
+}
+
+/** Whether an id is one of the topic's subject is judged at the delivery, by the target: that takes the registry. */
+function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' | undefined {
+  const lacksId = (bytes: Uint8Array | undefined): boolean =>
+    bytes !== undefined && schemaIdAt(bytes) === undefined
+  if (config[validationKeys.key] && lacksId(entry.key)) return 'key'
+  return config[validationKeys.value] && lacksId(entry.value) ? 'value' : undefined
 }
 
 /** The reason of dead letters whose topic is gone. */

@@ -1,6 +1,7 @@
 /** Records for later as operators and careful programs meet them: metrics, a cluster that grows, a lost answer. */
 import { expect, test } from 'vitest'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
+import { onCluster } from '../client/cluster.ts'
 import { clientBehind, startCluster } from '../client/start-cluster.ts'
 import { onSchedule } from './on-schedule.ts'
 
@@ -71,4 +72,33 @@ test('a cancellation whose answer was lost does not claim that it came too late'
     outcome: 'unknown',
   })
   expect(await client.admin.scheduled.counts()).toEqual([])
+})
+
+test('a record that waits since the cluster had one broker outlives that broker', async () => {
+  const settings = { 'scheduled.topic.num.partitions': '1' }
+  await onCluster(
+    3,
+    async ({ cluster, newClient, sleep, leaderOf }) => {
+      const [first, ...later] = cluster.nodes.slice(0, 3)
+      if (first === undefined) throw new Error('no node')
+      await using client = newClient()
+      const { admin } = client
+      await admin.createTopic('jobs', { assignments: [[first.planned.id]] })
+      for (const node of later) cluster.stop(node, 'kill')
+      await sleep(5000)
+      for (const node of later) await admin.unregisterBroker(node.planned.id)
+      const { scheduleId } = await client.producer().send('jobs', { value: 'x', delayMs: hourMs })
+      const isr = async (): Promise<unknown> =>
+        (await admin.describeTopic('__scheduled')).partitions[0]?.isr
+      expect(await isr()).toHaveLength(1)
+      for (const node of later) cluster.start(node)
+      await sleep(60_000)
+      expect(await isr()).toHaveLength(3)
+      expect(await leaderOf(client, '__scheduled', 0)).toBe(first)
+      cluster.stop(first, 'kill')
+      await sleep(10_000)
+      expect(await admin.scheduled.list('jobs')).toMatchObject([{ scheduleId }])
+    },
+    { isSplit: true, settings },
+  )
 })

@@ -176,6 +176,10 @@ test('others see, cancel and hurry a record only with rights on its topic', asyn
       const refused = { code: 'TOPIC_AUTHORIZATION_FAILED' }
       expect(await eve.admin.scheduled.counts()).toEqual([])
       expect(await bob.admin.scheduled.counts()).toHaveLength(1)
+      // Ids are easy to guess, so the answer does not name a topic that the caller may not know of.
+      const guessed = await eve.admin.scheduled.cancel(first).catch((cause: unknown) => cause)
+      expect(guessed).toMatchObject(refused)
+      expect(String(guessed)).not.toContain('jobs')
       await expect(bob.admin.scheduled.list('jobs')).rejects.toMatchObject(refused)
       await expect(bob.admin.scheduled.cancel(first)).rejects.toMatchObject(refused)
       await expect(bob.admin.scheduled.deliverNow(first)).rejects.toMatchObject(refused)
