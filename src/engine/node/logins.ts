@@ -84,7 +84,8 @@ export class NodeLogins implements Logins {
     const { passwords, mechanisms } = options
     this.#options = options
     this.mechanisms = mechanisms
-    this.#takesPasswords = mechanisms.some((mechanism) => mechanism !== 'OAUTHBEARER')
+    this.#takesPasswords =
+      mechanisms.length === 0 || mechanisms.some((one) => one !== 'OAUTHBEARER')
     this.#ownSalting = { salt: passwords.random(saltBytes), iterations: iterationsMin }
     this.#secret = passwords.random(saltBytes)
   }
