@@ -100,6 +100,7 @@ test('ApiVersions tells the levels of features as Kafka names them', async () =>
       { name: 'group.version', minVersion: 1, maxVersion: 1 },
       { name: 'eligible.leader.replicas.version' },
       { name: 'streams.version' },
+      { name: 'share.version' },
     ],
     finalizedFeaturesEpoch: 9,
     finalizedFeatures: [
@@ -109,6 +110,7 @@ test('ApiVersions tells the levels of features as Kafka names them', async () =>
       { name: 'group.version', maxVersionLevel: 1 },
       { name: 'eligible.leader.replicas.version', maxVersionLevel: 1 },
       { name: 'streams.version', maxVersionLevel: 1 },
+      { name: 'share.version', maxVersionLevel: 1 },
     ],
   })
   await peer[Symbol.asyncDispose]()

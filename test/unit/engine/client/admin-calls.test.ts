@@ -151,7 +151,8 @@ test('only deletions are not asked for again: they could take what was made sinc
     const { viaBrokers, isRead, isRepeatable } = operationOf(api)
     return viaBrokers === true && isRead !== true && isRepeatable !== true
   })
-  expect(once.filter((api) => !api.startsWith('delete-'))).toEqual([])
+  // The restart of a mirror deletes its copies.
+  expect(once.filter((api) => !api.startsWith('delete-'))).toEqual(['alter-mirror'])
 })
 
 /** Calls about the topic `t`, which has one partition. */
