@@ -1,7 +1,8 @@
 /** Writes and reads one message of Protobuf: a type that `protoc-gen-es` has generated, or one of the text of a .proto file. */
 import { type DescFile, type DescMessage } from '@bufbuild/protobuf'
+import { setInt32 } from '../../base/fields.ts'
 import { type SchemaImport } from '../../core/api/schemas.ts'
-import { messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
+import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
 import { isBuiltIn } from '../../core/schema/protobuf/file.ts'
 import { linkProto } from '../../core/schema/protobuf/link.ts'
 import { parseProto } from '../../core/schema/protobuf/parse.ts'
@@ -19,7 +20,6 @@ import {
   protobufLibrary,
   wellKnown,
 } from './protobuf-library.ts'
-import { RecordMemory } from './record-memory.ts'
 
 /** For a generated type. Its file is registered as a descriptor. */
 export function generatedCodec<T>(message: DescMessage): SchemaCodec<T> {
@@ -68,7 +68,7 @@ export function textCodec<T>(
 function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
   const { create, toBinary, fromBinary } = protobufLibrary()
   const place = messageIndexBytes(indexesOf(message))
-  const memory = new RecordMemory()
+  const bodyAt = headBytes + place.length
   return {
     type: 'PROTOBUF',
     file,
@@ -76,11 +76,13 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
       if (typeof value !== 'object' || value === null)
         throw new Error(`a ${message.typeName} is an object, not ${String(value)}`)
       const body = toBinary(message, create(message, value as Record<string, unknown>))
-      memory.reserve(place.length + body.length)
-      const { block, at } = memory
-      for (let index = 0; index < place.length; index++) block[at + index] = place[index] ?? 0
-      block.set(body, at + place.length)
-      return memory.take(at + place.length + body.length, id)
+      // Not cut from a `RecordMemory`: after this library's own arrays that measured 15 % slower.
+      const record = new Uint8Array(bodyAt + body.length)
+      setInt32(record, 1, id)
+      for (let index = 0; index < place.length; index++)
+        record[headBytes + index] = place[index] ?? 0
+      record.set(body, bodyAt)
+      return record
     },
     readerFor: (writer) => {
       const names = writer === undefined ? ownNames(message.file.messages) : writerNames(writer)
