@@ -285,7 +285,7 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
 
 /** Paths of what is not supported, with everything below them. */
 const refusedPaths = {
-  '/contexts/{context}': 'contexts',
+  '/contexts': 'contexts',
   '/exporters': 'exporters',
   '/dek-registry': 'encryption',
   '/schemas/guids': 'GUIDs of schemas',
@@ -315,8 +315,6 @@ export const registry: RouteFamily<RegistryReach> = {
     route('POST', '/compatibility/subjects/{subject}/versions/{version}', check),
     ...settingRoutes('config'),
     ...settingRoutes('mode'),
-    // Tools ask this first, to learn that there is only the default context.
-    route('GET', '/contexts', async () => Promise.resolve(['.'])),
     ...refusedRoutes,
   ],
 }

@@ -248,7 +248,7 @@ test('configuration, normalize and modes', async () => {
 
 test('contexts, rules, encryption and exporters are refused by name', async () => {
   await talk([
-    ['GET /contexts', none, ['.']],
+    ['GET /contexts', none, /^422 42205 .*contexts/],
     ['GET /contexts/.team/subjects', none, /^422 42205 .*contexts/],
     ['POST /subjects/:.team:s/versions', first, /^422 42205 .*contexts/],
     [
