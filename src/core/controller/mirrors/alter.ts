@@ -20,6 +20,7 @@ import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { decided } from '../../term/machine.ts'
 import { deletedTopicRecords } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
+import { refuseSchemasTopic } from '../topics/schema-rules.ts'
 import { mirroredNamed, refuseUnknownMirror } from './sync.ts'
 
 export function decideAlterMirror(
@@ -116,6 +117,10 @@ function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen
   if (own !== undefined)
     return refuse('INVALID_REQUEST', `${nameOf(image, own)} is ${own.phase}, and no copy any more.`)
   if (mirror.phase !== 'running') return refuseStopped(mirror, 'start it again first')
+  // The takeover would go with the topic, and the registry would be off without a word.
+  const what = 'be copied anew before: sluice schema takeover --undo'
+  const [ofSchemas] = names.flatMap((name) => refuseSchemasTopic(image, name, what) ?? [])
+  if (ofSchemas !== undefined) return ofSchemas
   return chosen.flatMap((topic) => [
     ...deletedTopicRecords(image, { id: topic.topicId, name: nameOf(image, topic) }),
     { type: 'remove-topic', topicId: topic.topicId } as const,

@@ -19,6 +19,7 @@ import { type SoftFacts } from '../soft-facts.ts'
 import { growTopic } from '../topics/change.ts'
 import { decideCreateTopics } from '../topics/create.ts'
 import { refuseRequestSize } from '../topics/limits.ts'
+import { refuseSchemasTopic } from '../topics/schema-rules.ts'
 
 /** Each topic by itself. A start is refused as a whole when one of its topics would meet another of the same name. */
 export function decideSyncMirror(
@@ -137,7 +138,9 @@ function update(
   if (mirrored.phase !== 'copying' || knownId !== sourceTopicId) return []
   const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
   if (partitionCount > topic.partitions.length) {
-    const grown = growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
+    const grown =
+      refuseSchemasTopic(draft.view().image, name, 'have more than one partition') ??
+      growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
     if (typeof grown !== 'number') return [`${name} gets no more partitions: ${grown.message}`]
   }
   const before = new Map(mirrored.configs.map(({ key, value }) => [key, value]))

@@ -4,6 +4,7 @@ import { type Client, serde, topic } from '../../../../src/app/sdk/index.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { startCluster } from '../client/start-cluster.ts'
 import { askBroker, recordOf, withId } from './stage.ts'
+import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset as offsetOf } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
@@ -299,6 +300,21 @@ test('while _schemas is a mirror the registry follows its source and only reads;
     await stage.eventually(async () => (await schemas.list({ subject: 'a' })).length === 2)
     expect(await schemas.register('a', recordOf('f2'))).toMatchObject({ id: 2 })
     await expect(schemas.register('a', recordOf('new'))).rejects.toThrow('sluice mirror promote')
+    await expect(stage.mirrors.restart('_schemas')).rejects.toThrow('takeover --undo')
+    // The source's settings come along, but not those that would lose schemas.
+    const policy = async () =>
+      (await stage.client.admin.describeConfig({ type: 'topic', name: '_schemas' })).find(
+        ({ key }) => key === 'cleanup.policy',
+      )?.value
+    const source = present(stage.kafka.topics.get('_schemas'), 'the source')
+    const problems = async () => (await stage.mirrors.describe()).problems.join()
+    source.configs = { 'cleanup.policy': 'compact,delete' }
+    await stage.eventually(async () => (await problems()).includes('another cleanup.policy'))
+    const { logs } = source
+    stage.kafka.grow(source)
+    await stage.eventually(async () => (await problems()).includes('more than one partition'))
+    logs.pop()
+    expect(await policy()).toBe('compact')
     await stage.mirrors.promote()
     expect(await schemas.register('a', recordOf('new'))).toMatchObject({ version: 3, id: 1003 })
   })
