@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Client } from '../../src/app/sdk/index.ts'
+import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { until } from '../chaos/until.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -34,10 +34,10 @@ afterAll(async () => {
 })
 
 /** The committed values that kafkajs reads, up to `last`. */
-async function readByKafka(kafka: Kafka, topic: string): Promise<readonly string[]> {
-  const consumer = kafka.consumer({ groupId: `reader of ${topic}`, maxWaitTimeInMs: 100 })
+async function readByKafka(kafka: Kafka, name: string): Promise<readonly string[]> {
+  const consumer = kafka.consumer({ groupId: `reader of ${name}`, maxWaitTimeInMs: 100 })
   const values: string[] = []
-  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.subscribe({ topic: name, fromBeginning: true })
   await consumer.run({
     autoCommit: false,
     eachMessage: async ({ message }) => {
@@ -119,6 +119,48 @@ test('list and restore name the partitions that a copy lacks, and restore says w
   const { stderr } = await on('backup', 'restore', 'halved', '--store', url, '--as', 'half')
   expect(stderr).toContain('The store has no copy of partition 1 of halved: restored empty.')
   expect(stderr).toMatch(/several topics halved, and this was .*, which was deleted/)
+})
+
+test('a new cluster gets the schemas with the topic, and a registry with other ids keeps the topic out', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  await client.admin.schemas.takeOver()
+  const config = { 'remote.storage.enable': 'true' }
+  await client.admin.createTopic('counts', { partitions: 1, config })
+  await client.producer().send(topic('counts', { value: serde.avro('int') }), { value: 42 })
+  await until('the store has record and schema', 60_000, async () => {
+    const keys = await readdir(folder, { recursive: true }).catch(() => [])
+    const hasSchemas = keys.some((key) => key.endsWith('.jsonl'))
+    const { stdout } = await sluice(['backup', 'list', '--store', url])
+    return (hasSchemas && /counts .* 1 +1 +\d+ bytes/.test(stdout)) || undefined
+  })
+  await using empty = await startTemporaryCluster({ nodeCount: 1 })
+  const there = async (...args: readonly string[]): Promise<Ended> =>
+    sluice([...args, '--bootstrap', empty.bootstrap])
+  await using other = new Client({ bootstrap: empty.bootstrap })
+  await other.admin.schemas.takeOver()
+  await other.admin.schemas.register('own', { text: '"string"' })
+  const restore = ['backup', 'restore', 'counts', '--store', url]
+  const refused = await there(...restore)
+  expect(refused.status).toBe(1)
+  expect(refused.stderr).toMatch(
+    /the id 1 of .*counts-value.* stands for another schema.*--no-schemas/,
+  )
+  expect((await there(...restore, '--no-schemas', '--as', 'plain')).status).toBe(0)
+
+  await other.admin.schemas.undoTakeOver()
+  await other.admin.deleteTopic('_schemas')
+  expect((await there(...restore)).stderr).toContain('restored with their ids: 1 version.')
+  const read = await there(
+    'consume',
+    'counts',
+    '--from',
+    'earliest',
+    '--until',
+    'end',
+    '--format',
+    'json',
+  )
+  expect(JSON.parse(read.stdout)).toMatchObject({ value: 42, valueSchemaId: 1 })
 })
 
 test.each([

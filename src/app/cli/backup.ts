@@ -10,6 +10,8 @@ import {
   type RestoreOptions,
   restoreTopic,
 } from '../../engine/backup/restore.ts'
+import { restoreSchemas } from '../../engine/backup/restore-schemas.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'
 import { pairOf, readConfig } from '../config/read-config.ts'
@@ -32,6 +34,7 @@ interface RestoreFlags extends StoreOptions {
   readonly replicationFactor?: string
   readonly config?: readonly string[]
   readonly setAside?: boolean
+  readonly schemas?: boolean
 }
 
 const defaultTimeoutMs = 60_000
@@ -54,7 +57,7 @@ export function addCommand(program: Command): void {
     .description('topics in the store, and how old their newest copy is; needs no cluster')
     .action(list)
   withStore(backup.command('restore [topics...]'))
-    .description('make topics again, by name or id, with offsets, settings and positions of groups')
+    .description('make topics again, by name or id, with offsets, settings, groups and schemas')
     .option('--all', 'every topic that was not deleted, and that the cluster lacks')
     .option('--as <name>', 'another name for the one topic')
     .option(
@@ -67,6 +70,7 @@ export function addCommand(program: Command): void {
       collect,
     )
     .option('--set-aside', 'as it was before a leader that lacked records took over')
+    .option('--no-schemas', 'leave the schema registry as it is')
     .action(restore)
 }
 
@@ -180,7 +184,11 @@ async function restore(
   const restored: RestoredTopic[] = []
   await withClient(shell, async (client) => {
     const liveIds = new Set<string>((await client.admin.listTopics()).flatMap(({ id }) => id ?? []))
-    for (const chosen of choose(found, { names, liveIds })) {
+    const wanted = choose(found, { names, liveIds })
+    const clusterIds = flags.schemas === false ? [] : wanted.map(({ clusterId }) => clusterId)
+    for (const clusterId of new Set(clusterIds))
+      await bringSchemas(shell, client, { backups, clusterId })
+    for (const chosen of wanted) {
       const backup = flags.setAside === true ? await backups.setAside(chosen) : chosen
       const totalBytes = summaryOf(backup).bytes
       let bytes = 0
@@ -212,6 +220,33 @@ async function restore(
   shell.answer(restored, restored.map(sentenceOn).join('\n'))
   if (flags.all === true && found.unreadable.length > 0)
     throw new CommandError('FAILED', unreadableSentence(found.unreadable))
+}
+
+/** The schemas come before the records: no reader may meet an id that the registry lacks, or has for another schema. */
+async function bringSchemas(
+  shell: Shell,
+  ...call: Parameters<typeof restoreSchemas>
+): Promise<void> {
+  const whose = `The schemas of cluster ${call[1].clusterId}`
+  try {
+    const restored = await restoreSchemas(...call)
+    if (restored === undefined) return
+    const versions = restored.versionCount === 1 ? '1 version' : `${restored.versionCount} versions`
+    shell.note(
+      [
+        `${whose} are restored with their ids: ${versions}. The registry is on.`,
+        ...restored.findings,
+      ].join('\n'),
+    )
+  } catch (cause) {
+    if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause
+    const advice =
+      'No topic was restored. For topics whose records have no schemas, add --no-schemas.'
+    throw new CommandError(
+      'FAILED',
+      `${whose} cannot be restored: ${cause.message.replace(/\.$/, '')}. ${advice}`,
+    )
+  }
 }
 
 function restoreOptionsOf(

@@ -1,10 +1,11 @@
 /**
  * Names everything in a bucket. Topics go by id, so a topic that is made anew or restored never meets the objects of another.
  *
- *   CLUSTER/TOPIC/PARTITION/manifest.json             the only key that is written conditionally again and again
+ *   CLUSTER/TOPIC/PARTITION/manifest.json             written conditionally again and again
  *   CLUSTER/TOPIC/PARTITION/OFFSET-EPOCH-UUID.KIND    written once, by the leader of that epoch
  *   CLUSTER/TOPIC/groups/N.json                       positions of the groups in partition N of __consumer_offsets
  *   CLUSTER/TOPIC/deleted.json                        when the topic was found deleted
+ *   CLUSTER/schemas/TOPIC.jsonl                       the schema registry; TOPIC is the id of _schemas
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 
@@ -20,6 +21,10 @@ export const groupsFolder = 'groups/'
 
 export function topicPrefix({ clusterId, topicId }: TopicPlace): string {
   return `${clusterId}/${topicId}/`
+}
+
+export function schemasPrefix(clusterId: string): string {
+  return `${clusterId}/schemas/`
 }
 
 export function partitionPrefix(topic: TopicPlace, partition: number): string {

@@ -1,8 +1,9 @@
 /**
- * Reads a bucket as a backup, without a cluster: which topics it has, their batches, and the positions of their groups. It writes nothing. A
+ * Reads a bucket as a backup, without a cluster: which topics it has, their batches, the positions of their groups, and schemas. It writes nothing. A
  * request that fails is tried a few times; then the call rejects with `ObjectStoreFault`.
  */
 import { isUuid, type Offset } from '../../base/id.ts'
+import { decodeCopy, type RegistryCopy } from '../../core/schema/registry/copy.ts'
 import {
   decodeDeletion,
   decodePositions,
@@ -12,6 +13,7 @@ import {
   deletedName,
   groupsFolder,
   partitionPrefix,
+  schemasPrefix,
   type TopicPlace,
   topicPrefix,
 } from '../../core/tiered/keys.ts'
@@ -108,6 +110,17 @@ export class Backups {
       this.#persistently(async () => this.#bucket.get(prefix + name, decodePositions)),
     )
     return found.flatMap((one) => one?.value ?? [])
+  }
+
+  /** The ids that `_schemas` has had in a cluster: one, unless the topic or the cluster was made anew. */
+  async registryIds(clusterId: string): Promise<readonly string[]> {
+    const names = await this.#persistently(async () => this.#bucket.list(schemasPrefix(clusterId)))
+    return names.map((name) => name.replace(/\.jsonl$/, '')).filter(isUuid)
+  }
+
+  async registry({ clusterId, topicId }: TopicPlace): Promise<RegistryCopy> {
+    const key = `${schemasPrefix(clusterId)}${topicId}.jsonl`
+    return this.#persistently(async () => this.#bucket.read(key, decodeCopy))
   }
 
   /** Undefined when no partition has a manifest, or the topic has left the store. */

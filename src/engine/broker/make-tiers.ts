@@ -7,6 +7,7 @@ import { type Announcer } from '../partitions/announcer.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Standing } from './standing.ts'
@@ -44,9 +45,14 @@ export function makeTiers(ground: TierGround, check: StoreCheck): Tiers {
   return new Tiers(around, check)
 }
 
-export function tierChores(groups: GroupCoordinator, link: ControllerLink): TierChores {
+export function tierChores(
+  groups: GroupCoordinator,
+  link: ControllerLink,
+  registry: SchemaRegistry,
+): TierChores {
   return {
     positions: async () => groups.positionsBySeat(Infinity, timeoutMs),
+    schemas: async (known) => registry.changedSince(known, timeoutMs),
     forget: async (key) => {
       const resources = [{ resource: { type: 'cluster', name: '' }, changes: [{ key }] }] as const
       try {

@@ -16,6 +16,7 @@ import { type RequestContext } from '../../core/api/request-context.ts'
 import { type RegistryApi, schemasTopic } from '../../core/api/schemas.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { schemasTopicOf, takeoverOf } from '../../core/metadata/schemas-topic.ts'
+import { type LedCopy, recordsOf } from '../../core/schema/registry/copy.ts'
 import { findingsOf } from '../../core/schema/registry/reads.ts'
 import { registryCodec, type RegistryRecord } from '../../core/schema/registry/records.ts'
 import { Registry } from '../../core/schema/registry/registry.ts'
@@ -111,6 +112,22 @@ export class SchemaRegistry {
       if (isLate || isOver || (unknown !== undefined && !isRepeatable)) return unknown ?? outcome
       await sleep(clock, retryMs, caller.signal)
     }
+  }
+
+  /** The registry for a backup. Undefined unless this broker leads it, it has had a schema, and its revision is another than `known`. */
+  async changedSince(known: string | undefined, timeoutMs: number): Promise<LedCopy | undefined> {
+    const { metadata, ports } = this.#parts
+    const topicId = schemasTopicOf(metadata.current())?.id
+    const [seat] = this.#isOn() ? this.#machines().seats() : []
+    if (seat === undefined || topicId === undefined) return undefined
+    const copyOf = (registry: Registry): LedCopy | undefined => {
+      const revision = [topicId, seat.epoch, registry.replayedCount()].join('/')
+      if (revision === known || registry.lastId().id === 0) return undefined
+      return { topicId, revision, leaderEpoch: seat.epoch, records: recordsOf(registry) }
+    }
+    const deadlineAtMs = ports.clock.nowMs() + timeoutMs
+    const outcome = await seat.ask((registry) => decided([], copyOf(registry)), { deadlineAtMs })
+    return outcome.ok ? outcome.value : undefined
   }
 
   async #tryOnce<A extends RegistryApi>(

@@ -17,12 +17,14 @@ import { DeletedTopics } from './deleted-topics.ts'
 import { GroupBackup, type PositionsBySeat } from './group-backup.ts'
 import { PartitionTier, type TierProblem } from './partition-tier.ts'
 import { ReadCache } from './read-cache.ts'
+import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
 import { type StoreCheck } from './store-check.ts'
 import { type TierParts, type TierSurroundings, type Transfer } from './tier-parts.ts'
 
 /** What the work for the whole broker needs beside its partitions. */
 export interface TierChores {
   readonly positions: () => Promise<PositionsBySeat>
+  readonly schemas: ChangedSchemas
   /** Asks the controller to take a config of the cluster away. */
   readonly forget: (key: string) => Promise<void>
 }
@@ -82,15 +84,22 @@ export class Tiers {
   }
 
   /** Starts the background work. */
-  start({ positions, forget }: TierChores): void {
+  start({ positions, schemas, forget }: TierChores): void {
     const { background, viewer, image, checked } = this.#parts
     const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
     const groups = new GroupBackup(this.#parts, positions)
+    const registry = new SchemaBackup(this.#parts, schemas)
     const deleted = new DeletedTopics(this.#parts, forget)
     const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
     background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, lookMsMax), signal))
     this.#repeat('store-check', checked, () => taskMs)
     this.#repeat('group-backup', async () => groups.turn(), uploadMs)
+    // As often as records may go: their schemas must not be an upload interval behind them.
+    this.#repeat(
+      'schema-backup',
+      async () => registry.turn(),
+      () => taskMs,
+    )
     this.#repeat(
       'deleted-topics',
       async () => deleted.turn(),

@@ -25,8 +25,10 @@ export class Registry implements Machine<RegistryRecord> {
   #lastId = 0
   #life: string | undefined
   #textLength = 0
+  #replayedCount = 0
 
   replay(record: RegistryRecord, at: Offset): void {
+    this.#replayedCount++
     this.#noteSpelling(record)
     switch (record.type) {
       case 'version':
@@ -110,6 +112,21 @@ export class Registry implements Machine<RegistryRecord> {
   /** The checksum of the text that an id had before it was deleted for good. */
   retired(id: number): number | undefined {
     return this.#retired.get(id)
+  }
+
+  /** All ids that were deleted for good, each with its checksum. */
+  retiredIds(): readonly (readonly [number, number])[] {
+    return [...this.#retired]
+  }
+
+  /** The subjects that have settings of their own; undefined stands for all. */
+  subjectsWithSettings(): readonly Subject[] {
+    return [...new Set([...this.#configs.keys(), ...this.#modes.keys()])]
+  }
+
+  /** Grows with each change. Replicas may differ in it, since their logs are compacted at different times. */
+  replayedCount(): number {
+    return this.#replayedCount
   }
 
   /** Characters of all texts together. */

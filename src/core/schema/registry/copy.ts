@@ -1,0 +1,152 @@
+/**
+ * A copy of the registry for a backup: its state as records of `_schemas`, the document that a bucket keeps them in, and the plan
+ * that adds them to the registry of another cluster.
+ *
+ * Invariant: a plan changes no version that is there, and gives no id a second meaning.
+ */
+import { concatBytes, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import { offset } from '../../../base/id.ts'
+import { quoted } from '../bounds.ts'
+import { registryCodec, type RegistryRecord, type StoredVersion } from './records.ts'
+import { checksumOf } from './registration.ts'
+import { Registry } from './registry.ts'
+
+export interface RegistryCopy {
+  /** The epoch of the leader of `_schemas` that made the copy. */
+  readonly leaderEpoch: number
+  readonly records: readonly RegistryRecord[]
+}
+
+/** The committed state of the registry, as its leader has it. */
+export interface LedCopy extends RegistryCopy {
+  /** The id of `_schemas`. */
+  readonly topicId: string
+  /** Differs after each change, and for each leader. */
+  readonly revision: string
+}
+
+export interface RestorePlan {
+  /** Empty when the registry lacks nothing. */
+  readonly records: readonly RegistryRecord[]
+  readonly versionCount: number
+  /** A clause for each version that cannot be added. With any, nothing may be written. */
+  readonly conflicts: readonly string[]
+}
+
+const format = 1
+const newline = 0x0a
+
+/** The records whose replay gives this state. The last id comes first, so that no part of them lets an id be given again. */
+export function recordsOf(registry: Registry): readonly RegistryRecord[] {
+  const { id, life = '' } = registry.lastId()
+  const ofSubject = (subject: string | undefined): readonly RegistryRecord[] => {
+    const { mode, ...config } = registry.ownSettings(subject)
+    return [
+      ...(Object.keys(config).length > 0
+        ? [{ type: 'config', subject, value: config } as const]
+        : []),
+      ...(mode === undefined ? [] : [{ type: 'mode', subject, value: mode } as const]),
+    ]
+  }
+  return [
+    { type: 'last-id', value: { id, life } },
+    ...registry.retiredIds().map(([id, value]) => ({ type: 'retired-id', id, value }) as const),
+    ...registry.subjectsWithSettings().flatMap(ofSubject),
+    ...registry.allVersions().map((value) => {
+      return { type: 'version', subject: value.subject, version: value.version, value } as const
+    }),
+  ]
+}
+
+/** JSON lines, since all schemas together may be longer than a string can be. */
+export function encodeCopy({ leaderEpoch, records }: RegistryCopy): Uint8Array {
+  const lines = records.map((record) => {
+    const { key, value } = registryCodec.encode(record)
+    return { key: key && textOf(key), value: value && textOf(value) }
+  })
+  const head = { format, leaderEpoch, recordCount: records.length }
+  return concatBytes([head, ...lines].map((line) => utf8(`${JSON.stringify(line)}\n`)))
+}
+
+/** Throws `MalformedBytesError`, also for a copy that lacks its end. */
+export function decodeCopy(bytes: Uint8Array): RegistryCopy {
+  const [head, ...lines] = linesOf(bytes)
+  const { format: found, leaderEpoch, recordCount } = head ?? {}
+  if (typeof found === 'number' && found !== format)
+    throw new MalformedBytesError(`it has format ${found}, and this version reads format ${format}`)
+  if (found !== format || typeof leaderEpoch !== 'number' || recordCount !== lines.length)
+    throw new MalformedBytesError('it is no whole copy of a schema registry')
+  const records = lines.map(({ key, value }, index) => {
+    const isText = typeof key === 'string' && typeof value === 'string'
+    const record = isText ? registryCodec.decode({ key: utf8(key), value: utf8(value) }) : undefined
+    if (record !== undefined && record.type !== 'left-out') return record
+    throw new MalformedBytesError(`its line ${index + 2} is no record of a schema registry`)
+  })
+  return { leaderEpoch, records }
+}
+
+/**
+ * The records of a copy that the registry `here` lacks. `life` is one that no cluster has, so the next id leaps over those that
+ * were given after the copy was made (`safeLastId`).
+ */
+export function planRestore(here: Registry, copy: RegistryCopy, life: string): RestorePlan {
+  const there = new Registry()
+  for (const record of copy.records) there.replay(record, offset(0))
+  const lacking = there.allVersions().filter((one) => !isKnown(here, one))
+  const reused = there.retiredIds().filter(([id, checksum]) => meansOther(here, id, checksum))
+  const conflicts = [
+    ...lacking.flatMap((one) => conflictOf(here, one) ?? []),
+    ...reused.map(([id]) => `the id ${id} of a deleted schema stands for another one here`),
+  ]
+  const added = new Set(lacking)
+  const isEmpty = here.ids().length === 0
+  const isLacking = (record: RegistryRecord): boolean => {
+    if (record.type === 'version') return record.value !== undefined && added.has(record.value)
+    if (record.type === 'retired-id') return here.retired(record.id) === undefined
+    if (record.type !== 'config' && record.type !== 'mode') return false
+    // Settings that are in use here stay.
+    const { subject } = record
+    return isEmpty || (subject !== undefined && here.versionsOf(subject).length === 0)
+  }
+  const id = Math.max(here.lastId().id, there.lastId().id)
+  if (lacking.length === 0 && id === here.lastId().id)
+    return { records: [], versionCount: 0, conflicts }
+  const first = { type: 'last-id', value: { id, life } } as const
+  const records = [first, ...copy.records.filter(isLacking)]
+  return { records, versionCount: lacking.length, conflicts }
+}
+
+/** Whether the registry has this version, or has deleted its schema permanently. */
+function isKnown(here: Registry, { subject, version, id, schema }: StoredVersion): boolean {
+  const own = here.version(subject, version)
+  if (own?.id === id) return checksumOf(own.schema) === checksumOf(schema)
+  return here.retired(id) === checksumOf(schema)
+}
+
+function conflictOf(
+  here: Registry,
+  { subject, version, id, schema }: StoredVersion,
+): string | undefined {
+  if (meansOther(here, id, checksumOf(schema)))
+    return `the id ${id} of ${quoted(subject)} stands for another schema here`
+  if (here.version(subject, version) === undefined) return undefined
+  return `version ${version} of ${quoted(subject)} has another id here than ${id}`
+}
+
+function meansOther(here: Registry, id: number, checksum: number): boolean {
+  const meanings = [here.retired(id), ...here.withId(id).map((one) => checksumOf(one.schema))]
+  return meanings.some((one) => one !== undefined && one !== checksum)
+}
+
+function linesOf(bytes: Uint8Array): readonly Readonly<Record<string, unknown>>[] {
+  const lines: Record<string, unknown>[] = []
+  for (let at = 0, end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, at)) {
+    try {
+      lines.push({ ...(JSON.parse(textOf(bytes.subarray(at, end))) as object) }) // decoder
+    } catch {
+      throw new MalformedBytesError(`its line ${lines.length + 1} is not JSON`)
+    }
+    at = end + 1
+  }
+  return lines
+}

@@ -1,0 +1,152 @@
+/**
+ * Brings the schema registry of a backup into a cluster, before the topics whose records have its ids. Only the cluster writes `_schemas`
+ * while the registry is on, so the steps are: turn it off, write the records that it lacks, turn it on. Each step may be repeated.
+ */
+import { offset } from '../../base/id.ts'
+import { schemasTopic } from '../../core/api/schemas.ts'
+import {
+  planRestore,
+  type RegistryCopy,
+  type RestorePlan,
+} from '../../core/schema/registry/copy.ts'
+import { registryCodec, type RegistryRecord } from '../../core/schema/registry/records.ts'
+import { Registry } from '../../core/schema/registry/registry.ts'
+import { type ClusterClient } from '../client/client.ts'
+import { SluiceError } from '../client/errors.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type Backups } from './backups.ts'
+
+type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>
+
+export interface RestoredSchemas {
+  /** The versions that the cluster lacked. */
+  readonly versionCount: number
+  /** See `SchemaRegistryDescription`. */
+  readonly findings: readonly string[]
+}
+
+/** A schema of 1,000,000 bytes is longer as a text in JSON. */
+const recordBytesMax = 8 * 1024 * 1024
+const conflictsShownMax = 3
+const tryCountMax = 20
+const pauseMs = 250
+
+/**
+ * Undefined when the store has no schemas of that cluster, or the registry here has them all. Rejects with `SluiceError` or `ObjectStoreFault`;
+ * with `SCHEMA_OPERATION_NOT_PERMITTED`, and without a change, when an id or a version means something else here.
+ */
+export async function restoreSchemas(
+  client: Client,
+  from: { readonly backups: Backups; readonly clusterId: string },
+): Promise<RestoredSchemas | undefined> {
+  let restored: RestoredSchemas | undefined
+  for (const topicId of await from.backups.registryIds(from.clusterId)) {
+    const own = (await client.admin.listTopics()).find(({ name }) => name === schemasTopic)
+    if (own?.id === topicId) continue
+    const copy = await from.backups.registry({ clusterId: from.clusterId, topicId })
+    const life = `restored from ${from.clusterId}/${topicId}`
+    const one = await restoreCopy(client, { copy, life, hasTopic: own !== undefined })
+    if (one !== undefined)
+      restored = { ...one, versionCount: one.versionCount + (restored?.versionCount ?? 0) }
+  }
+  return restored
+}
+
+async function restoreCopy(
+  client: Client,
+  {
+    copy,
+    life,
+    hasTopic,
+  }: { readonly copy: RegistryCopy; readonly life: string; readonly hasTopic: boolean },
+): Promise<RestoredSchemas | undefined> {
+  const { schemas } = client.admin
+  // The takeover makes `_schemas` with as many replicas as the registry needs.
+  if (!hasTopic) await schemas.takeOver()
+  const here = await readRegistry(client)
+  const { records } = checked(planRestore(here, copy, life))
+  const wasOn = await isOn(client)
+  // A restore that was ended while the registry was off has left its life in the log.
+  const isResumed = !wasOn && here.lastId().life === life
+  if (records.length === 0 && !isResumed) return undefined
+  if (!wasOn && !isResumed)
+    throw refused(
+      `another registry may be writing ${schemasTopic}. Stop it, and run: sluice schema takeover`,
+    )
+  await schemas.undoTakeOver()
+  let plan: RestorePlan
+  try {
+    // Read again: a schema may have been registered until the registry was off.
+    plan = checked(planRestore(await readRegistry(client), copy, life))
+    await write(client, plan.records)
+  } finally {
+    await schemas.takeOver()
+  }
+  return { versionCount: plan.versionCount, findings: (await schemas.describe()).findings }
+}
+
+function checked(plan: RestorePlan): RestorePlan {
+  const { conflicts } = plan
+  if (conflicts.length === 0) return plan
+  const more = conflicts.length - conflictsShownMax
+  throw refused(
+    conflicts.slice(0, conflictsShownMax).join('; ') + (more > 0 ? `; and ${more} more` : ''),
+  )
+}
+
+function refused(why: string): SluiceError {
+  return new SluiceError('SCHEMA_OPERATION_NOT_PERMITTED', why)
+}
+
+async function isOn({ admin }: Client): Promise<boolean> {
+  try {
+    await admin.schemas.describe()
+    return true
+  } catch (cause) {
+    if (cause instanceof SluiceError && cause.code === 'SCHEMA_REGISTRY_OFF') return false
+    throw cause
+  }
+}
+
+/** Reads the log itself, since another registry may be the one that writes it. */
+async function readRegistry(client: Client): Promise<Registry> {
+  const registry = new Registry()
+  const consumer = client.consumer({ from: 'earliest' })
+  try {
+    for await (const { key, value } of consumer.subscribe(schemasTopic, { until: 'end' })) {
+      const record = registryCodec.decode({ ...(key && { key }), ...(value && { value }) })
+      if (record !== undefined) registry.replay(record, offset(0))
+    }
+  } finally {
+    await consumer.close()
+  }
+  return registry
+}
+
+async function write(client: Client, records: readonly RegistryRecord[]): Promise<void> {
+  const keyed = records
+    .map(registryCodec.encode)
+    .map(({ key, value }) => ({ ...(key && { key }), value }))
+  if (keyed.some(({ value }) => (value?.length ?? 0) > recordBytesMax / 16)) {
+    const changes = { 'max.message.bytes': String(recordBytesMax) }
+    await client.admin.alterConfig({ type: 'topic', name: schemasTopic }, changes)
+  }
+  for (let count = 1; ; count++) {
+    const producer = client.producer()
+    try {
+      // The last id goes alone: no version may be there without it.
+      for (const part of [keyed.slice(0, 1), keyed.slice(1)])
+        await Promise.all(part.map(async (record) => producer.send(schemasTopic, record)))
+      return
+    } catch (cause) {
+      // The leader may hear a moment after this client that the registry is off, or that records may be longer.
+      const isEarly =
+        cause instanceof SluiceError &&
+        ['INVALID_TOPIC_EXCEPTION', 'MESSAGE_TOO_LARGE'].includes(cause.code)
+      if (!isEarly || count === tryCountMax) throw cause
+      await sleep(client.connection().ports.clock, pauseMs)
+    } finally {
+      await producer.close()
+    }
+  }
+}

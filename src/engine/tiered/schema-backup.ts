@@ -1,0 +1,37 @@
+/**
+ * Uploads the schema registry for `sluice backup restore`: records are unreadable without the schemas of their ids, and `_schemas` is
+ * compacted, so it has no objects of its own. Its leader writes one document whenever the registry has changed.
+ *
+ * Invariant: the write is conditional, and no leader replaces the copy of a later one.
+ */
+import { decodeCopy, encodeCopy, type LedCopy } from '../../core/schema/registry/copy.ts'
+import { schemasPrefix } from '../../core/tiered/keys.ts'
+import { type TierParts } from './tier-parts.ts'
+
+/** Undefined when this broker leads no registry, the registry never had a schema, or it still has the revision `known`. */
+export type ChangedSchemas = (known: string | undefined) => Promise<LedCopy | undefined>
+
+export class SchemaBackup {
+  readonly #parts: TierParts
+  readonly #changed: ChangedSchemas
+  /** The revision that needs no upload. */
+  #revision: string | undefined
+
+  constructor(parts: TierParts, changed: ChangedSchemas) {
+    this.#parts = parts
+    this.#changed = changed
+  }
+
+  /** Rejects with `ObjectStoreFault`. */
+  async turn(): Promise<void> {
+    const { bucket, clusterId, checked } = this.#parts
+    const led = await this.#changed(this.#revision)
+    if (led === undefined) return
+    await checked()
+    const key = `${schemasPrefix(clusterId)}${led.topicId}.jsonl`
+    const found = await bucket.get(key, (bytes) => decodeCopy(bytes).leaderEpoch)
+    const isDeposed = found !== undefined && found.value > led.leaderEpoch
+    if (isDeposed || (await bucket.swap(key, encodeCopy(led), found?.version)) !== undefined)
+      this.#revision = led.revision
+  }
+}

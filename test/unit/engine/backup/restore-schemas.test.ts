@@ -1,0 +1,159 @@
+/** The schema registry goes into the bucket, and comes back with its ids. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { textOf, utf8 } from '../../../../src/base/bytes.ts'
+import { decodeCopy } from '../../../../src/core/schema/registry/copy.ts'
+import { Backups } from '../../../../src/engine/backup/backups.ts'
+import { restoreSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
+import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
+import { recordOf } from '../schemas/stage.ts'
+import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+
+const clusterId = 'old'
+const key = `${clusterId}/schemas/${'A'.repeat(21)}Q.jsonl`
+
+function uploaded(stage: TieredStage): Uint8Array {
+  return present(stage.store.objects.get(stage.keys('.jsonl')[0] ?? ''), 'the copy')
+}
+
+/** The copy of a registry with the ids 1 and 2 in `a`, 3 deleted softly, 4 permanently, and 5 with a reference. */
+async function makeCopy(): Promise<Uint8Array> {
+  let copy: Uint8Array = new Uint8Array()
+  await onTiers(1, async (stage) => {
+    const { schemas } = stage.admin
+    await schemas.takeOver()
+    await schemas.configure({ compatibility: 'FULL' })
+    for (const [index, subject] of ['a', 'a', 'soft', 'gone'].entries())
+      await schemas.register(subject, recordOf(`f${index}`))
+    await stage.on.sleep(1000)
+    await schemas.delete('soft')
+    await schemas.delete('gone')
+    await schemas.delete('gone', { permanent: true })
+    const references = [{ name: 'Order', subject: 'a', version: 1 }]
+    await schemas.register('list', { text: '{"type":"array","items":"Order"}', references })
+    await schemas.configure({ mode: 'READONLY' }, { subject: 'list' })
+    await stage.on.sleep(1000)
+    copy = uploaded(stage)
+  })
+  return copy
+}
+
+const copy = await makeCopy()
+
+async function restore(stage: TieredStage, bytes = copy): ReturnType<typeof restoreSchemas> {
+  stage.store.objects.set(key, bytes)
+  const { clock, openObjectStore } = stage.on.cluster.clientPorts()
+  const store = present(await openObjectStore?.(stage.node(1).settings), 'a store')
+  const { signal } = new AbortController()
+  const backups = new Backups(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
+  return restoreSchemas(stage.client, { backups, clusterId })
+}
+
+test('a new cluster gets all schemas and settings, and gives no id that the old one may have given', async () => {
+  await onTiers(3, async (stage) => {
+    const { schemas } = stage.admin
+    expect(await restore(stage)).toEqual({ versionCount: 4, findings: [] })
+    const listed = await schemas.list({ withDeleted: true })
+    expect(listed.map(({ subject, id, isDeleted }) => [subject, id, isDeleted])).toEqual([
+      ['a', 2, false],
+      ['list', 5, false],
+      ['soft', 3, true],
+    ])
+    expect(await schemas.get(1)).toMatchObject(recordOf('f0'))
+    await expect(schemas.get(4)).rejects.toThrow('permanently deleted')
+    expect((await schemas.describe({ subject: 'list' })).inForce).toMatchObject({
+      compatibility: 'FULL',
+      mode: 'READONLY',
+    })
+    expect((await schemas.register('new', { text: '"int"' })).id).toBeGreaterThan(100_000)
+    await schemas.delete('soft', { permanent: true })
+    expect(await restore(stage)).toBeUndefined()
+  })
+})
+
+test('a registry that has an id for another schema, or that is not the cluster’s, is left as it is', async () => {
+  await onTiers(1, async (stage) => {
+    const { schemas } = stage.admin
+    await stage.admin.createTopic('_schemas', { partitions: 1 })
+    await expect(restore(stage)).rejects.toThrow('another registry may be writing')
+    await expect(schemas.list()).rejects.toThrow('is off')
+    await schemas.takeOver()
+    await schemas.register('own', { text: '"int"' })
+    await expect(restore(stage)).rejects.toThrow(/the id 1 of .a. stands for another schema/)
+    expect(await schemas.list()).toHaveLength(1)
+  })
+})
+
+test('a registry with other ids keeps its schemas and settings, and a restore that was ended goes on', async () => {
+  await onTiers(1, async (stage) => {
+    const { schemas } = stage.admin
+    const life = `restored from ${key.replace(/\/schemas(.*)\.jsonl/, '$1')}`
+    await stage.admin.createTopic('_schemas', { partitions: 1 })
+    await stage.client.producer().sendMany('_schemas', [
+      {
+        key: '{"keytype":"NOOP","subject":"sluice-last-id","magic":0}',
+        value: JSON.stringify({ id: 9, life }),
+      },
+      {
+        key: '{"keytype":"SCHEMA","subject":"own","version":1,"magic":1}',
+        value: '{"id":9,"schema":"\\"int\\""}',
+      },
+    ])
+    await stage.on.sleep(1000)
+    expect(await restore(stage)).toMatchObject({ versionCount: 4 })
+    expect(await schemas.describe()).toMatchObject({
+      schemaCount: 5,
+      inForce: { compatibility: 'BACKWARD' },
+    })
+  })
+})
+
+test('a copy that lacks its end is refused', async () => {
+  await onTiers(1, async (stage) => {
+    await expect(restore(stage, copy.subarray(0, -9))).rejects.toThrow('no whole copy')
+  })
+})
+
+test('the largest schema comes back', async () => {
+  const text = JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'], doc: '"'.repeat(490_000) })
+  let large = copy
+  await onTiers(1, async (stage) => {
+    await stage.admin.schemas.takeOver()
+    await stage.admin.schemas.register('large', { text })
+    await stage.on.sleep(1000)
+    large = uploaded(stage)
+  })
+  await onTiers(1, async (stage) => {
+    await restore(stage, large)
+    expect((await stage.admin.schemas.get(1)).text).toHaveLength(text.length)
+  })
+})
+
+test('the copy follows the registry through a failing store and a new leader, and that of a later leader stays', async () => {
+  await onTiers(
+    3,
+    async (stage) => {
+      const { schemas } = stage.admin
+      const versionCount = (): number =>
+        decodeCopy(uploaded(stage)).records.filter(({ type }) => type === 'version').length
+      await schemas.takeOver()
+      stage.store.faults = () => 'refused'
+      await schemas.register('a', recordOf('one'))
+      await stage.on.sleep(1000)
+      stage.store.faults = () => undefined
+      await stage.on.until(() => stage.keys('.jsonl').length === 1)
+      const leader = [1, 2, 3].find(
+        (id) => stage.replica(id, '_schemas')?.state.leader() !== undefined,
+      )
+      stage.on.cluster.stop(stage.node(leader ?? 0), 'kill')
+      await schemas.register('a', recordOf('two'))
+      await stage.on.until(() => versionCount() === 2)
+      const later = textOf(uploaded(stage)).replace(/"leaderEpoch":\d+/, '"leaderEpoch":99')
+      stage.store.objects.set(stage.keys('.jsonl')[0] ?? '', utf8(later))
+      await schemas.register('a', recordOf('three'))
+      await stage.on.sleep(2000)
+      expect(versionCount()).toBe(2)
+    },
+    { 'offsets.topic.replication.factor': '3' },
+  )
+})
