@@ -101,6 +101,7 @@ export const laterMutants: readonly Mutant[] = [
   {
     ...later,
     name: 'a jump of the clock is believed at once',
+    firstSeed: 35,
     file: 'src/core/schedule/schedule-clock.ts',
     find: 'const doubtMs = 30_000',
     replacement: 'const doubtMs = 0',
