@@ -78,12 +78,15 @@ export interface Delivery<K, V> {
   readonly gaps: readonly AcquiredRange[]
 }
 
-/** Finds the acquired records in their batches. Rejects when those cannot be read. */
+/**
+ * Finds the acquired records in their batches. Rejects when those cannot be read. `stalled` is called each time that the
+ * schema registry has not answered.
+ */
 export async function openDelivery<K, V>(
   cluster: ClusterView,
   source: JobSource<K, V>,
   answer: { readonly acquired: readonly AcquiredRange[]; readonly records: readonly Uint8Array[] },
-  signal: AbortSignal,
+  { signal, stalled }: { readonly signal: AbortSignal; readonly stalled: () => void },
 ): Promise<Delivery<K, V>> {
   const { ports } = cluster
   const { acquired } = answer
@@ -102,8 +105,10 @@ export async function openDelivery<K, V>(
     while (
       hasSchemas(source.topic) &&
       !(await new ReadingSchemas(cluster).learn(source.topic, [opened]))
-    )
+    ) {
       if (signal.aborted) return { jobs: [], gaps: [] }
+      stalled()
+    }
     const spare = copyOfBatch(opened)
     const records = new BatchIterator(source, [opened], { from: 0, to: Infinity })
     for (let record = records.nextRecord(); record !== undefined; record = records.nextRecord()) {

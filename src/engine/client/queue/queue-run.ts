@@ -98,12 +98,13 @@ export class QueueRun<K, V> {
     this.#background.spawn('ticks', async (signal) => this.#tick(signal))
     fetcher.lookSoon()
     await new Bell().wait({ signal: ending.signal })
-    await fetcher.stopFetching()
     this.#handBackUntil(Infinity)
     const isIdle = (): boolean => this.#laneCount === 0
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
     for (const job of this.#running) job.abort()
     await this.#idle.until(isIdle)
+    // Not earlier: the records of an answer that is dropped stay locked until the worker leaves.
+    await fetcher.stopFetching()
     const isTold = await fetcher.changed.until(() => fetcher.isQuiet(), {
       timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
     })
@@ -135,7 +136,7 @@ export class QueueRun<K, V> {
   }
 
   #wantedCount(): number {
-    if (this.#alone !== undefined) return 0
+    if (this.#alone !== undefined || this.#parts.ending.signal.aborted) return 0
     this.#age()
     const aheadCount = Math.min(aheadCountMax, Math.floor(this.#recent.count))
     const heldCount = this.#running.size + this.#waiting.length - this.#head

@@ -25,7 +25,7 @@ export interface Original<K, V> {
 
 const headerName = 'sluice-retry'
 /** `TOPIC-ID:PARTITION:OFFSET TRIES TIMESTAMP`; the first word is the record's id. */
-const headerForm = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,15})$/
+const headerForm = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
 
 /** The record to send to the retry topic. */
 export function retryOf<K, V>(
@@ -42,13 +42,14 @@ export function originalOf<K, V>(
   topic: TopicHandle<K, V>,
 ): Original<K, V> | undefined {
   const { headers } = retried
-  const header = headers.at(-1)
-  if (header?.name !== headerName || header.value?.every((byte) => byte < 128) !== true)
-    return undefined
+  // Headers behind it were added by a tracer when the retry was sent.
+  const index = headers.findLastIndex(({ name }) => name === headerName)
+  const header = headers[index]
+  if (header?.value?.every((byte) => byte < 128) !== true) return undefined
   const [, id, partition, at, triedCount, timestampMs] = headerForm.exec(textOf(header.value)) ?? []
-  if (id === undefined) return undefined
+  if (id === undefined || !Number.isSafeInteger(Number(timestampMs))) return undefined
   const { key, value } = retried.raw()
-  const content = { ...(key && { key }), ...(value && { value }), headers: headers.slice(0, -1) }
+  const content = { ...(key && { key }), ...(value && { value }), headers: headers.slice(0, index) }
   const baseOffset = offset(Number(at))
   const records = [{ ...content, timestampMs: Number(timestampMs) }]
   const bytes = encodeBatch({ records, baseOffset, leaderEpoch: epoch(0) })

@@ -8,6 +8,7 @@ import { isRetriable, type ItemError, type Outcome, refuse } from '../../../core
 import {
   type Acknowledgement,
   type PartitionShare,
+  type PartitionShared,
   type ShareFetchRequest,
   type ShareFetchResponse,
 } from '../../../core/api/share-groups.ts'
@@ -54,6 +55,8 @@ export class ShareFetcher<K, V> {
   readonly #fetches: Lifecycle
   readonly #tellings: Lifecycle
   readonly #partitions = new Map<string, SharedPartition<K, V>>()
+  /** Topics whose partitions the worker has seen. */
+  readonly #met = new Set<TopicHandle<K, V>>()
   readonly #fetching = new Set<NodeId>()
   readonly #telling = new Set<NodeId>()
   #next: { readonly atMs: number; readonly timer: Timer } | undefined
@@ -143,10 +146,13 @@ export class ShareFetcher<K, V> {
       const { id: topicId, partitions = [], error } = cluster.cache.topic(topic.name) ?? {}
       missing ??= error
       if (topicId === undefined) continue
+      // All records of a topic that is made anew, or of an added partition, were sent after the worker began.
+      const start = this.#met.has(topic) ? 'earliest' : from
+      this.#met.add(topic)
       for (const { partition, leader } of partitions) {
         const key = partitionKey({ topicId, partition })
         const known =
-          this.#partitions.get(key) ?? this.#add({ key, topic, topicId, partition }, from)
+          this.#partitions.get(key) ?? this.#add({ key, topic, topicId, partition }, start)
         if (leader === undefined) missing ??= noLeader(`${topic.name}-${partition}`)
         else byLeader.set(leader, [...(byLeader.get(leader) ?? []), known])
       }
@@ -182,26 +188,47 @@ export class ShareFetcher<K, V> {
     asked: readonly SharedPartition<K, V>[],
     { recordCountMax, signal }: { readonly recordCountMax: number; readonly signal: AbortSignal },
   ): Promise<void> {
-    const { cluster } = this.#parts
     this.#fetching.add(leader)
     try {
       const wish = { partitions: asked.map((one) => entryOf(one, [])), recordCountMax, waitMsMax }
       const outcome = await this.#ask(leader, wish, { timeoutMs: waitMsMax + answerMs, signal })
       if (signal.aborted) return
       const answers = byKey(outcome)
+      const unopened = new Map<SharedPartition<K, V>, PartitionShared>()
       for (const partition of asked) {
         const answer = answers.get(partition.source.key)
         const error = outcome.ok ? answer?.error : outcome
         if (error === undefined) partition.reached()
         else this.#failed(partition, [], error)
-        if (answer === undefined || answer.acquired.length === 0) continue
-        const { jobs, gaps } = await openDelivery(cluster, partition.source, answer, signal)
-        for (const gap of gaps) partition.say({ ...gap, type: 'accept' })
-        this.#parts.arrived(this.#hold(partition, jobs))
+        if (answer !== undefined && answer.acquired.length > 0) unopened.set(partition, answer)
       }
+      await this.#open(unopened, signal)
     } finally {
       this.#fetching.delete(leader)
       this.lookSoon()
+    }
+  }
+
+  /**
+   * Passes the records of an answer on. Their locks are not renewed before that, so all go back when the schema registry
+   * keeps the worker waiting: else it would begin, minutes later, records that others have done.
+   */
+  async #open(
+    unopened: Map<SharedPartition<K, V>, PartitionShared>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { cluster, arrived } = this.#parts
+    const stalled = (): void => {
+      for (const [partition, { acquired }] of unopened)
+        for (const range of acquired) partition.say({ ...range, type: 'return' })
+      unopened.clear()
+      this.lookSoon()
+    }
+    for (const [partition, answer] of unopened) {
+      const delivery = await openDelivery(cluster, partition.source, answer, { signal, stalled })
+      if (!unopened.delete(partition)) return
+      for (const gap of delivery.gaps) partition.say({ ...gap, type: 'accept' })
+      arrived(this.#hold(partition, delivery.jobs))
     }
   }
 
@@ -284,9 +311,7 @@ function entryOf<K, V>(
   return { topicId, partition, from, acknowledgements }
 }
 
-function byKey(
-  outcome: Outcome<ShareFetchResponse>,
-): ReadonlyMap<string, ShareFetchResponse['partitions'][number]> {
+function byKey(outcome: Outcome<ShareFetchResponse>): ReadonlyMap<string, PartitionShared> {
   return new Map(outcome.ok ? outcome.value.partitions.map((one) => [partitionKey(one), one]) : [])
 }
 

@@ -1,0 +1,142 @@
+/** Workers of a queue where they meet other things: tracers, topics that change, the schema registry, their own end. */
+import { channel } from 'node:diagnostics_channel'
+import { expect, onTestFinished, test } from 'vitest'
+import { type SendMessage, serde, topic } from '../../../../../src/app/sdk/index.ts'
+import { refuse } from '../../../../../src/core/api/error-code.ts'
+import { type ShareFetchResponse } from '../../../../../src/core/api/share-groups.ts'
+import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { fill, group, jobs, numbers } from './jobs.ts'
+
+const quietly = { logger: warningsTo(() => undefined) }
+
+test.each([
+  ['a tracer adds a header to its retry', undefined, { traceparent: 'of the retry' }],
+  ['its time is in microseconds', 1_700_000_000_000_000, {}],
+])('a record comes back from the retry topic as itself when %s', async (_, timestampMs, added) => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client(quietly)
+  const config = { 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) }
+  await client.admin.createTopic('jobs', { partitions: 1, config })
+  await client
+    .producer()
+    .send(jobs, { value: 'bad', ...(timestampMs !== undefined && { timestampMs }) })
+  const trace = (message: unknown): void => {
+    Object.assign((message as SendMessage).headers, added)
+  }
+  channel('sluice:producer:send').subscribe(trace)
+  onTestFinished(() => {
+    channel('sluice:producer:send').unsubscribe(trace)
+  })
+  const tries: { record: unknown; attempt: number }[] = []
+  const queue = client.queue(jobs, group)
+  await queue.run(
+    async (record, { attempt }) => {
+      if (tries.push({ record, attempt }) === 1) throw new Error('no good')
+      await queue.close()
+    },
+    { retry: { attempts: 2, backoff: { initialMs: 122_000, maxMs: 122_000 } } },
+  )
+  expect(tries[1]).toEqual({ record: tries[0]?.record, attempt: 2 })
+})
+
+test('a worker that began at the end misses nothing of a topic that is made anew under it', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client(quietly)
+  await fill(client, ['old'])
+  let isCutOff = false
+  await using worker = clientBehind(
+    cluster,
+    async (api, ask) =>
+      isCutOff && api === 'share-fetch' ? refuse('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
+    quietly,
+  )
+  const seen: string[] = []
+  const queue = worker.queue(jobs, { ...group, from: 'latest' })
+  const running = queue.run(({ value }) => seen.push(value))
+  await cluster.advance(2000)
+  isCutOff = true
+  await client.admin.deleteTopic('jobs')
+  await client.admin.createTopic('jobs', { partitions: 2 })
+  await using sender = cluster.client()
+  await sender.producer().send(jobs, { value: 'new', partition: 1 })
+  await cluster.advance(3000)
+  isCutOff = false
+  await cluster.advance(5000)
+  await queue.close()
+  await running
+  expect(seen).toEqual(['new'])
+})
+
+test('a record that is on its way to a worker when that is told to end goes to another at once, and was no try', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await fill(client, ['slow'])
+  const stop = new AbortController()
+  let isBusy = false
+  await using leaving = clientBehind(cluster, async (api, ask) => {
+    const answer = await ask()
+    const shared =
+      api === 'share-fetch' && answer.ok ? (answer.value as ShareFetchResponse) : undefined
+    if (isBusy && shared?.partitions[0]?.acquired.length === 1) {
+      stop.abort()
+      await cluster.advance(10)
+    }
+    return answer
+  })
+  const first = leaving.queue(jobs, { ...group, lockMs: 5000 }).run(
+    async () => {
+      isBusy = true
+      await cluster.advance(10_000)
+    },
+    { concurrency: 2, signal: stop.signal },
+  )
+  await cluster.waitUntil(() => isBusy)
+  await client.producer().send(jobs, { value: 'late' })
+  await cluster.waitUntil(() => stop.signal.aborted)
+  const sinceMs = cluster.nowMs()
+  const next = client.queue(jobs, group)
+  let found: unknown
+  await next.run(async ({ value }, { attempt }) => {
+    found = { value, attempt, isSoon: cluster.nowMs() - sinceMs < 1000 }
+    await next.close()
+  })
+  await first
+  expect(found).toEqual({ value: 'late', attempt: 1, isSoon: true })
+})
+
+test('a worker that waits for the schema registry keeps no records: they lose no try, and do not come back once done', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.schemas.takeOver()
+  await client.admin.createTopic('jobs', { partitions: 2 })
+  const typed = topic('jobs', { value: serde.avro('string') })
+  await client.producer().sendMany(
+    typed,
+    numbers(2).map((value, partition) => ({ value, partition })),
+  )
+  let isAway = true
+  const warnings: string[] = []
+  await using waiting = clientBehind(
+    cluster,
+    async (api, ask) =>
+      isAway && api === 'get-schema' ? refuse('COORDINATOR_NOT_AVAILABLE', 'no registry') : ask(),
+    { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
+  )
+  const seen: string[] = []
+  const stop = new AbortController()
+  const work = async (on: typeof client): Promise<void> =>
+    on.queue(typed, group).run(({ value }, { attempt }) => seen.push(`${value}/${attempt}`), {
+      concurrency: 2,
+      signal: stop.signal,
+    })
+  const runs = [work(waiting)]
+  await cluster.advance(20_000)
+  runs.push(work(client))
+  await cluster.advance(2000)
+  isAway = false
+  await cluster.advance(5000)
+  stop.abort()
+  await Promise.all(runs)
+  expect(seen.sort()).toEqual(['0/1', '1/1'])
+  expect(warnings.join()).toContain('no registry')
+})
