@@ -97,6 +97,12 @@ export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K
   for (const [name, count] of Object.entries({ concurrency, 'retry.attempts': retry.attempts }))
     if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
       refuse(`${name} is ${JSON.stringify(count)}, it must be a whole number from 1 on`)
+  for (const [name, one] of Object.entries({
+    onFailure: options.onFailure,
+    'retry.when': retry.when,
+  }))
+    if (one !== undefined && typeof one !== 'function')
+      refuse(`${name} is ${JSON.stringify(one)}, it must be a function of the error`)
   if (retry.backoff === undefined) return
   const { initialMs, maxMs } = retry.backoff
   if (!(initialMs >= 0 && maxMs >= initialMs && Number.isFinite(maxMs)))

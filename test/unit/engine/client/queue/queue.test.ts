@@ -433,6 +433,8 @@ test.each([
   [{ attempts: 3 }, 'here it is retry: { attempts }'],
   [{ retry: { attemps: 3 } }, 'did you mean attempts?'],
   [{ retry: { backoff: { type: 'fixed', delay: 5 } } }, 'retry.backoff is { initialMs, maxMs }'],
+  [{ onFailure: 'skip' }, 'onFailure is "skip", it must be a function'],
+  [{ retry: { when: true } }, 'retry.when is true, it must be a function'],
   [{ deadLetter: 'jobs' }, 'three topics'],
 ])('run refuses %j before it reads', async (options, message) => {
   await using cluster = await startCluster(1)
