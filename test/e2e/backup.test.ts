@@ -82,6 +82,10 @@ test('Kafka’s client reads committed records from the store, and from the topi
   )
 
   await client.admin.deleteTopic('orders')
+  expect(await on('backup', 'restore', 'orders', '--store', url, '--set-aside')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('Nothing of orders is set aside') as unknown,
+  })
   expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
     status: 0,
     stdout: 'Topic again restored: 6 offsets in 1 partition, and the positions of billing.\n',

@@ -185,6 +185,7 @@ async function restore(
   await withClient(shell, async (client) => {
     const liveIds = new Set<string>((await client.admin.listTopics()).flatMap(({ id }) => id ?? []))
     const wanted = choose(found, { names, liveIds })
+    if (flags.setAside === true) checkSetAside(shell, wanted)
     const clusterIds = flags.schemas === false ? [] : wanted.map(({ clusterId }) => clusterId)
     for (const clusterId of new Set(clusterIds))
       await bringSchemas(shell, client, { backups, clusterId })
@@ -303,6 +304,19 @@ function choose(
     const message = `The store has ${ids.length} topics ${name}: ${ids.join(', ')}. Name one by its id, or give --cluster.`
     throw new CommandError('USAGE', message)
   })
+}
+
+/** Refuses `--set-aside` when it means nothing for any of the topics, and else names those for which it does not. */
+function checkSetAside(shell: Shell, wanted: readonly TopicBackup[]): void {
+  const plain = wanted.filter((backup) => !summaryOf(backup).hasSetAside)
+  if (plain.length === 0) return
+  const nothing = `Nothing of ${plain.map(({ facts }) => facts.name).join(', ')} is set aside`
+  if (plain.length === wanted.length)
+    throw new CommandError(
+      'FAILED',
+      `${nothing}: leave --set-aside out to restore the newest copy.`,
+    )
+  shell.note(`${nothing}, so the newest copy is restored.`)
 }
 
 /** Says so when the copy lacks partitions, or is one of several with its name. */
