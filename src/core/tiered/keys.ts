@@ -3,6 +3,7 @@
  *
  *   CLUSTER/TOPIC/PARTITION/manifest.json             written conditionally again and again
  *   CLUSTER/TOPIC/PARTITION/OFFSET-EPOCH-UUID.KIND    written once, by the leader of that epoch
+ *   CLUSTER/TOPIC/PARTITION/begin-anew                put there by an operator: the leader may do without records that the bucket lacks
  *   CLUSTER/TOPIC/groups/N.json                       positions of the groups in partition N of __consumer_offsets
  *   CLUSTER/TOPIC/deleted.json                        when the topic was found deleted
  *   CLUSTER/schemas/TOPIC.jsonl                       the schema registry; TOPIC is the id of _schemas
@@ -16,6 +17,7 @@ export interface TopicPlace {
 }
 
 export const manifestName = 'manifest.json'
+export const beginAnewName = 'begin-anew'
 export const deletedName = 'deleted.json'
 export const groupsFolder = 'groups/'
 

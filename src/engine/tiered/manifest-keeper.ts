@@ -11,8 +11,9 @@ import { topicResource } from '../../core/config/effective-config.ts'
 import { settledReplicas } from '../../core/metadata/image/move.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
-import { manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
+import { beginAnewName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
 import { endOf, type Manifest, planClaim, type TopicFacts } from '../../core/tiered/manifest.ts'
+import { asksForStore } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Gate } from '../runtime/gate.ts'
@@ -33,11 +34,18 @@ export class ManifestKeeper {
   #copy: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
   /** The last write, while no other was tried since. */
   #written: (StoredManifest & { readonly leader: Leader }) | undefined
+  /** True from `turnedOn` until this replica has seen a manifest. */
+  #isNewToStore = false
 
   constructor(parts: TierParts, hosted: HostedPartition, stored: StoredPartition) {
     this.#parts = parts
     this.#hosted = hosted
     this.#stored = stored
+  }
+
+  /** The topic has just begun to use the store, so no bucket has the records below the local start. */
+  turnedOn(): void {
+    this.#isNewToStore = true
   }
 
   /** The newest manifest that this replica has seen; others may have changed it since. */
@@ -56,6 +64,7 @@ export class ManifestKeeper {
     return this.#changes.run(async () => {
       const manifest = (await this.#parts.errands.run(async () => this.#stored.load()))?.manifest
       if (manifest !== undefined && this.current() === undefined) this.#copy = { manifest }
+      if (manifest !== undefined) this.#isNewToStore = false
       return manifest
     })
   }
@@ -111,7 +120,7 @@ export class ManifestKeeper {
     // The local start lies beyond the manifest when retention has moved it while the topic did not use the store.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
     const found = await this.#parts.errands.run(async () => this.#stored.load())
-    if (found === undefined) await this.#refuseIfLost()
+    await this.#refuseIfLost(leader, found?.manifest)
     this.assertLeads(leader)
     const { leaderEpoch } = leader.registration()
     const foundEpoch = found?.manifest.leaderEpoch ?? leaderEpoch
@@ -136,19 +145,32 @@ export class ManifestKeeper {
   }
 
   /**
-   * A manifest is written before the first object, so one that is absent though there are or were objects has been lost. A new one would begin
-   * at the local start: readers would pass the older records by, and the sweeper would remove them.
+   * Records leave the brokers only when a manifest names them, so a bucket that does not reach the local start is the wrong one, or has lost
+   * something. A claim would begin at the local start: readers would pass the older records by, and the sweeper would remove them.
    */
-  async #refuseIfLost(): Promise<void> {
-    const { bucket, errands } = this.#parts
+  async #refuseIfLost(leader: Leader, found: Manifest | undefined): Promise<void> {
+    const { bucket, errands, image } = this.#parts
     const { prefix } = this.#stored
     const { log, topicName, partition } = this.#hosted
-    if (log.startOffset() === 0) return
+    const localStart = log.startOffset()
+    if (localStart <= (found === undefined ? 0 : endOf(found))) return
+    const isExpected = this.#isNewToStore || !asksForStore(image(), topicName)
+    if (found !== undefined && (isExpected || explainsGap(found))) return
     const names = await errands.run(async () => bucket.list(prefix))
+    if (names.includes(beginAnewName)) {
+      this.assertLeads(leader)
+      // Removed before the claim, so that it cannot stay and allow a later loss.
+      await errands.run(async () => bucket.remove(prefix + beginAnewName))
+      return
+    }
     const hasObjects = names.some((name) => writerEpoch(name) !== undefined)
-    if (!hasObjects && (this.copy()?.objects.length ?? 0) === 0) return
+    if (isExpected && !hasObjects && (this.copy()?.objects.length ?? 0) === 0) return
+    const lack =
+      found === undefined
+        ? `${prefix}${manifestName}, which lists the old records of ${topicName}-${partition}: start the brokers on the store that has it, or put it back`
+        : `offsets ${endOf(found)} to ${localStart - 1} of ${topicName}-${partition}, which have left the brokers: if they went to another store, copy ${prefix} from there`
     throw new ObjectStoreFault(
-      `${bucket.url} lacks ${prefix}${manifestName}, which lists the old records of ${topicName}-${partition}: put it back. To give those records up, remove all below ${prefix} and restart the partition's brokers`,
+      `${bucket.url} lacks ${lack}. To do without the records below offset ${localStart}, put an empty object at ${prefix}${beginAnewName}`,
     )
   }
 
@@ -176,7 +198,13 @@ export class ManifestKeeper {
       return this.#stored.write(manifest, version, (base) => this.nameFor(leader, 'page', base))
     })
     this.#written = { ...written, leader }
+    this.#isNewToStore = false
     this.#copy = { manifest: written.manifest, leader }
     return written
   }
+}
+
+/** A manifest may end below the local start when its topic had left the store, or when an unclean election has cut it. */
+function explainsGap({ topic, setAside }: Manifest): boolean {
+  return topic.configs['remote.storage.enable'] !== 'true' || setAside.length > 0
 }

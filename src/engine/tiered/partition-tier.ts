@@ -79,6 +79,11 @@ export class PartitionTier implements OldRecords {
     this.#policy = policy
   }
 
+  /** See `ManifestKeeper.turnedOn`. */
+  turnedOn(): void {
+    this.#keeper.turnedOn()
+  }
+
   /** True while records below the local start are read from the bucket. */
   isInUse(): boolean {
     return this.#policy !== undefined && this.#policy.mode !== 'emptying'

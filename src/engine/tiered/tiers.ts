@@ -33,6 +33,8 @@ interface KnownReplica {
   image: MetadataImage | undefined
   config: unknown
   tier: PartitionTier | undefined
+  /** Whether the topic did without the store at the last look. Only a broker that serves can tell: one that starts replays old settings. */
+  wasOff: boolean
   /** Bytes of its log at the last look, and how fast it has grown in the last minutes. */
   growth: { readonly atMs: number; readonly bytes: number; readonly perSecond: number } | undefined
 }
@@ -134,7 +136,7 @@ export class Tiers {
     const config = hosted.config()
     let known = this.#known.get(hosted)
     if (known === undefined) {
-      known = { image: undefined, config, tier: undefined, growth: undefined }
+      known = { image: undefined, config, tier: undefined, wasOff: false, growth: undefined }
       this.#known.set(hosted, known)
     }
     if (known.image === image && known.config === config) return known
@@ -145,7 +147,16 @@ export class Tiers {
     const policy = tierPolicy(image, this.#parts.viewer, { name: hosted.topicName, config })
     if (policy !== undefined) known.tier ??= new PartitionTier(this.#parts, hosted)
     known.tier?.follow(policy)
+    this.#noteUse(known)
     return known
+  }
+
+  /** Tells the tier when its topic has begun to use the store. */
+  #noteUse(known: KnownReplica): void {
+    if (known.tier?.isInUse() === true) {
+      if (known.wasOff) known.tier.turnedOn()
+      known.wasOff = false
+    } else known.wasOff ||= this.#parts.isServing()
   }
 
   async #run(lookMs: number, signal: AbortSignal): Promise<void> {
@@ -153,6 +164,7 @@ export class Tiers {
     while (!signal.aborted) {
       for (const each of hosted()) {
         const known = this.#knownOf(each)
+        this.#noteUse(known)
         known.tier?.turnIfDue()
         if (known.tier?.isInUse() === true) measureGrowth(known, each, ports.clock.nowMs())
       }

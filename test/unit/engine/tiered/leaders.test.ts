@@ -287,6 +287,7 @@ test('a manifest that cannot be read is not written over, and nothing is deleted
 test.each([
   ['its manifest, and the leader restarts', 'manifest.json', true],
   ['everything, as a folder does that is not mounted', '', false],
+  ['everything, and the leader restarts on it', '', true],
 ])('nothing is begun anew or swept in a store that lacks %s', async (_, end, isRestarted) => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
@@ -307,5 +308,60 @@ test.each([
     for (const [key, bytes] of taken) objects.set(key, bytes)
     await stage.leftBrokers([1], 6)
     expect(await stage.values()).toEqual(numbers(0, 6))
+  })
+})
+
+/** Restarts node 1 on a store with these objects; gives those of the store before. */
+function restartOn(
+  stage: TieredStage,
+  objects: ReadonlyMap<string, Uint8Array>,
+): ReadonlyMap<string, Uint8Array> {
+  stage.on.cluster.stop(stage.node(1), 'kill')
+  const before = new Map(stage.store.objects)
+  stage.store.objects.clear()
+  for (const [key, bytes] of objects) stage.store.objects.set(key, bytes)
+  stage.on.cluster.start(stage.node(1))
+  return before
+}
+
+test('a store that ends below the local start keeps its records while those between are in another, and goes on once it has them', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1], { 'local.retention.bytes': '-1' })
+      await stage.send(0, 5)
+      await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 5)
+      const right = restartOn(stage, new Map())
+      await stage.alter({ 'local.retention.bytes': '0' })
+      await stage.send(5, 10)
+      await stage.leftBrokers([1], 10)
+      const wrong = restartOn(stage, right)
+      await stage.send(10, 11)
+      await stage.on.sleep(6000)
+      expect(stage.manifest()?.objects.at(-1)?.next).toBe(5)
+      expect(stage.keys('')).toEqual(expect.arrayContaining([...right.keys()]))
+      expect((await doctor(stage))[0]?.message).toMatch(/lacks offsets 5 to 9 of t-0/)
+      restartOn(stage, new Map([...right, ...wrong]))
+      await stage.leftBrokers([1], 11)
+      expect(await stage.values()).toEqual(numbers(0, 11))
+    },
+    { 'remote.log.keep.after.delete.ms': '1000' },
+  )
+})
+
+test('a partition begins anew on an empty store when the object that doctor names is put there, and uses that object up', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+    restartOn(stage, new Map())
+    await stage.send(5, 6)
+    await stage.on.sleep(3000)
+    expect(stage.replica(1)?.log.startOffset()).toBe(5)
+    const [key] = /\S+\/begin-anew/.exec((await doctor(stage))[0]?.message ?? '') ?? []
+    stage.store.objects.set(present(key, 'a key'), new Uint8Array())
+    await stage.leftBrokers([1], 6)
+    expect(await stage.values()).toEqual(['5'])
+    expect(stage.keys('begin-anew')).toEqual([])
   })
 })
