@@ -131,12 +131,12 @@ const transactions: Check = ({ hanging }) => {
   return bad('transactions', `${why}. This ends one: sluice transaction abort ${first}`)
 }
 
-type Partition = MetadataResponse['topics'][number]['partitions'][number]
+type DescribedPartition = MetadataResponse['topics'][number]['partitions'][number]
 
 /** Names of the partitions that are wanted, as `orders-0`. */
 export function placesWhere(
   { topics }: Pick<MetadataResponse, 'topics'>,
-  isWanted: (partition: Partition, topic: string) => boolean,
+  isWanted: (partition: DescribedPartition, topic: string) => boolean,
 ): readonly string[] {
   // The user's own topics first.
   const ordered = [

@@ -14,7 +14,7 @@ import { Client } from '../sdk/client.ts'
 
 const metricsIntervalMs = 1000
 
-interface Call {
+interface PendingCall {
   readonly id: number
   readonly method: string
   readonly args: readonly never[]
@@ -75,14 +75,14 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
       return (view[method] as (...given: readonly never[]) => Promise<unknown>)(...args)
     },
   }
-  const answer = async ({ id, method, args }: Call): Promise<void> => {
+  const answer = async ({ id, method, args }: PendingCall): Promise<void> => {
     try {
       tell({ id, value: await methods[method]?.(...args) })
     } catch (cause) {
       tell({ id, failure: failureOf(cause) })
     }
   }
-  parentPort?.on('message', (call: Call) => {
+  parentPort?.on('message', (call: PendingCall) => {
     answer(call).catch(() => undefined) // it answers with every failure
   })
 }

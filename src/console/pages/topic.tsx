@@ -117,10 +117,10 @@ function Buttons({ name }: { readonly name: string }): VNode {
   )
 }
 
-type Partition = TopicView['partitions'][number]
+type PartitionRow = TopicView['partitions'][number]
 
 function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView }): VNode {
-  const isElsewhere = ({ leader, replicas: [first], isr }: Partition): boolean =>
+  const isElsewhere = ({ leader, replicas: [first], isr }: PartitionRow): boolean =>
     first !== undefined && first !== leader && isr.includes(first)
   const aside = (
     <span class="actions">
@@ -159,7 +159,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
   )
 }
 
-function partitionColumns(name: string): readonly Column<Partition>[] {
+function partitionColumns(name: string): readonly Column<PartitionRow>[] {
   return [
     {
       head: 'Partition',
@@ -197,7 +197,7 @@ function partitionColumns(name: string): readonly Column<Partition>[] {
   ]
 }
 
-function Replica({ id, partition }: { readonly id: number; readonly partition: Partition }): VNode {
+function Replica({ id, partition }: { readonly id: number; readonly partition: PartitionRow }): VNode {
   if (partition.addingReplicas.includes(id)) return <Badge tone="warn">broker {id} moving in</Badge>
   if (partition.removingReplicas.includes(id))
     return <Badge tone="warn">broker {id} moving out</Badge>

@@ -31,12 +31,12 @@ export interface StatusFacts {
   readonly problems: readonly string[]
 }
 
-interface Place {
+interface CopyPlace {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-export function placeKey({ topicId, partition }: Place): string {
+export function placeKey({ topicId, partition }: CopyPlace): string {
   return `${topicId}/${partition}`
 }
 
@@ -69,7 +69,7 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
 export function abortedOf(
   image: MetadataImage,
   sourceId: string,
-): readonly (Place & { readonly cut: CutTransaction })[] {
+): readonly (CopyPlace & { readonly cut: CutTransaction })[] {
   return topicsOfMirror(image.mirrors, sourceId).flatMap(({ topicId }) =>
     [...(image.mirrors.copies.get(topicId)?.entries() ?? [])].flatMap(([partition, { cut }]) =>
       (cut?.aborted ?? []).map((aborted) => ({ cut: aborted, topicId, partition })),
@@ -79,7 +79,7 @@ export function abortedOf(
 
 function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransaction[] {
   const aborted = abortedOf(image, mirror.sourceId)
-  const nameOf = ({ topicId, partition }: Place): string =>
+  const nameOf = ({ topicId, partition }: CopyPlace): string =>
     `${image.topics.get(topicId)?.name ?? topicId}-${partition}`
   return [...reports.values()].flatMap((report) =>
     report.commits.flatMap(({ index, isCertain }) => {

@@ -27,7 +27,7 @@ type Properties = Readonly<Record<string, Schema>>
 
 type Flat<T> = { readonly [N in keyof T]: T[N] }
 
-type Fields<R extends Properties, O extends Properties> = Flat<
+type ObjectValue<R extends Properties, O extends Properties> = Flat<
   { readonly [N in keyof R]: Json<R[N]> } & { readonly [N in keyof O]?: Json<O[N]> }
 >
 
@@ -68,7 +68,7 @@ export function object<const R extends Properties>(
 export function object<const R extends Properties, const O extends Properties>(
   required: R,
   optional: O,
-): Schema<Fields<R, O>>
+): Schema<ObjectValue<R, O>>
 export function object(required: Properties, optional: Properties = {}): Schema {
   return {
     type: 'object',

@@ -63,15 +63,15 @@ export function parseFilter(text: string): Outcome<readonly Term[]> {
 /** Whether all terms hold for a record. */
 export function matches(terms: readonly Term[], record: SearchedRecord): boolean {
   if (terms.length === 0) return true
-  const key = new Field(record.key())
-  const value = new Field(record.value())
-  const headers = (name: string): readonly Field[] =>
+  const key = new DecodedField(record.key())
+  const value = new DecodedField(record.value())
+  const headers = (name: string): readonly DecodedField[] =>
     record
       .headers()
-      .flatMap((header) => (name === '' || header.name === name ? new Field(header.value) : []))
+      .flatMap((header) => (name === '' || header.name === name ? new DecodedField(header.value) : []))
   const holds = (term: Term): boolean => {
     const { field, path, operand } = term
-    const isIn = (one: Field): boolean => compares(term, one.text())
+    const isIn = (one: DecodedField): boolean => compares(term, one.text())
     if (field === 'is')
       return operand === 'text' ? ['text', 'json'].includes(value.sort()) : value.sort() === operand
     if (field === 'any') return isIn(key) || isIn(value) || headers('').some(isIn)
@@ -83,7 +83,7 @@ export function matches(terms: readonly Term[], record: SearchedRecord): boolean
 }
 
 /** A key, a value or a header, which is decoded once however many terms look at it. */
-class Field {
+class DecodedField {
   readonly #bytes: Uint8Array | undefined
   #text: string | undefined
   #isBinary = false
@@ -124,7 +124,7 @@ class Field {
   }
 }
 
-function holdsInJson(term: Term, field: Field): boolean {
+function holdsInJson(term: Term, field: DecodedField): boolean {
   let found: readonly unknown[] = [field.json()]
   for (const name of term.path.split('.'))
     found = (/^\d+$/.test(name) ? found : found.flat()).flatMap((each): readonly unknown[] =>

@@ -9,7 +9,7 @@ import { type Api, type Read, type Written } from './schema.ts'
 import { apiVersionsApi } from './schemas/cluster.ts'
 import { WireWriter } from './writer.ts'
 
-interface Call<A extends Api> {
+interface ClientCall<A extends Api> {
   readonly api: A
   readonly version: number
   readonly correlationId: number
@@ -17,7 +17,7 @@ interface Call<A extends Api> {
 
 /** The parts of a frame, without its length. */
 export function writeRequest<A extends Api>(
-  { api, version, correlationId, clientId }: Call<A> & { readonly clientId: string },
+  { api, version, correlationId, clientId }: ClientCall<A> & { readonly clientId: string },
   request: Written<A['request']>,
 ): readonly Uint8Array[] {
   const to = new WireWriter()
@@ -32,7 +32,7 @@ export function writeRequest<A extends Api>(
 
 /** Throws `MalformedBytesError`, also for the response to another request. */
 export function readResponse<A extends Api>(
-  { api, version, correlationId }: Call<A>,
+  { api, version, correlationId }: ClientCall<A>,
   frame: Uint8Array,
 ): Read<A['response']> {
   const from = new WireReader(frame)

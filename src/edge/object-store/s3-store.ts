@@ -21,18 +21,18 @@ export interface S3Address {
   readonly prefix: string
 }
 
-type Call<T> = (input: object, options: { readonly abortSignal: AbortSignal }) => Promise<T>
+type S3Command<T> = (input: object, options: { readonly abortSignal: AbortSignal }) => Promise<T>
 
 /** The part of the SDK that is used. Its own declarations would double the time that the compiler takes. */
 interface S3Client {
-  readonly getObject: Call<{
+  readonly getObject: S3Command<{
     readonly Body: AsyncIterable<Uint8Array> & { readonly destroy: () => void }
     readonly ContentLength?: number
     readonly ETag?: string
   }>
-  readonly putObject: Call<{ readonly ETag?: string }>
-  readonly deleteObject: Call<unknown>
-  readonly listObjectsV2: Call<{
+  readonly putObject: S3Command<{ readonly ETag?: string }>
+  readonly deleteObject: S3Command<unknown>
+  readonly listObjectsV2: S3Command<{
     readonly Contents?: readonly { readonly Key: string }[]
     readonly CommonPrefixes?: readonly { readonly Prefix: string }[]
     readonly NextContinuationToken?: string

@@ -27,7 +27,7 @@ const entry = `import { workerData } from 'node:worker_threads'
 const [program, module] = await Promise.all([import(workerData.program), import(workerData.module)])
 program.runThread(module, workerData)`
 
-interface Call {
+interface ThreadCall {
   readonly resolve: (value: unknown) => void
   readonly reject: (failure: ThreadFailure) => void
 }
@@ -45,7 +45,7 @@ export function workerThreads(program: string, clientOptions: object): Threads {
 }
 
 function threadOf(worker: Worker, heard: (news: ThreadNews) => void): Thread {
-  const calls = new Map<number, Call>()
+  const calls = new Map<number, ThreadCall>()
   let callCount = 0
   let isOver = false
   const end = (failure: ThreadFailure | undefined): void => {

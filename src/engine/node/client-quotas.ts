@@ -65,7 +65,7 @@ export interface ClientQuotasOptions {
 }
 
 /** A request on its way to the handler. */
-interface Call<A extends ApiName> {
+interface LimitedCall<A extends ApiName> {
   readonly api: A
   readonly request: Apis[A]['request']
   readonly context: RequestContext
@@ -107,7 +107,7 @@ export class ClientQuotas {
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
   #handle<A extends ApiName>(
     handler: RequestHandler,
-    call: Call<A>,
+    call: LimitedCall<A>,
     budgets: Budgets,
   ): Promise<Outcome<Apis[A]['response']>> {
     const { clock } = this.#options
@@ -116,7 +116,7 @@ export class ClientQuotas {
     const startMs = clock.nowMs()
     const answer =
       changes !== undefined && isMutation(api)
-        ? (this.#change(handler, call as Call<MutationName>, changes) as ReturnType<
+        ? (this.#change(handler, call as LimitedCall<MutationName>, changes) as ReturnType<
             typeof handler.handle<A>
           >)
         : handler.handle(api, request, context)
@@ -134,7 +134,7 @@ export class ClientQuotas {
   /** Makes the changes for which the quota has room. A client that cannot hear of a part is refused as a whole. */
   async #change(
     handler: RequestHandler,
-    { api, request, context }: Call<MutationName>,
+    { api, request, context }: LimitedCall<MutationName>,
     budget: Budget,
   ): Promise<Outcome<Apis[MutationName]['response']>> {
     const { clock, image, viewer } = this.#options

@@ -51,8 +51,8 @@ export interface DeskParts {
 }
 
 type Request<A extends RegistryApi> = Apis[A]['request']
-type Answer<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
-type Caller = Pick<RequestContext, 'deadlineAtMs'>
+type DeskAnswer<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
+type AskDeadline = Pick<RequestContext, 'deadlineAtMs'>
 type Sent = Pick<
   Request<'register-schema'>,
   'subject' | 'schema' | 'normalize' | 'id' | 'version'
@@ -68,7 +68,7 @@ export class RegistryDesk {
   readonly #forms = new WeakMap<SchemaText, SchemaForms>()
 
   readonly handlers: {
-    readonly [A in RegistryApi]: (request: Request<A>, caller: Caller) => Answer<A>
+    readonly [A in RegistryApi]: (request: Request<A>, caller: AskDeadline) => DeskAnswer<A>
   } = {
     'register-schema': async (request, caller) =>
       mapped(await this.#register(request, caller), (registered) => ({ registered })),
@@ -92,7 +92,7 @@ export class RegistryDesk {
     this.#parts = parts
   }
 
-  async #register(request: Sent, caller: Caller): Promise<Outcome<SubjectVersion>> {
+  async #register(request: Sent, caller: AskDeadline): Promise<Outcome<SubjectVersion>> {
     const sought = refuseSubject(request.subject) ?? (await this.#seek(request, caller))
     if (!sought.ok) return sought
     const { candidate, found } = sought.value
@@ -103,7 +103,7 @@ export class RegistryDesk {
   async #add(
     candidate: Candidate,
     request: Sent,
-    caller: Caller,
+    caller: AskDeadline,
   ): Promise<Outcome<SubjectVersion>> {
     const { seat, judge } = this.#parts
     // Any subject may have the schema already, and then it keeps its id.
@@ -137,7 +137,7 @@ export class RegistryDesk {
     )
   }
 
-  async #lookUp(request: Request<'look-up-schema'>, caller: Caller): Answer<'look-up-schema'> {
+  async #lookUp(request: Request<'look-up-schema'>, caller: AskDeadline): DeskAnswer<'look-up-schema'> {
     const versions = await this.#read((registry) => versionsIn(registry, request), caller)
     const sought = versions.ok ? await this.#seek(request, caller) : versions
     if (!sought.ok) return sought
@@ -149,7 +149,7 @@ export class RegistryDesk {
     )
   }
 
-  async #check(request: Request<'check-schema'>, caller: Caller): Answer<'check-schema'> {
+  async #check(request: Request<'check-schema'>, caller: AskDeadline): DeskAnswer<'check-schema'> {
     const { subject, version } = request
     const sought = await this.#seek({ subject, schema: request.schema, normalize: false }, caller)
     if (!sought.ok) return sought
@@ -171,7 +171,7 @@ export class RegistryDesk {
   /** Looks for a schema in its subject. The text that was stored is found without the judge: that is what producers send at each start. */
   async #seek(
     request: Sent,
-    caller: Caller,
+    caller: AskDeadline,
   ): Promise<
     Outcome<{ readonly candidate: Candidate; readonly found: StoredVersion | undefined }>
   > {
@@ -199,7 +199,7 @@ export class RegistryDesk {
   /** Asks the judge for the forms that these versions lack, about one large schema's worth at a time. */
   async #learnForms(
     versionsOf: (registry: Registry) => readonly StoredVersion[],
-    caller: Caller,
+    caller: AskDeadline,
   ): Promise<Outcome<unknown>> {
     const versions = await this.#read((registry) => done(versionsOf(registry)), caller)
     if (!versions.ok) return versions
@@ -220,14 +220,14 @@ export class RegistryDesk {
     return versions
   }
 
-  async #get(request: Request<'get-schema'>, caller: Caller): Answer<'get-schema'> {
+  async #get(request: Request<'get-schema'>, caller: AskDeadline): DeskAnswer<'get-schema'> {
     const schema = await this.#read((registry) => schemaWithId(registry, request), caller)
     return schema.ok
       ? this.#withImports(schema.value, { ...request, name: `${request.id}.proto` }, caller)
       : schema
   }
 
-  async #list(request: Request<'list-schemas'>, caller: Caller): Answer<'list-schemas'> {
+  async #list(request: Request<'list-schemas'>, caller: AskDeadline): DeskAnswer<'list-schemas'> {
     const listed = await this.#read((registry) => listVersions(registry, request), caller)
     if (!listed.ok || request.asDescriptors !== true || request.withTexts !== true)
       return mapped(listed, (versions) => ({ versions }))
@@ -247,8 +247,8 @@ export class RegistryDesk {
   async #withImports(
     schema: SchemaText,
     { asDescriptors, name }: { readonly asDescriptors: boolean; readonly name: string },
-    caller: Caller,
-  ): Answer<'get-schema'> {
+    caller: AskDeadline,
+  ): DeskAnswer<'get-schema'> {
     const source = await this.#read((registry) => sourceOf(registry, schema), caller)
     if (!source.ok) return source
     const { imports } = source.value
@@ -262,14 +262,14 @@ export class RegistryDesk {
     )
   }
 
-  async #read<T>(look: (registry: Registry) => Outcome<T>, caller: Caller): Promise<Outcome<T>> {
+  async #read<T>(look: (registry: Registry) => Outcome<T>, caller: AskDeadline): Promise<Outcome<T>> {
     return this.#parts.seat.ask((registry) => {
       const outcome = look(registry)
       return outcome.ok ? decided([], outcome.value) : outcome
     }, caller)
   }
 
-  async #change<T>(caller: Caller, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
+  async #change<T>(caller: AskDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
     const { clock, whyReadOnly } = this.#parts
     const busy = refuse('THROTTLED', 'Too many changes of schemas wait: try again shortly.')
     try {

@@ -31,8 +31,8 @@ import { RegistryDesk, type RegistrySeat } from './registry-desk.ts'
 import { SchemaValidation } from './schema-validation.ts'
 import { refuseCopy } from '../../core/metadata/image/read-only.ts'
 
-type Answer<A extends RegistryApi> = Outcome<Apis[A]['response']>
-type Caller = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
+type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
+type AskBounds = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
 
 export interface SchemaRegistryParts {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
@@ -50,7 +50,7 @@ export interface SchemaRegistryParts {
     to: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     options: RequestOptions,
-  ) => Promise<Answer<A> | undefined>
+  ) => Promise<RegistryOutcome<A> | undefined>
 }
 
 const retryMs = 50
@@ -95,8 +95,8 @@ export class SchemaRegistry {
   async handle<A extends RegistryApi>(
     api: A,
     request: Apis[A]['request'],
-    caller: Caller,
-  ): Promise<Answer<A>> {
+    caller: AskBounds,
+  ): Promise<RegistryOutcome<A>> {
     const { metadata, ports } = this.#parts
     const { clock } = ports
     const { isRead = false, isRepeatable = isRead } = operationOf(api)
@@ -133,8 +133,8 @@ export class SchemaRegistry {
   async #tryOnce<A extends RegistryApi>(
     api: A,
     request: Apis[A]['request'],
-    caller: Caller,
-  ): Promise<Answer<A>> {
+    caller: AskBounds,
+  ): Promise<RegistryOutcome<A>> {
     const leader = this.#leader()
     if (leader === this.#parts.localId) {
       const desk = this.#desk()
@@ -155,8 +155,8 @@ export class SchemaRegistry {
   async #passOn<A extends RegistryApi>(
     leader: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
-    { deadlineAtMs }: Caller,
-  ): Promise<Answer<A> | undefined> {
+    { deadlineAtMs }: AskBounds,
+  ): Promise<RegistryOutcome<A> | undefined> {
     const { metadata, ports, request } = this.#parts
     const over = new AbortController()
     const { signal } = over

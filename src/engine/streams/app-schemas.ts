@@ -29,7 +29,7 @@ interface SchemasParts {
 }
 
 /** One schema of a topic or store that is written. */
-interface Written {
+interface WrittenSchema {
   readonly use: SchemaUse<unknown>
   readonly subject: string
   /** The application's own subjects are always registered. */
@@ -84,8 +84,8 @@ export async function holdSchemas(topology: Topology, parts: SchemasParts): Prom
 function writtenBy(
   topology: Topology,
   { applicationId, fullNameOf }: SchemasParts,
-): readonly Written[] {
-  const of = (topic: string, serdes: SchemaSides | undefined, isOwn: boolean): readonly Written[] =>
+): readonly WrittenSchema[] {
+  const of = (topic: string, serdes: SchemaSides | undefined, isOwn: boolean): readonly WrittenSchema[] =>
     sides.flatMap((side) => {
       const use = serdes && useIn(serdes[side])
       if (use === undefined) return []

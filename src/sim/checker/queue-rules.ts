@@ -12,15 +12,15 @@ import { type Acknowledgement } from '../../core/api/share-groups.ts'
 import { type Violation } from './history.ts'
 
 /** A record, as `topic-0-1@17`. */
-type Place = string
+type RecordName = string
 
-interface Asked {
+interface SeenRequest {
   readonly member: string
-  readonly place: Place
+  readonly place: RecordName
   readonly askedAtMs: number
 }
 
-interface Answered extends Asked {
+interface Answered extends SeenRequest {
   readonly broker: string
   readonly atMs: number
 }
@@ -32,7 +32,7 @@ interface Delivered extends Answered {
   readonly lockMs?: number
 }
 
-interface Word {
+interface SeenAcknowledgement {
   readonly word: Acknowledgement['type']
   readonly deliveryCount: number | undefined
 }
@@ -40,24 +40,24 @@ interface Word {
 export type QueueEvent =
   | Delivered
   /** A word was sent. */
-  | (Asked & Word & { readonly type: 'said' })
+  | (SeenRequest & SeenAcknowledgement & { readonly type: 'said' })
   /** The broker answered that it counts. */
-  | (Answered & Word & { readonly type: 'taken' })
+  | (Answered & SeenAcknowledgement & { readonly type: 'taken' })
   | { readonly type: 'leaves'; readonly member: string; readonly askedAtMs: number }
   /** A handler has ended well. */
-  | { readonly type: 'handled'; readonly place: Place }
-  | { readonly type: 'begun-after-stop'; readonly member: string; readonly place: Place }
+  | { readonly type: 'handled'; readonly place: RecordName }
+  | { readonly type: 'begun-after-stop'; readonly member: string; readonly place: RecordName }
 
 interface RecordPast {
   readonly deliveries: Delivered[]
-  readonly said: (Asked & Word)[]
-  readonly renewals: (Answered & Word)[]
+  readonly said: (SeenRequest & SeenAcknowledgement)[]
+  readonly renewals: (Answered & SeenAcknowledgement)[]
   closedAtMs: number
   isHandled: boolean
 }
 
 export class QueueRules {
-  readonly #records = new Map<Place, RecordPast>()
+  readonly #records = new Map<RecordName, RecordPast>()
   readonly #leftAtMs = new Map<string, number>()
   readonly #violations: Violation[] = []
 
@@ -96,7 +96,7 @@ export class QueueRules {
   }
 
   /** To be called once the cluster says that the group is done with all of `places`. */
-  finish(places: readonly Place[], letters: ReadonlySet<Place>): readonly Violation[] {
+  finish(places: readonly RecordName[], letters: ReadonlySet<RecordName>): readonly Violation[] {
     const lost = places.find((place) => !this.#pastOf(place).isHandled && !letters.has(place))
     if (lost !== undefined) this.#violate('Q2', `${lost} was not handled, and has no dead letter`)
     return this.#violations
@@ -125,13 +125,13 @@ export class QueueRules {
   }
 
   /** When the member first sent one of these words about a delivery, or left. */
-  #saidAtMs(past: RecordPast, held: Delivered, words: readonly Word['word'][]): number {
+  #saidAtMs(past: RecordPast, held: Delivered, words: readonly SeenAcknowledgement['word'][]): number {
     const said = past.said.filter((one) => isAbout(one, held) && words.includes(one.word))
     const leftAtMs = held.lockMs === undefined ? undefined : this.#leftAtMs.get(held.member)
     return Math.min(leftAtMs ?? Infinity, ...said.map(({ askedAtMs }) => askedAtMs))
   }
 
-  #pastOf(place: Place): RecordPast {
+  #pastOf(place: RecordName): RecordPast {
     const known = this.#records.get(place)
     if (known !== undefined) return known
     const past = { deliveries: [], said: [], renewals: [], closedAtMs: Infinity, isHandled: false }
@@ -144,6 +144,6 @@ export class QueueRules {
   }
 }
 
-function isAbout({ member, deliveryCount }: Asked & Word, held: Delivered): boolean {
+function isAbout({ member, deliveryCount }: SeenRequest & SeenAcknowledgement, held: Delivered): boolean {
   return member === held.member && (deliveryCount ?? held.deliveryCount) === held.deliveryCount
 }

@@ -50,7 +50,7 @@ export interface KafkaState {
   readonly damaged: (records: Uint8Array) => Uint8Array
 }
 
-interface Asked {
+interface SourceRequest {
   readonly kafka: KafkaState
   readonly brokerId: number
   readonly mayWait: boolean
@@ -60,13 +60,13 @@ interface Served {
   readonly api: Api
   /** The newest versions of Kafka 2.4 and of Kafka 4.3. */
   readonly newest: readonly [number, number]
-  readonly answer: (request: never, asked: Asked) => unknown
+  readonly answer: (request: never, asked: SourceRequest) => unknown
 }
 
 /** The answer to a frame; or for how many ms a fetch waits for records. */
 export function answerFrame(
   kafka: KafkaState,
-  { frame, ...asked }: Omit<Asked, 'kafka'> & { readonly frame: Uint8Array },
+  { frame, ...asked }: Omit<SourceRequest, 'kafka'> & { readonly frame: Uint8Array },
 ): Uint8Array | number {
   const rowOf = (key: number): Served =>
     present(
@@ -88,7 +88,7 @@ export function answerFrame(
 function serve<A extends Api>(
   api: A,
   newest: Served['newest'],
-  answer: (request: Read<A['request']>, asked: Asked) => Written<A['response']> | number,
+  answer: (request: Read<A['request']>, asked: SourceRequest) => Written<A['response']> | number,
 ): Served {
   return { api, newest, answer }
 }
@@ -224,7 +224,7 @@ const served: readonly Served[] = [
 
 function fetch(
   request: Read<typeof fetchApi.request>,
-  asked: Asked,
+  asked: SourceRequest,
 ): Written<typeof fetchApi.response> | number {
   const { kafka } = asked
   let leftBytes = request.maxBytes
@@ -259,7 +259,7 @@ function fetch(
 
 /** The log, or Kafka's number for why this broker does not answer for it. */
 function ledLog(
-  { brokerId }: Asked,
+  { brokerId }: SourceRequest,
   topic: SimTopic | undefined,
   partition: number,
   knownEpoch: number,

@@ -19,7 +19,7 @@ import { passingProblem, type Search } from './partition-search.ts'
 import { readableBy } from './readable.ts'
 import { takeStep } from './step.ts'
 
-type Asked = Takes<'GET /topics/{topic}/records'>
+type RecordsQuery = Takes<'GET /topics/{topic}/records'>
 
 interface Ranges {
   readonly ranges: readonly OffsetRange[]
@@ -30,7 +30,7 @@ interface Ranges {
 const stepBounds = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
 
 /** One step. */
-export async function readRecords(reach: Reach, name: string, asked: Asked): Promise<StepView> {
+export async function readRecords(reach: Reach, name: string, asked: RecordsQuery): Promise<StepView> {
   const { search, topic } = await searchOf(reach, name, asked)
   const from = positionOf(asked.from ?? 'earliest', 'from')
   const until = positionOf(asked.until ?? 'latest', 'until')
@@ -61,7 +61,7 @@ export async function readRecords(reach: Reach, name: string, asked: Asked): Pro
 export async function searchOf(
   reach: Reach,
   name: string,
-  asked: Asked,
+  asked: RecordsQuery,
 ): Promise<{ readonly search: Search; readonly topic: SeenTopic }> {
   const terms = valueOf(parseFilter(asked.where ?? ''))
   const topic = await topicOf(reach, name)

@@ -11,7 +11,7 @@ import {
 } from '../../../core/api/schemas.ts'
 import { HttpRefusal, type WebRequest } from '../../../edge/http/routes.ts'
 
-type Fields = Readonly<Record<string, unknown>>
+type RequestBody = Readonly<Record<string, unknown>>
 
 /** The first three digits of a code are its status. */
 export function refusal(code: number, message: string): HttpRefusal {
@@ -41,11 +41,11 @@ function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && Object.values(value).every(isEmpty)
 }
 
-function bodyOf(request: WebRequest): Fields {
+function bodyOf(request: WebRequest): RequestBody {
   const body = request.json()
   if (typeof body !== 'object' || body === null || Array.isArray(body))
     throw refusal(422, 'The body has to be a JSON object.')
-  const fields = body as Fields // decoder
+  const fields = body as RequestBody // decoder
   for (const [name, what] of Object.entries(unsupportedFields))
     if (!isEmpty(fields[name])) throw unsupported(`${what} (${name})`)
   return fields
@@ -118,7 +118,7 @@ export function schemaIn(request: WebRequest): {
 }
 
 function referenceOf(given: unknown): SchemaReference {
-  const { name, subject, version } = (given ?? {}) as Fields // decoder
+  const { name, subject, version } = (given ?? {}) as RequestBody // decoder
   if (typeof name === 'string' && typeof subject === 'string' && isNumber(version, latestVersion))
     return { name, subject: plainSubject(subject), version }
   throw refusal(42201, 'A reference is {"name":"…","subject":"…","version":1}.')

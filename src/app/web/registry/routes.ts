@@ -40,7 +40,7 @@ type Ask = <A extends RegistryApi>(
   api: A,
   request: Apis[A]['request'],
 ) => Promise<Apis[A]['response']>
-type Answer = (request: WebRequest, ask: Ask, reach: RegistryReach) => Promise<unknown>
+type RouteHandler = (request: WebRequest, ask: Ask, reach: RegistryReach) => Promise<unknown>
 type Listed = Apis['list-schemas']['request']
 
 /** A schema's text is escaped once more in its body. */
@@ -55,7 +55,7 @@ class PlainText {
   }
 }
 
-function route(method: Method, path: string, answer: Answer): Route<RegistryReach> {
+function route(method: Method, path: string, answer: RouteHandler): Route<RegistryReach> {
   return {
     method,
     path,
@@ -238,7 +238,7 @@ const subjectRoutes = [
   }),
 ]
 
-const check: Answer = async (request, ask) => {
+const check: RouteHandler = async (request, ask) => {
   const against = request.params['version'] === undefined ? {} : { version: versionIn(request) }
   const asked = { subject: subjectIn(request), schema: schemaIn(request).schema, ...against }
   const { problems } = await ask('check-schema', asked)
@@ -266,12 +266,12 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
       `The subject ${JSON.stringify(subjectIn(request))} has no ${name} of its own.`,
     )
   }
-  const put: Answer = async (request, ask) => {
+  const put: RouteHandler = async (request, ask) => {
     const settings = name === 'mode' ? modeIn(request) : configIn(request)
     await ask('configure-schemas', { ...of(request), settings, isForced: isSet(request, 'force') })
     return settings
   }
-  const remove: Answer = async (request, ask) => {
+  const remove: RouteHandler = async (request, ask) => {
     const before = await get(request, ask)
     await ask('configure-schemas', { ...of(request), settings: {}, unset: name, isForced: false })
     return before

@@ -48,7 +48,7 @@ interface NumberedWords {
   readonly numbers: Readonly<Record<string, number>>
 }
 
-interface Field {
+interface FieldLayout {
   readonly key: string
   readonly layout: Layout
 }
@@ -133,7 +133,7 @@ function kindOf(value: unknown, kinds: readonly Kind[]): Kind | undefined {
 }
 
 function fieldsLayout(shape: Fields, start: Readonly<Record<string, unknown>> = {}): Layout {
-  const fields = Object.entries(shape).map(([key, kind]): Field => {
+  const fields = Object.entries(shape).map(([key, kind]): FieldLayout => {
     const layout = layoutOf(kind)
     return { key, layout: 'isOptional' in kind ? maybe(layout) : layout }
   })

@@ -9,9 +9,9 @@ import { scramMechanisms } from '../../security/scram.ts'
 import { type MetadataRecord } from '../records/record.ts'
 
 /** `topicIds` follow from the topics; a snapshot's name says offset and epoch. */
-type Written = Exclude<keyof MetadataImage, 'offset' | 'epoch' | 'topicIds'>
+type SnapshotField = Exclude<keyof MetadataImage, 'offset' | 'epoch' | 'topicIds'>
 
-const parts: { readonly [K in Written]: (image: MetadataImage) => Iterable<MetadataRecord> } = {
+const parts: { readonly [K in SnapshotField]: (image: MetadataImage) => Iterable<MetadataRecord> } = {
   *features({ features }) {
     for (const [name, level] of features.entries()) yield { type: 'feature-level', name, level }
   },

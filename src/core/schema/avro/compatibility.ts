@@ -14,7 +14,7 @@ import {
   shownType,
 } from './types.ts'
 
-type Walk = PairWalk<AvroType>
+type AvroWalk = PairWalk<AvroType>
 
 /** The types that a reader's type takes besides itself. */
 const promotions: Readonly<Partial<Record<AvroType['type'], readonly AvroType['type'][]>>> = {
@@ -33,7 +33,7 @@ export function avroBreakages(
   return within(root, new PairWalk(compare, effort).compare(reader, writer))
 }
 
-function compare(reader: AvroType, writer: AvroType, walk: Walk): readonly Breakage[] {
+function compare(reader: AvroType, writer: AvroType, walk: AvroWalk): readonly Breakage[] {
   if (writer.type === 'union')
     return writer.branches.flatMap((branch) => walk.compare(reader, branch))
   if (reader.type === 'union')
@@ -61,7 +61,7 @@ function compare(reader: AvroType, writer: AvroType, walk: Walk): readonly Break
 function intoUnion(
   branches: readonly AvroType[],
   writer: AvroType,
-  walk: Walk,
+  walk: AvroWalk,
 ): readonly Breakage[] | undefined {
   walk.effort.spend(branches.length)
   const alike = branches.filter((branch) => isNamedAlike(branch, writer))
@@ -76,7 +76,7 @@ function isNamedAlike(reader: AvroType, writer: AvroType): boolean {
   return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name)
 }
 
-function fields(reader: AvroRecord, writer: AvroRecord, walk: Walk): readonly Breakage[] {
+function fields(reader: AvroRecord, writer: AvroRecord, walk: AvroWalk): readonly Breakage[] {
   walk.effort.spend(reader.fields.length + writer.fields.length)
   const written = new Map(writer.fields.map((field) => [field.name, field]))
   const ofField = (field: AvroField): readonly Breakage[] => {

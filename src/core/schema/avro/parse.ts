@@ -24,7 +24,7 @@ import {
 } from './types.ts'
 
 /** Where the parser is. */
-interface Place {
+interface ParserPosition {
   readonly namespace: string
   /** The field, for messages. */
   readonly path: string
@@ -62,7 +62,7 @@ class AvroParser {
     return this.#type(parseJson(text), { namespace: '', path: 'the schema' })
   }
 
-  #type(json: Json | undefined, place: Place): AvroType {
+  #type(json: Json | undefined, place: ParserPosition): AvroType {
     if (typeof json === 'string') return this.#byName(json, place)
     if (isList(json)) return this.#union(json, place)
     const type = isObject(json) ? json.get('type') : undefined
@@ -79,7 +79,7 @@ class AvroParser {
     return this.#define({ type, ...this.#names(json, place), size: Number(size.text) }, place)
   }
 
-  #byName(name: string, place: Place): AvroType {
+  #byName(name: string, place: ParserPosition): AvroType {
     const type = primitives.find((each) => each === name)
     if (type !== undefined) return { type }
     // A name without a namespace is found from within one too; since Avro 1.12 only once its record is whole.
@@ -90,7 +90,7 @@ class AvroParser {
     throw wrong(place, `has the unknown type ${quoted(name)}: ${hint}`)
   }
 
-  #union(items: readonly Json[], place: Place): AvroType {
+  #union(items: readonly Json[], place: ParserPosition): AvroType {
     const branches = items.map((item) => this.#type(item, place))
     if (branches.some(({ type }) => type === 'union'))
       throw wrong(place, 'has a union directly within a union')
@@ -98,7 +98,7 @@ class AvroParser {
     return { type: 'union', branches }
   }
 
-  #enum(json: JsonObject, place: Place): AvroType {
+  #enum(json: JsonObject, place: ParserPosition): AvroType {
     const given = json.get('symbols')
     const symbols = textsOf(given)
     if (!isList(given) || given.length !== symbols.length)
@@ -113,7 +113,7 @@ class AvroParser {
     return this.#define({ type: 'enum', ...names, symbols, default: known }, place)
   }
 
-  #record(json: JsonObject, place: Place): AvroType {
+  #record(json: JsonObject, place: ParserPosition): AvroType {
     const record: AvroRecord = { type: 'record', ...this.#names(json, place), fields: [] }
     this.#define(record, place)
     this.records.push(record)
@@ -128,7 +128,7 @@ class AvroParser {
     return record
   }
 
-  #field(json: Json, within: Place): AvroField {
+  #field(json: Json, within: ParserPosition): AvroField {
     const name = isObject(json) ? json.get('name') : undefined
     if (!isObject(json) || typeof name !== 'string')
       throw wrong(within, `has a field without a name: ${shownJson(json)}`)
@@ -137,7 +137,7 @@ class AvroParser {
     return { name, schema, aliases: textsOf(json.get('aliases')), default: json.get('default') }
   }
 
-  #names(json: JsonObject, place: Place): { name: string; aliases: readonly string[] } {
+  #names(json: JsonObject, place: ParserPosition): { name: string; aliases: readonly string[] } {
     const given = json.get('name')
     if (typeof given !== 'string') throw wrong(place, 'has a record, enum or fixed without a name')
     const namespace = json.get('namespace')
@@ -149,7 +149,7 @@ class AvroParser {
     return { name, aliases }
   }
 
-  #define(schema: Extract<AvroType, { name: string }>, place: Place): AvroType {
+  #define(schema: Extract<AvroType, { name: string }>, place: ParserPosition): AvroType {
     if (this.#defined.has(schema.name))
       throw wrong(place, `defines ${schema.name} again: the second time, write just its name`)
     this.#defined.add(schema.name)
@@ -157,7 +157,7 @@ class AvroParser {
     return schema
   }
 
-  #checkName(name: string, place: Place): void {
+  #checkName(name: string, place: ParserPosition): void {
     if (!this.#isStrict || identifier.test(name)) return
     throw wrong(place, `has the name ${quoted(name)}: names have letters, digits and underlines`)
   }
@@ -214,7 +214,7 @@ export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value 
   return BigInt.asIntN(type === 'int' ? 32 : 64, whole) === whole
 }
 
-function refuseTwice(names: readonly string[], place: Place, what: string): void {
+function refuseTwice(names: readonly string[], place: ParserPosition, what: string): void {
   const seen = new Set<string>()
   for (const name of names) {
     if (seen.has(name)) throw wrong(place, `has the ${what} ${quoted(name)} twice`)
@@ -222,6 +222,6 @@ function refuseTwice(names: readonly string[], place: Place, what: string): void
   }
 }
 
-function wrong({ path }: Pick<Place, 'path'>, what: string): SchemaError {
+function wrong({ path }: Pick<ParserPosition, 'path'>, what: string): SchemaError {
   return new SchemaError(`${path} ${what}`)
 }

@@ -21,7 +21,7 @@ import { arrays, objects } from './containers.ts'
 import { numbers, strings } from './limits.ts'
 import { isSchema, type JsonDocument, type JsonSchema, typeNames } from './parse.ts'
 
-type Walk = PairWalk<JsonSchema>
+type JsonWalk = PairWalk<JsonSchema>
 
 /** A reader may have these only as the writer has them. */
 const withoutRules = [
@@ -35,7 +35,7 @@ export function jsonBreakages(
   effort: Effort,
 ): readonly Breakage[] {
   const rules = new JsonRules(new Map([...reader.targets, ...writer.targets]))
-  const walk: Walk = new PairWalk((...pair) => rules.compare(...pair), effort)
+  const walk: JsonWalk = new PairWalk((...pair) => rules.compare(...pair), effort)
   return within('$', walk.compare(reader.root, writer.root))
 }
 
@@ -46,7 +46,7 @@ class JsonRules {
     this.#targets = targets
   }
 
-  compare(reader: JsonSchema, given: JsonSchema, walk: Walk): readonly Breakage[] {
+  compare(reader: JsonSchema, given: JsonSchema, walk: JsonWalk): readonly Breakage[] {
     if (reader === true || given === false) return []
     if (reader === false) return here('is written, and the reader takes nothing there')
     if (this.#isSame(reader, given, { walk, open: new Map() })) return []
@@ -65,7 +65,7 @@ class JsonRules {
   }
 
   /** Holds each part of the reader's schema against the writer's. */
-  #demands(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+  #demands(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
     const target = this.#targets.get(reader)
     const parts = [...(target === undefined ? [] : [target]), ...schemasAt(reader, 'allOf')]
     const same = { walk, open: new Map() }
@@ -85,7 +85,7 @@ class JsonRules {
   #isSame(
     one: Json | undefined,
     other: Json | undefined,
-    how: { readonly walk: Walk; readonly open: Map<Json, Json> },
+    how: { readonly walk: JsonWalk; readonly open: Map<Json, Json> },
   ): boolean {
     const isSame = (left: Json | undefined, right: Json | undefined): boolean =>
       how.walk.effort.descend(() => this.#isSame(left, right, how))
@@ -118,7 +118,7 @@ function hasOwnRules(schema: JsonObject): boolean {
 }
 
 /** Each of the writer's alternatives, and each of its types, needs one of the reader's that takes it. */
-function anyAlternative(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+function anyAlternative(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
   const types = itemsOf(writer.get('type'))
   const byType = types.map((type): JsonSchema => new Map(writer).set('type', type))
   const written = alternativesOf(writer) ?? (types.length > 1 ? byType : [writer])
@@ -136,7 +136,7 @@ function anyAlternative(reader: JsonObject, writer: JsonObject, walk: Walk): rea
   })
 }
 
-function negation(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+function negation(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [reader.get('not'), writer.get('not')]
   if (!isSchema(read)) return []
   if (!isSchema(written)) return unsure('has a `not` only in the reader')
@@ -145,7 +145,7 @@ function negation(reader: JsonObject, writer: JsonObject, walk: Walk): readonly 
     : here('has a `not` that excludes more in the reader')
 }
 
-function ownRules(reader: JsonObject, writer: JsonObject, walk: Walk): readonly Breakage[] {
+function ownRules(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [typesOf(reader), typesOf(writer)]
   const isRead = (type: string): boolean =>
     read.includes(type) || (type === 'integer' && read.includes('number'))

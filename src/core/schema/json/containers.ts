@@ -9,11 +9,11 @@ import { counts, tighter } from './limits.ts'
 import { isSchema, type JsonSchema } from './parse.ts'
 
 type Pair = Readonly<Record<'reader' | 'writer', JsonObject>>
-type Walk = PairWalk<JsonSchema>
+type JsonWalk = PairWalk<JsonSchema>
 
 const nothing: JsonObject = new Map()
 
-export function objects(pair: Pair, walk: Walk): readonly Breakage[] {
+export function objects(pair: Pair, walk: JsonWalk): readonly Breakage[] {
   const { reader, writer } = pair
   const names = new Set([
     ...mapAt(reader, 'properties').keys(),
@@ -28,7 +28,7 @@ export function objects(pair: Pair, walk: Walk): readonly Breakage[] {
   ]
 }
 
-function property({ reader, writer }: Pair, name: string, walk: Walk): readonly Breakage[] {
+function property({ reader, writer }: Pair, name: string, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [schemasOf(reader, name, walk), schemasOf(writer, name, walk)]
   const found = read.flatMap((one) => {
     const tries = written.map((other) => walk.compare(one, other))
@@ -43,7 +43,7 @@ function property({ reader, writer }: Pair, name: string, walk: Walk): readonly 
 }
 
 /** The schemas that a property of this name has to fit. */
-function schemasOf(schema: JsonObject, name: string, walk: Walk): readonly JsonSchema[] {
+function schemasOf(schema: JsonObject, name: string, walk: JsonWalk): readonly JsonSchema[] {
   const patterns = [...mapAt(schema, 'patternProperties')]
   walk.effort.spend(patterns.length)
   const matching = patterns.filter(([pattern]) => matches(pattern, name)).map(([, one]) => one)
@@ -73,7 +73,7 @@ function required({ reader, writer }: Pair): readonly Breakage[] {
 }
 
 /** The properties that neither side names. */
-function otherProperties({ reader, writer }: Pair, walk: Walk): readonly Breakage[] {
+function otherProperties({ reader, writer }: Pair, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [mapAt(reader, 'patternProperties'), mapAt(writer, 'patternProperties')]
   const readRest = schemaOr(reader.get('additionalProperties'))
   const writtenRest = schemaOr(writer.get('additionalProperties'))
@@ -91,7 +91,7 @@ function otherProperties({ reader, writer }: Pair, walk: Walk): readonly Breakag
   return [...patterns, ...within('.*', walk.compare(readRest, writtenRest))]
 }
 
-function dependencies({ reader, writer }: Pair, walk: Walk): readonly Breakage[] {
+function dependencies({ reader, writer }: Pair, walk: JsonWalk): readonly Breakage[] {
   const keys = ['dependencies', 'dependentRequired', 'dependentSchemas']
   const entriesOf = (schema: JsonObject): readonly (readonly [string, Json])[] =>
     keys.flatMap((key) => [...mapAt(schema, key)])
@@ -105,7 +105,7 @@ function dependencies({ reader, writer }: Pair, walk: Walk): readonly Breakage[]
   })
 }
 
-export function arrays(pair: Pair, walk: Walk): readonly Breakage[] {
+export function arrays(pair: Pair, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [itemSchemas(pair.reader), itemSchemas(pair.writer)]
   const length = Math.max(read.first.length, written.first.length)
   const first = Array.from({ length }, (_, index) => {

@@ -15,11 +15,11 @@ import {
 } from '../../api/schemas.ts'
 import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
 
-type Fields = Readonly<Record<string, unknown>>
+type JsonFields = Readonly<Record<string, unknown>>
 
 export interface StoredVersion extends SubjectVersion {
   /** Fields of another registry, such as `metadata`: they are kept when the record is written again. */
-  readonly others?: Fields
+  readonly others?: JsonFields
 }
 
 /** A record without its `value` is a tombstone. `subject` is undefined for the settings of all subjects. */
@@ -92,7 +92,7 @@ export function keyOf(record: RegistryRecord): string {
   }
 }
 
-function valueOf(record: RegistryRecord): Fields | undefined {
+function valueOf(record: RegistryRecord): JsonFields | undefined {
   if (record.type === 'left-out' || record.value === undefined) return undefined
   switch (record.type) {
     case 'version': {
@@ -133,7 +133,7 @@ function decode(keyed: KeyedRecord): RegistryRecord | undefined {
   return record === undefined || spelledKey === keyOf(record) ? record : { ...record, spelledKey }
 }
 
-function ownRecord(name: string, value: Fields): RegistryRecord | undefined {
+function ownRecord(name: string, value: JsonFields): RegistryRecord | undefined {
   if (name === lastIdName)
     return { type: 'last-id', value: { id: whole(value['id']), life: text(value['life']) } }
   if (!name.startsWith(retiredName)) return undefined
@@ -141,8 +141,8 @@ function ownRecord(name: string, value: Fields): RegistryRecord | undefined {
 }
 
 function sharedRecord(
-  { key, subject }: { readonly key: Fields; readonly subject: string | undefined },
-  value: Fields | undefined,
+  { key, subject }: { readonly key: JsonFields; readonly subject: string | undefined },
+  value: JsonFields | undefined,
 ): RegistryRecord | undefined {
   switch (key['keytype']) {
     case 'SCHEMA': {
@@ -177,7 +177,7 @@ function sharedRecord(
 
 const knownFields = ['subject', 'version', 'id', 'schema', 'schemaType', 'references', 'deleted']
 
-function versionOf(value: Fields): Omit<StoredVersion, 'subject' | 'version'> {
+function versionOf(value: JsonFields): Omit<StoredVersion, 'subject' | 'version'> {
   const given: unknown = value['references']
   const references = (Array.isArray(given) ? given : []).map((item: unknown): SchemaReference => {
     const { name, subject, version } = fieldsOf(item)
@@ -193,8 +193,8 @@ function versionOf(value: Fields): Omit<StoredVersion, 'subject' | 'version'> {
   }
 }
 
-function fieldsOf(value: unknown): Fields {
-  if (typeof value === 'object' && value !== null) return value as Fields // decoder
+function fieldsOf(value: unknown): JsonFields {
+  if (typeof value === 'object' && value !== null) return value as JsonFields // decoder
   throw new MalformedBytesError('no object')
 }
 

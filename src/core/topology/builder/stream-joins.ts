@@ -16,7 +16,7 @@ import {
   type TableFace,
 } from './plans.ts'
 
-type Kind = 'join' | 'leftJoin' | 'outerJoin'
+type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
 type Plan = StreamPlan<unknown, unknown>
 
@@ -35,7 +35,7 @@ interface Join {
 
 /** Joins with whatever `other` is. The overloads of `KStream` have checked the types of keys and values. */
 export function joinStream(
-  kind: Kind,
+  kind: JoinKind,
   stream: Plan,
   other: { readonly plan: Plan | TableFace<unknown, unknown> | GlobalPlan<unknown, unknown> },
   join: Join,
@@ -54,7 +54,7 @@ export function joinStream(
 }
 
 function withGlobalTable(
-  kind: Kind,
+  kind: JoinKind,
   stream: Plan,
   { view }: GlobalPlan<unknown, unknown>,
   { joiner, options }: Join,
@@ -77,7 +77,7 @@ function withGlobalTable(
 }
 
 function withTable(
-  kind: Kind,
+  kind: JoinKind,
   stream: Plan,
   table: TableFace<unknown, unknown>,
   { joiner, options }: Join,
@@ -128,7 +128,7 @@ function bufferOf(
   return { store: recordBuffer(checkName(store, 'a store'), key, value), graceMs }
 }
 
-function withStream(kind: Kind, left: Plan, right: Plan, { joiner, options }: Join): Plan {
+function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }: Join): Plan {
   const { graph } = left
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)

@@ -18,7 +18,7 @@ import { tableStore } from '../stores/table-store.ts'
 import { type Faces, type ForeignKey, type KTable, type MaybeStored } from './faces.ts'
 import { checkPartner, needSerde, readInternal, type TableFace } from './plans.ts'
 
-type Kind = 'join' | 'leftJoin' | 'outerJoin'
+type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
 type Face = TableFace<unknown, unknown>
 type TableJoinOptions = MaybeStored<unknown> &
@@ -27,7 +27,7 @@ type TableJoinOptions = MaybeStored<unknown> &
 /** Passes values on without looking at their types, which the overloads of `KTable` have checked. */
 export function joinTables<K, V>(
   faces: Faces,
-  kind: Kind,
+  kind: JoinKind,
   table: TableFace<K, V>,
   join: {
     readonly other: KTable<unknown, unknown>
@@ -54,7 +54,7 @@ interface TableJoin {
   readonly options: TableJoinOptions
 }
 
-function byKey(kind: Kind, left: Face, right: Face, { joiner, options }: TableJoin): Face {
+function byKey(kind: JoinKind, left: Face, right: Face, { joiner, options }: TableJoin): Face {
   const { graph } = left
   const name = graph.nameFor(kind, options.name ?? options.store)
   const sideOf = (face: Face, isWanted: boolean): JoinSide<unknown, unknown> => {
@@ -107,7 +107,7 @@ function byKey(kind: Kind, left: Face, right: Face, { joiner, options }: TableJo
 }
 
 function byForeignKey(
-  kind: Kind,
+  kind: JoinKind,
   left: Face,
   right: Face,
   join: TableJoin & { readonly foreignKey: (value: unknown, key: unknown) => unknown },

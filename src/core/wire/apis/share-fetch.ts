@@ -38,12 +38,12 @@ interface PlaceAnswer extends Pick<PartitionShared, 'acquired' | 'records'> {
   readonly acknowledged: ErrorFields
 }
 
-type Wish = Pick<
+type FetchBounds = Pick<
   ShareFetchRequest,
   'waitMsMax' | 'bytesMax' | 'recordCountMax' | 'takesWholeBatches'
 >
 
-const noWish: Wish = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
+const noWish: FetchBounds = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
 const recordLimitMode = 1
 /** Clients look for the leader themselves. */
 const currentLeader = { leaderId: -1, leaderEpoch: -1 }
@@ -97,7 +97,7 @@ function exchange<P>(
   request: AcknowledgeMessage,
   how: {
     readonly surroundings: Surroundings
-    readonly wish?: Wish
+    readonly wish?: FetchBounds
     readonly forgotten?: readonly SharedPlace[]
   },
   fieldsOf: (answer: PlaceAnswer) => P,

@@ -49,7 +49,7 @@ interface Visit {
 }
 
 /** A request, with what follows from it and the group's settings. */
-interface Call {
+interface ShareCall {
   readonly request: ShareFetchRequest
   readonly context: RequestContext
   readonly holder: Holder
@@ -93,7 +93,7 @@ export class ShareLeader {
     }
   }
 
-  async #serve(group: LedGroup, call: Call): Promise<readonly PartitionShared[]> {
+  async #serve(group: LedGroup, call: ShareCall): Promise<readonly PartitionShared[]> {
     const { request, context, holder, isolation } = call
     const opened = await group.open(request.partitions, isolation, context)
     const visits = request.partitions.map((asked, at) => visitOf(asked, opened[at]))
@@ -113,7 +113,7 @@ export class ShareLeader {
   /** Hands out records, and waits for some while there are none. */
   async #take(
     visits: readonly Visit[],
-    { request, context, holder, isolation }: Call,
+    { request, context, holder, isolation }: ShareCall,
   ): Promise<void> {
     const { ports, metadata, viewer } = this.#parts
     const { clock } = ports
@@ -153,7 +153,7 @@ export class ShareLeader {
     }
   }
 
-  #callOf(request: ShareFetchRequest, context: RequestContext, config: GroupConfig): Call {
+  #callOf(request: ShareFetchRequest, context: RequestContext, config: GroupConfig): ShareCall {
     const { memberId, worker } = request
     const lockMs =
       worker === undefined
@@ -223,7 +223,7 @@ function refusalOf(
 
 async function takeFrom(
   visit: Visit,
-  how: Pick<Call, 'isolation' | 'context'> & { readonly room: HandOutRoom },
+  how: Pick<ShareCall, 'isolation' | 'context'> & { readonly room: HandOutRoom },
 ): Promise<void> {
   const { share } = visit
   if (share === undefined) return
@@ -237,7 +237,7 @@ async function takeFrom(
 }
 
 /** The answer for a partition, if it has news. Records that cannot be sent are taken back. */
-function answerOf(visit: Visit, { holder, context }: Call): readonly PartitionShared[] {
+function answerOf(visit: Visit, { holder, context }: ShareCall): readonly PartitionShared[] {
   const { asked, share, lost } = visit
   const unsaved = share?.whyUnsaved(visit.version)
   let { given } = visit

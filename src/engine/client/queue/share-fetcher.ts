@@ -40,7 +40,7 @@ export interface ShareFetcherParts<K, V> {
   readonly fail: (cause: unknown) => void
 }
 
-type Wish = Pick<ShareFetchRequest, 'partitions' | 'recordCountMax' | 'waitMsMax' | 'isLeaving'>
+type FetchWish = Pick<ShareFetchRequest, 'partitions' | 'recordCountMax' | 'waitMsMax' | 'isLeaving'>
 
 const waitMsMax = 1000
 const bytesMax = 1_048_576
@@ -282,7 +282,7 @@ export class ShareFetcher<K, V> {
 
   async #ask(
     leader: NodeId,
-    wish: Wish,
+    wish: FetchWish,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ShareFetchResponse>> {
     const { cluster, member } = this.#parts

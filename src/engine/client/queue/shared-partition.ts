@@ -4,7 +4,7 @@ import { type Acknowledgement, type OffsetRange } from '../../../core/api/share-
 import { retryPauseMs } from '../../../core/client/retry-policy.ts'
 import { type Job, type JobSource } from './job.ts'
 
-type Word = { -readonly [Field in keyof Acknowledgement]: Acknowledgement[Field] }
+type OpenAcknowledgement = { -readonly [Field in keyof Acknowledgement]: Acknowledgement[Field] }
 
 export class SharedPartition<K, V> {
   readonly source: JobSource<K, V>
@@ -17,7 +17,7 @@ export class SharedPartition<K, V> {
   /** When the failures in a row began. */
   failingSinceMs = 0
   #failureCount = 0
-  #words: Word[] = []
+  #words: OpenAcknowledgement[] = []
   /** The locks of records that were taken until then are renewed with the next words. */
   #renewsUntilMs: number | undefined
 
@@ -90,7 +90,7 @@ export class SharedPartition<K, V> {
   }
 }
 
-function append(words: Word[], word: Acknowledgement): void {
+function append(words: OpenAcknowledgement[], word: Acknowledgement): void {
   const before = words.at(-1)
   const isSame =
     before?.type === word.type &&
