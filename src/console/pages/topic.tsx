@@ -197,7 +197,13 @@ function partitionColumns(name: string): readonly Column<PartitionRow>[] {
   ]
 }
 
-function Replica({ id, partition }: { readonly id: number; readonly partition: PartitionRow }): VNode {
+function Replica({
+  id,
+  partition,
+}: {
+  readonly id: number
+  readonly partition: PartitionRow
+}): VNode {
   if (partition.addingReplicas.includes(id)) return <Badge tone="warn">broker {id} moving in</Badge>
   if (partition.removingReplicas.includes(id))
     return <Badge tone="warn">broker {id} moving out</Badge>

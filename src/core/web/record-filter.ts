@@ -68,7 +68,9 @@ export function matches(terms: readonly Term[], record: SearchedRecord): boolean
   const headers = (name: string): readonly DecodedField[] =>
     record
       .headers()
-      .flatMap((header) => (name === '' || header.name === name ? new DecodedField(header.value) : []))
+      .flatMap((header) =>
+        name === '' || header.name === name ? new DecodedField(header.value) : [],
+      )
   const holds = (term: Term): boolean => {
     const { field, path, operand } = term
     const isIn = (one: DecodedField): boolean => compares(term, one.text())

@@ -137,7 +137,10 @@ export class RegistryDesk {
     )
   }
 
-  async #lookUp(request: Request<'look-up-schema'>, caller: AskDeadline): DeskAnswer<'look-up-schema'> {
+  async #lookUp(
+    request: Request<'look-up-schema'>,
+    caller: AskDeadline,
+  ): DeskAnswer<'look-up-schema'> {
     const versions = await this.#read((registry) => versionsIn(registry, request), caller)
     const sought = versions.ok ? await this.#seek(request, caller) : versions
     if (!sought.ok) return sought
@@ -262,7 +265,10 @@ export class RegistryDesk {
     )
   }
 
-  async #read<T>(look: (registry: Registry) => Outcome<T>, caller: AskDeadline): Promise<Outcome<T>> {
+  async #read<T>(
+    look: (registry: Registry) => Outcome<T>,
+    caller: AskDeadline,
+  ): Promise<Outcome<T>> {
     return this.#parts.seat.ask((registry) => {
       const outcome = look(registry)
       return outcome.ok ? decided([], outcome.value) : outcome

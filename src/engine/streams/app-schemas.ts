@@ -85,7 +85,11 @@ function writtenBy(
   topology: Topology,
   { applicationId, fullNameOf }: SchemasParts,
 ): readonly WrittenSchema[] {
-  const of = (topic: string, serdes: SchemaSides | undefined, isOwn: boolean): readonly WrittenSchema[] =>
+  const of = (
+    topic: string,
+    serdes: SchemaSides | undefined,
+    isOwn: boolean,
+  ): readonly WrittenSchema[] =>
     sides.flatMap((side) => {
       const use = serdes && useIn(serdes[side])
       if (use === undefined) return []

@@ -125,7 +125,11 @@ export class QueueRules {
   }
 
   /** When the member first sent one of these words about a delivery, or left. */
-  #saidAtMs(past: RecordPast, held: Delivered, words: readonly SeenAcknowledgement['word'][]): number {
+  #saidAtMs(
+    past: RecordPast,
+    held: Delivered,
+    words: readonly SeenAcknowledgement['word'][],
+  ): number {
     const said = past.said.filter((one) => isAbout(one, held) && words.includes(one.word))
     const leftAtMs = held.lockMs === undefined ? undefined : this.#leftAtMs.get(held.member)
     return Math.min(leftAtMs ?? Infinity, ...said.map(({ askedAtMs }) => askedAtMs))
@@ -144,6 +148,9 @@ export class QueueRules {
   }
 }
 
-function isAbout({ member, deliveryCount }: SeenRequest & SeenAcknowledgement, held: Delivered): boolean {
+function isAbout(
+  { member, deliveryCount }: SeenRequest & SeenAcknowledgement,
+  held: Delivered,
+): boolean {
   return member === held.member && (deliveryCount ?? held.deliveryCount) === held.deliveryCount
 }

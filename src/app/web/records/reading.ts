@@ -30,7 +30,11 @@ interface Ranges {
 const stepBounds = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
 
 /** One step. */
-export async function readRecords(reach: Reach, name: string, asked: RecordsQuery): Promise<StepView> {
+export async function readRecords(
+  reach: Reach,
+  name: string,
+  asked: RecordsQuery,
+): Promise<StepView> {
   const { search, topic } = await searchOf(reach, name, asked)
   const from = positionOf(asked.from ?? 'earliest', 'from')
   const until = positionOf(asked.until ?? 'latest', 'until')

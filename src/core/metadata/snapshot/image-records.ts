@@ -11,37 +11,38 @@ import { type MetadataRecord } from '../records/record.ts'
 /** `topicIds` follow from the topics; a snapshot's name says offset and epoch. */
 type SnapshotField = Exclude<keyof MetadataImage, 'offset' | 'epoch' | 'topicIds'>
 
-const parts: { readonly [K in SnapshotField]: (image: MetadataImage) => Iterable<MetadataRecord> } = {
-  *features({ features }) {
-    for (const [name, level] of features.entries()) yield { type: 'feature-level', name, level }
-  },
-  *brokers({ brokers }) {
-    for (const broker of brokers.values()) yield* brokerRecords(broker)
-  },
-  *topics({ topics }) {
-    for (const topic of topics.values()) yield* topicRecords(topic)
-  },
-  configs: ({ configs }) => configRecords(configs),
-  quotas: ({ quotas }) => configRecords(quotas),
-  mirrors: ({ mirrors }) => mirrorRecords(mirrors),
-  *acls({ acls }) {
-    for (const acl of acls.values()) yield { type: 'access-control-entry', ...acl }
-  },
-  *users({ users }) {
-    for (const [name, credentials] of users.entries()) {
-      for (const mechanism of scramMechanisms) {
-        const credential = credentials[mechanism]
-        if (credential === undefined) continue
-        yield { type: 'user-scram-credential', name, mechanism, ...credential }
+const parts: { readonly [K in SnapshotField]: (image: MetadataImage) => Iterable<MetadataRecord> } =
+  {
+    *features({ features }) {
+      for (const [name, level] of features.entries()) yield { type: 'feature-level', name, level }
+    },
+    *brokers({ brokers }) {
+      for (const broker of brokers.values()) yield* brokerRecords(broker)
+    },
+    *topics({ topics }) {
+      for (const topic of topics.values()) yield* topicRecords(topic)
+    },
+    configs: ({ configs }) => configRecords(configs),
+    quotas: ({ quotas }) => configRecords(quotas),
+    mirrors: ({ mirrors }) => mirrorRecords(mirrors),
+    *acls({ acls }) {
+      for (const acl of acls.values()) yield { type: 'access-control-entry', ...acl }
+    },
+    *users({ users }) {
+      for (const [name, credentials] of users.entries()) {
+        for (const mechanism of scramMechanisms) {
+          const credential = credentials[mechanism]
+          if (credential === undefined) continue
+          yield { type: 'user-scram-credential', name, mechanism, ...credential }
+        }
       }
-    }
-  },
-  *nextProducerId({ nextProducerId }) {
-    // The broker that got the last block does not matter any more.
-    const nobody = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
-    yield { type: 'producer-ids', ...nobody, nextProducerId }
-  },
-}
+    },
+    *nextProducerId({ nextProducerId }) {
+      // The broker that got the last block does not matter any more.
+      const nobody = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
+      yield { type: 'producer-ids', ...nobody, nextProducerId }
+    },
+  }
 
 /** The records, one by one: whoever writes them may pause in between, since the image never changes. */
 export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {

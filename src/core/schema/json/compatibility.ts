@@ -118,7 +118,11 @@ function hasOwnRules(schema: JsonObject): boolean {
 }
 
 /** Each of the writer's alternatives, and each of its types, needs one of the reader's that takes it. */
-function anyAlternative(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
+function anyAlternative(
+  reader: JsonObject,
+  writer: JsonObject,
+  walk: JsonWalk,
+): readonly Breakage[] {
   const types = itemsOf(writer.get('type'))
   const byType = types.map((type): JsonSchema => new Map(writer).set('type', type))
   const written = alternativesOf(writer) ?? (types.length > 1 ? byType : [writer])

@@ -40,7 +40,10 @@ export interface ShareFetcherParts<K, V> {
   readonly fail: (cause: unknown) => void
 }
 
-type FetchWish = Pick<ShareFetchRequest, 'partitions' | 'recordCountMax' | 'waitMsMax' | 'isLeaving'>
+type FetchWish = Pick<
+  ShareFetchRequest,
+  'partitions' | 'recordCountMax' | 'waitMsMax' | 'isLeaving'
+>
 
 const waitMsMax = 1000
 const bytesMax = 1_048_576
