@@ -76,11 +76,17 @@ export class Connection {
     this.#options = options
     const { host, port, role } = options.connect
     const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-    this.#target = { host, port, distrust: () => (this.#hasHeard ? undefined : this.#distrust) }
+    let ifRefused: string | undefined
+    const distrust = ({ code }: TransportFault): string | undefined =>
+      this.#hasHeard ? undefined : (this.#distrust ?? (code === 'refused' ? ifRefused : undefined))
+    this.#target = { host, port, distrust }
     const failed = (sentence: string): void => {
       this.#distrust ??= sentence
     }
-    const tls = options.tls && { ...options.tls, host, port, failed }
+    const mayFail = (sentence: string): void => {
+      ifRefused = sentence
+    }
+    const tls = options.tls && { ...options.tls, host, port, failed, mayFail }
     const made = callerCredentials({ isQuiet: role === 'client', tls })
     this.#client = new Client(`dns:${address}`, made, clientOptions(role))
     options.frames.install(this.#client)

@@ -11,7 +11,7 @@ export interface CallTarget {
   readonly host: string
   readonly port: number
   /** Why no encrypted connection came about, in a sentence; absent or undefined when that is not the trouble. */
-  readonly distrust?: () => string | undefined
+  readonly distrust?: (fault: TransportFault) => string | undefined
 }
 
 /** The fault of a call that ended with this status. */
@@ -20,7 +20,7 @@ export function faultOf(
   target: CallTarget,
 ): TransportFault {
   const fault = faultOfStatus(ended, target)
-  const distrust = target.distrust?.()
+  const distrust = target.distrust?.(fault)
   if (distrust === undefined) return fault
   return new TransportFault(fault.code === 'refused' ? 'untrusted' : fault.code, distrust)
 }

@@ -21,6 +21,8 @@ export interface HandshakeOptions extends CallerTls {
   readonly isKafka?: true
   /** Told, in a sentence, why no encrypted connection came about; also after the handshake, when the other side objects. */
   readonly failed: (sentence: string) => void
+  /** Told after the handshake what it would mean if the connection ended now. HTTP/2 may notice that end before the socket does. */
+  readonly mayFail?: (sentence: string) => void
 }
 
 /** Encrypts a connection. Rejects when the other side cannot be trusted, or does not speak TLS. */
@@ -45,12 +47,13 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
     secured.on('error', fail)
     secured.once('secureConnect', () => {
       // A node that does not trust a certificate only ends the connection.
-      if (pem.cert !== undefined)
+      if (pem.cert !== undefined) {
+        const sentence = `${host}:${port} ended the connection right after the TLS handshake: it may not trust the certificate that it was shown.`
+        options.mayFail?.(sentence)
         secured.once('close', () => {
-          failed(
-            `${host}:${port} ended the connection right after the TLS handshake: it may not trust the certificate that it was shown.`,
-          )
+          failed(sentence)
         })
+      }
       resolve(secured)
     })
   })
