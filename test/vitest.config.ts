@@ -1,6 +1,6 @@
 /**
  * Four groups, one after the other, so that suites that need both cores or real processes never
- * share the machine with the rest: quick tests, then the simulator, then real processes, at last what fills the
+ * share the machine with the rest: quick tests, then the simulator and the browser, then real processes, at last what fills the
  * machine by itself. In a group three files run at once on two cores, since many wait for a disk, a timer or an
  * election; the minute of chaos starts first of its group, because projects go by name.
  * Tests that touch no host share workers and what those have loaded: a worker of its own costs a file a
@@ -31,6 +31,9 @@ const experimental = { viteModuleRunner: false, nodeLoader: false }
  * Sluice come from `systemClock`, which hands over none below zero.
  */
 const execArgv = ['--disable-warning=TimeoutNegativeWarning']
+
+/** Chromium ends all its requests when a network comes or goes, so these never run beside containers. */
+const withBrowser = 'test/e2e/{access,console}.test.ts'
 
 const alone = 'test/e2e/main-job.test.ts'
 
@@ -81,6 +84,20 @@ export default defineConfig({
         root,
         test: {
           experimental,
+          execArgv,
+          name: 'browser',
+          globalSetup: 'test/processes/bundled.ts',
+          include: [withBrowser],
+          testTimeout: 480_000,
+          hookTimeout: 120_000,
+          maxWorkers: 3,
+          sequence: { groupOrder: 1 },
+        },
+      },
+      {
+        root,
+        test: {
+          experimental,
           name: 'chaos',
           include: ['test/chaos/**/*.test.ts'],
           testTimeout: 480_000,
@@ -96,7 +113,7 @@ export default defineConfig({
           name: 'processes',
           globalSetup: 'test/processes/bundled.ts',
           include: ['test/{e2e,gate,interop}/**/*.test.ts'],
-          exclude: [alone],
+          exclude: [alone, withBrowser],
           testTimeout: 480_000,
           hookTimeout: 120_000,
           maxWorkers: 3,

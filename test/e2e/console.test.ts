@@ -315,6 +315,8 @@ test.runIf(hasBrowser)(
     await dialog.getByText('sluice topic create fresh').waitFor()
     await page.keyboard.press('Enter')
     await page.getByRole('heading', { name: 'fresh' }).waitFor()
+    // The first stream breaks, and the page asks again by itself.
+    await page.route(/follow=true/, async (route) => route.abort(), { times: 1 })
     await Promise.all([
       page.waitForResponse(/follow=true/),
       page.getByRole('button', { name: 'Live' }).press('Enter'),

@@ -26,6 +26,7 @@ const pageCount = 50
 /** Live, the page shows the newest so many, and takes so many a second. */
 export const liveCountMax = 200
 const liveRate = 40
+const followAgainMs = 1000
 
 const begun: Reading = {
   records: [],
@@ -122,7 +123,22 @@ async function search(reading: Signal<Reading>, { topic, asked, signal }: Work):
   }
 }
 
-async function follow(reading: Signal<Reading>, { topic, asked, signal }: Work): Promise<void> {
+/** Follows until it is stopped or refused. A stream that breaks, as when a laptop changes its network, goes on at its cursor. */
+async function follow(reading: Signal<Reading>, work: Work): Promise<void> {
+  for (;;) {
+    try {
+      await followOnce(reading, work)
+    } catch (cause) {
+      const error = apiErrorOf(cause)
+      if (error.status !== 0 || work.signal.aborted) throw cause
+      reading.value = { ...reading.value, error: error.message }
+    }
+    await new Promise((resolve) => setTimeout(resolve, followAgainMs))
+    work.signal.throwIfAborted()
+  }
+}
+
+async function followOnce(reading: Signal<Reading>, { topic, asked, signal }: Work): Promise<void> {
   const { where, partition, isolation } = asked
   const kept = {
     ...(where !== undefined && { where }),
@@ -150,9 +166,9 @@ async function follow(reading: Signal<Reading>, { topic, asked, signal }: Work):
         problems,
         leftOutCount: countBefore + leftOutCount,
         cursor: id === '' ? null : id,
+        error: undefined,
       }
       fresh = []
     },
   )
-  throw new Error('The stream has ended.')
 }
