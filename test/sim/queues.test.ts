@@ -10,3 +10,8 @@ test('workers that come and go, on a cluster that fails, lose no record and get 
   expect(verdict.counts['redeliveries']).toBeGreaterThan(20)
   expect(verdict.counts['dead letters']).toBeGreaterThan(5)
 })
+
+test('a claim that is answered after its partition has moved away leaves the state as it is', async () => {
+  const { violations } = await runQueuesSeed({ seed: 179823146026302, host: openSimHost() })
+  expect(violations).toEqual([])
+})

@@ -155,6 +155,8 @@ export class LedGroup {
         continue
       }
       if (this.#parts.background.isClosing) return
+      // A state is cut to the end of the log. The log of a former leader may be cut or gone by now, and its claim still counts.
+      if (hosted.state.leader() !== leader || hosted.isDropped()) continue
       const share = new LedShare(this.#parts, {
         groupId,
         hosted,
