@@ -76,7 +76,7 @@ function route(method: Method, path: string, answer: RouteHandler): Route<Regist
 /** With the code that the mode `READONLY` gives. */
 function changeForbidden(): HttpRefusal {
   const message =
-    'This node changes nothing over HTTP: http.changes.enable is false. Ask another node, or use: sluice schema'
+    'This node changes nothing over HTTP: http.changes.enable is false. Ask another node, or see: sluice schema add --help'
   return refusal(42205, message)
 }
 
