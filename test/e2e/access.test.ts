@@ -333,29 +333,6 @@ test('a topic that a Kafka client may not know of is refused whether it exists o
   expect(codes).toEqual([29, 29]) // TOPIC_AUTHORIZATION_FAILED
 })
 
-test('rights that are taken away end while a consumer reads, whichever controller is active', async () => {
-  await using ann = clientOf('ann')
-  await using consumer = ann.consumer({ group: 'readers', from: 'earliest' })
-  const values: unknown[] = []
-  const reading = (async (): Promise<void> => {
-    for await (const record of consumer.subscribe('orders')) values.push(record.value)
-  })()
-  const failure = codeOf(reading)
-  await expect.poll(() => values.length, { timeout: 60_000 }).toBeGreaterThan(0)
-  const { leaderId } = await admin.admin.describeQuorum()
-  await running.cluster.kill(leaderId)
-  // A change that meets the dying node ends as unknown, and rightly so: the next controller has to be there first.
-  await expect
-    .poll(async () => (await admin.admin.describeQuorum()).leaderId, { timeout: 60_000 })
-    .not.toBe(leaderId)
-  await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
-  expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
-  await using producer = ann.producer()
-  expect(await codeOf(producer.send('orders', { value: 'late' }))).toBe(
-    'TOPIC_AUTHORIZATION_FAILED',
-  )
-})
-
 test('every change and every refusal is a line in the audit topic', async () => {
   await using ann = clientOf('ann')
   expect(await codeOf(ann.admin.deleteTopic('bills'))).toBe('TOPIC_AUTHORIZATION_FAILED')
@@ -385,13 +362,40 @@ test('every change and every refusal is a line in the audit topic', async () => 
     },
   ]
   const audit = admin.topic('audit', { value: serde.json<Record<string, unknown>>() })
-  for await (const { value } of admin.consumer().subscribe(audit, { from: 'beginning' })) {
+  const reading = { from: 'beginning', signal: AbortSignal.timeout(60_000) } as const
+  // Each broker writes its own lines, and nothing orders those of two brokers.
+  for await (const { value } of admin.consumer().subscribe(audit, reading)) {
     expect(value).toMatchObject({
       time: expect.any(String) as string,
       host: expect.any(String) as string,
     })
-    const [next = {}] = wanted
-    if (Object.entries(next).every(([key, word]) => value[key] === word)) wanted.shift()
+    const at = wanted.findIndex((one) =>
+      Object.entries(one).every(([key, word]) => value[key] === word),
+    )
+    if (at >= 0) wanted.splice(at, 1)
     if (wanted.length === 0) break
   }
+})
+
+test('rights that are taken away end while a consumer reads, whichever controller is active', async () => {
+  await using ann = clientOf('ann')
+  await using consumer = ann.consumer({ group: 'readers', from: 'earliest' })
+  const values: unknown[] = []
+  const reading = (async (): Promise<void> => {
+    for await (const record of consumer.subscribe('orders')) values.push(record.value)
+  })()
+  const failure = codeOf(reading)
+  await expect.poll(() => values.length, { timeout: 60_000 }).toBeGreaterThan(0)
+  const { leaderId } = await admin.admin.describeQuorum()
+  await running.cluster.kill(leaderId)
+  // A change that meets the dying node ends as unknown, and rightly so: the next controller has to be there first.
+  await expect
+    .poll(async () => (await admin.admin.describeQuorum()).leaderId, { timeout: 60_000 })
+    .not.toBe(leaderId)
+  await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
+  expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
+  await using producer = ann.producer()
+  expect(await codeOf(producer.send('orders', { value: 'late' }))).toBe(
+    'TOPIC_AUTHORIZATION_FAILED',
+  )
 })
