@@ -16,6 +16,7 @@ import { type Violation } from '../checker/history.ts'
 import { contentOf } from '../cluster/final-state.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SourceBatch, type SourceLog } from './source-log.ts'
+import { StorageFault } from '../../engine/ports/fault.ts'
 
 /** From here on a batch is as it was at the source; before it stand its offset, its length and the leader epoch. */
 const sameFrom = 16
@@ -102,4 +103,21 @@ function isSame(copy: Uint8Array, original: Uint8Array): boolean {
     copy.length === original.length &&
     copy.every((byte, at) => at < sameFrom || byte === original[at])
   )
+}
+
+/** Reads all replicas of a topic to their ends; true when one of them turns out to be damaged. */
+export async function hasFoundRot(
+  cluster: Parameters<typeof replicasOf>[0],
+  topic: string,
+  partitionCount: number,
+): Promise<boolean> {
+  try {
+    for (let partition = 0; partition < partitionCount; partition++)
+      for (const { log } of replicasOf(cluster, topic, partition))
+        await contentOf(log, log.endOffset())
+    return false
+  } catch (cause) {
+    if (cause instanceof StorageFault && cause.code === 'corrupt') return true
+    throw cause
+  }
 }

@@ -16,7 +16,7 @@ import { type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { type WorkloadPlace } from '../cluster/start-workload.ts'
 import { type SimProcess } from '../sim-process.ts'
-import { judgeCopy, judgeProducers, replicasOf } from './copy-rules.ts'
+import { hasFoundRot, judgeCopy, judgeProducers, replicasOf } from './copy-rules.ts'
 import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
 import { type SourcePlan, SourceWork } from './source-work.ts'
 
@@ -243,9 +243,12 @@ export class MirrorWork implements Guests {
       )
       return isDone && replicas.length === replicas[0]?.state.registration()?.replicas.length
     }
-    await this.#until(`the replicas of ${topic}`, () =>
-      Array.from({ length: partitionCount }).every(isEven),
-    )
+    // Bits may have flipped where nobody has read since. A read finds them, and that replica is built anew.
+    do {
+      await this.#until(`the replicas of ${topic}`, () =>
+        Array.from({ length: partitionCount }).every(isEven),
+      )
+    } while (await hasFoundRot(cluster, topic, partitionCount))
   }
 
   /** Tries until a call succeeds. */
