@@ -2,7 +2,7 @@
  * `npm run chaos`: clusters of containers that are broken in every way while clients work, and a judge of
  * what the clients saw. Each run prints its plan first; the last line is the verdict.
  *
- *   npm run chaos -- [--process [--store]] [--runs N] [--seconds S] [--seed X] [--only kill,cut]
+ *   npm run chaos -- [--process] [--store] [--runs N] [--seconds S] [--seed X] [--only kill,cut]
  *                    [--partitions N] [--members N] [--member-life S]
  */
 import { parseArgs } from 'node:util'
@@ -35,8 +35,6 @@ async function main(): Promise<number> {
     const stranger = only?.find((kind) => faultKinds.every((known) => known !== kind))
     if (stranger !== undefined)
       throw new Error(`--only takes ${faultKinds.join(', ')}, not '${stranger}'`)
-    if (values.store && !values.process)
-      throw new Error('--store needs --process: containers cannot reach a server on 127.0.0.1')
     const say = (line: string): void => {
       console.log(line)
     }

@@ -16,7 +16,7 @@ import { type Stage, type StageOptions } from './stage/stage.ts'
 export interface Campaign {
   /** Where the nodes are containers; absent: they are plain processes. */
   readonly docker?: Docker
-  /** Whether topics keep their old records in a real object store; on processes only. */
+  /** Whether topics keep their old records in a real object store. */
   readonly hasStore?: boolean
   readonly runCount: number
   readonly seconds: number
@@ -116,7 +116,7 @@ async function runOnce(
   const struck = new Set(plan.strikes.flatMap((strike) => strike.map(({ kind }) => kind)))
   await using store = campaign.hasStore === true ? await openChaosStore(seed) : undefined
   const options: StageOptions = {
-    ...(store && { settings: store.settings }),
+    store,
     name: `${process.pid}-${seed.replaceAll(/[^A-Za-z0-9]/g, '-')}`,
     brokerCount: plan.brokerCount,
     isSplit: plan.isSplit,

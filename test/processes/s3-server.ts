@@ -5,8 +5,8 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
-import { type AddressInfo } from 'node:net'
+import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http'
+import { type AddressInfo, isIPv4 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { optionalModule } from '../../src/edge/system/optional-module.ts'
@@ -26,6 +26,8 @@ export interface S3Server extends AsyncDisposable {
   readonly directEndpoint: string
   readonly bucket: string
   readonly pid: number
+  /** Opens the proxy on one more address of this machine, such as that in a network of containers. Gives the endpoint. */
+  readonly listenAt: (address: string) => Promise<string>
   /** Says of each request through the proxy how it fails, if it does. */
   faults: (request: IncomingMessage) => S3Fault | undefined
 }
@@ -59,18 +61,26 @@ export async function startS3Server(): Promise<S3Server> {
     child.kill('SIGKILL')
   }
   process.once('exit', kill)
-  const proxy = createServer((incoming, outgoing) => {
-    pass({ incoming, outgoing, port }, server.faults(incoming))
-  })
-  await once(proxy.listen(0, host), 'listening')
+  const proxies: Server[] = []
+  const listenAt = async (address: string): Promise<string> => {
+    // Node takes an empty address for all addresses of the machine.
+    if (!isIPv4(address)) throw new Error(`the S3 server cannot listen at '${address}'`)
+    const proxy = createServer((incoming, outgoing) => {
+      pass({ incoming, outgoing, port }, server.faults(incoming))
+    })
+    proxies.push(proxy)
+    await once(proxy.listen(0, address), 'listening')
+    return `http://${address}:${(proxy.address() as AddressInfo).port}`
+  }
   const server: S3Server = {
-    endpoint: `http://${host}:${(proxy.address() as AddressInfo).port}`,
+    endpoint: await listenAt(host),
+    listenAt,
     directEndpoint: `http://${host}:${port}`,
     bucket,
     pid: child.pid ?? 0,
     faults: () => undefined,
     [Symbol.asyncDispose]: async () => {
-      proxy.close().closeAllConnections()
+      for (const proxy of proxies) proxy.close().closeAllConnections()
       process.off('exit', kill)
       kill()
       await ended
@@ -101,6 +111,8 @@ async function argumentsOf(folder: string, s3Port: number): Promise<readonly str
       `-ip=${host}`,
       `-ip.bind=${host}`,
       '-master.telemetry=false',
+      // Without it the server waits 15 s for others of its kind.
+      '-master.peers=none',
       ...ports,
     ],
     ...[
@@ -125,7 +137,7 @@ async function makeBucket(endpoint: string): Promise<void> {
     client.createBucket({ Bucket: bucket }).catch(() => undefined),
   )
   const place = { Bucket: bucket, Key: 'ready' }
-  // It takes the first object at once, and the second only when it has waited 15 s for more servers.
+  // It takes the first object at once, and the second only when it has a volume for it.
   for (const which of ['first', 'second'])
     await until(`SeaweedFS takes a ${which} object`, startMsMax, async () =>
       client.putObject({ ...place, Body: 'x'.repeat(5000) }).catch(() => undefined),

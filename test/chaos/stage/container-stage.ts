@@ -102,6 +102,7 @@ export async function openContainerStage(
     parent,
     janitor,
     gateway,
+    storeSettings: await options.store?.openAt(gateway),
     lock: needsLock(options.kinds) ? await Lock.open(parent, [gateway, ...names]) : undefined,
   })
   await stage.open()
@@ -116,6 +117,7 @@ interface Surroundings {
   readonly parent: string
   readonly janitor: Janitor
   readonly lock: Lock | undefined
+  readonly storeSettings: Readonly<Record<string, string>> | undefined
 }
 
 /** The nodes of one run. */
@@ -210,7 +212,7 @@ class ContainerStage implements Stage {
     const format = 'node scripts/entry/sluice.js format --ignore-formatted'
     const remove = `node -e "fs.rmSync('${data}/records', { recursive: true })"`
     const command = `${remove} && ${format} --config cluster/container/node.properties`
-    const variables = Config.Env.filter((each) => each.startsWith('SLUICE_'))
+    const variables = Config.Env.filter((each) => /^(SLUICE|AWS)_/.test(each))
     const name = this.#planned.get(id)?.name ?? ''
     await run('docker', [
       ...['run', '--rm', '--label', `sluice.chaos=${this.#around.options.name}`],
@@ -281,6 +283,7 @@ class ContainerStage implements Stage {
     ]
     const settings: Readonly<Record<string, string>> = {
       ...stageSettings,
+      ...this.#around.storeSettings,
       ...this.lock?.settings(lockFolder),
       'node.id': String(node.id),
       'process.roles': roles.join(','),
@@ -297,7 +300,7 @@ class ContainerStage implements Stage {
       .withLabels(labels)
       .withNetworkMode(network)
       .withExposedPorts(...(node.isBroker ? [{ container: 17092, host: ports.grpc ?? 0 }] : []))
-      .withEnvironment({ ...variables, ...mounts.variables })
+      .withEnvironment({ ...variables, ...mounts.variables, ...options.store?.login })
       .withBindMounts(mounts.binds)
       .withCommand([
         ...['start', '--config', 'cluster/container/node.properties', '--format-if-new'],

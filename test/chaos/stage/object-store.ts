@@ -4,11 +4,13 @@
  */
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
-import { type S3Fault, startS3Server } from '../../processes/s3-server.ts'
+import { type S3Fault, s3Login, startS3Server } from '../../processes/s3-server.ts'
 
 export interface ChaosStore extends AsyncDisposable {
-  /** Of every node. */
-  readonly settings: Readonly<Record<string, string>>
+  /** Opens the store at the address by which nodes reach this machine, and gives the settings of every node. */
+  readonly openAt: (address: string) => Promise<Readonly<Record<string, string>>>
+  /** The login, as variables of the environment. Processes inherit them; containers must be given them. */
+  readonly login: Readonly<Record<string, string>>
   /** Of every topic that the run makes. */
   readonly topicConfig: Readonly<Record<string, string>>
   /** A line for the log. */
@@ -38,13 +40,14 @@ export async function openChaosStore(seed: string): Promise<ChaosStore> {
     return fault
   }
   return {
-    settings: {
+    openAt: async (address) => ({
       'remote.log.storage.url': `s3://${server.bucket}`,
-      'remote.log.storage.endpoint': server.endpoint,
+      'remote.log.storage.endpoint': await server.listenAt(address),
       'remote.log.manager.task.interval.ms': '1000',
       'remote.log.upload.interval.ms': '4000',
       'remote.log.request.timeout.ms': '3000',
-    },
+    }),
+    login: s3Login,
     topicConfig: {
       'remote.storage.enable': 'true',
       'local.retention.bytes': '0',

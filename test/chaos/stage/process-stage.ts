@@ -69,7 +69,7 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
   const lock = needsLock(options.kinds) ? await Lock.open(parent, []) : undefined
   const set = Object.entries({
     ...stageSettings,
-    ...options.settings,
+    ...(await options.store?.openAt(host)),
     ...lock?.settings(lock.folder),
   }).map(([key, value]) => `${key}=${value}`)
   const state = await formatCluster({ dir, nodes: told, set })

@@ -6,6 +6,7 @@ import { type Build } from '../../rolling/releases.ts'
 import { type FaultKind } from '../plan.ts'
 import { type Lock } from './lock.ts'
 import { type Network } from './network.ts'
+import { type ChaosStore } from './object-store.ts'
 
 /** One node of it. */
 export interface StageNode {
@@ -64,8 +65,8 @@ export interface StageOptions {
   readonly hasProxies: boolean
   /** Some fault of the plan needs a small disk, a clock that can be set, or a lock. */
   readonly kinds: ReadonlySet<FaultKind>
-  /** More settings of every node; processes only. */
-  readonly settings?: Readonly<Record<string, string>>
+  /** The object store of every node, where the run has one. */
+  readonly store: ChaosStore | undefined
   /** The last release, where the plan has an upgrade. */
   readonly released: Build | undefined
 }
