@@ -66,7 +66,8 @@ export class SimObjectStore {
         ask('read', key, (isGarbled) => {
           const bytes = this.objects.get(key)?.slice(position, position + length)
           if (bytes === undefined) return undefined
-          if (bytes.length < length) return new ObjectStoreFault(`${key} in ${url} is shorter`)
+          if (bytes.length < length)
+            return new ObjectStoreFault(`${key} in ${url} is shorter`, 'damaged')
           const at = isGarbled ? this.#random.below(length) : -1
           if (isGarbled) bytes[at] = (bytes[at] ?? 0) ^ (1 << this.#random.below(8))
           return bytes

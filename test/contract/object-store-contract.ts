@@ -1,6 +1,6 @@
 /** What every object store promises. The gate runs it on a folder and on the simulator, `npm run interop` on a server that speaks S3. */
 import { expect, test } from 'vitest'
-import { type ObjectStore, ObjectStoreFault } from '../../src/engine/ports/object-store.ts'
+import { type ObjectStore } from '../../src/engine/ports/object-store.ts'
 import { mapBounded } from '../../src/engine/runtime/gate.ts'
 import { bytes, text } from './storage-subjects.ts'
 
@@ -25,9 +25,10 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     await use(async (store) => {
       await store.put('a', [bytes('one')], signal)
       for (const position of [1, 3, 9])
-        await expect(store.read('a', { position, length: 3 }, signal)).rejects.toThrow(
-          ObjectStoreFault,
-        )
+        await expect(store.read('a', { position, length: 3 }, signal)).rejects.toMatchObject({
+          name: 'ObjectStoreFault',
+          code: 'damaged',
+        })
     })
   })
 

@@ -1,5 +1,5 @@
 /** An object store in a folder, with a real node: Kafka's clients read from it, and the commands bring a topic back. */
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -123,6 +123,45 @@ test('list and restore name the partitions that a copy lacks, and restore says w
   const { stderr } = await on('backup', 'restore', 'halved', '--store', url, '--as', 'half')
   expect(stderr).toContain('The store has no copy of partition 1 of halved: restored empty.')
   expect(stderr).toMatch(/several topics halved, and this was .*, which was deleted/)
+})
+
+test('a damaged topic does not keep the next from its restore, and is finished with --skip-damaged', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const objectOf = async (name: string): Promise<string> => {
+    await client.admin.createTopic(name, {
+      partitions: 1,
+      config: { 'remote.storage.enable': 'true' },
+    })
+    await client.producer().send(name, { value: 'one' })
+    const { id } = await client.admin.describeTopic(name)
+    const listed = new RegExp(`${id} .* 1 +1 +\\d+ bytes`)
+    await until(
+      'the store has the record',
+      60_000,
+      async () =>
+        listed.test((await sluice(['backup', 'list', '--store', url])).stdout) || undefined,
+    )
+    await client.admin.deleteTopic(name)
+    const keys = await readdir(folder, { recursive: true })
+    return join(folder, keys.find((key) => key.includes(id) && key.endsWith('.records')) ?? id)
+  }
+  await truncate(await objectOf('torn'), 10)
+  await objectOf('whole')
+  const restore = ['backup', 'restore', 'torn', '--store', url]
+  const stopped = await on(...restore, 'whole')
+  expect(stopped).toMatchObject({
+    status: 1,
+    stdout: 'Topic whole restored: 1 offsets in 1 partition.\n',
+  })
+  expect(stopped.stderr).toMatch(
+    /torn is restored only in part.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-damaged/,
+  )
+  const finished = await on(...restore, '--skip-damaged')
+  expect(finished.stderr).toContain('The backup of torn has lost offsets 0 to 0 of partition 0')
+  expect(finished).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining('1 of these offsets') as unknown,
+  })
 })
 
 test('a new cluster gets the schemas with the topic, and a registry with other ids keeps the topic out', async () => {

@@ -4,8 +4,14 @@ import { restoreKey } from '../../core/config/remote-settings.ts'
 import { bytesOf, endOf } from '../../core/tiered/manifest.ts'
 import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
-import { Backups, type FoundBackups, type TopicBackup } from '../../engine/backup/backups.ts'
 import {
+  Backups,
+  type Damage,
+  type FoundBackups,
+  type TopicBackup,
+} from '../../engine/backup/backups.ts'
+import {
+  describeDamage,
   type RestoredTopic,
   type RestoreOptions,
   restoreTopic,
@@ -34,6 +40,7 @@ interface RestoreFlags extends StoreOptions {
   readonly replicationFactor?: string
   readonly config?: readonly string[]
   readonly setAside?: boolean
+  readonly skipDamaged?: boolean
   readonly schemas?: boolean
 }
 
@@ -70,6 +77,10 @@ export function addCommand(program: Command): void {
       collect,
     )
     .option('--set-aside', 'as it was before a leader that lacked records took over')
+    .option(
+      '--skip-damaged',
+      'go on without objects that are damaged or gone, and name their offsets',
+    )
     .option('--no-schemas', 'leave the schema registry as it is')
     .action(restore)
 }
@@ -110,7 +121,11 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
       ].join(', '),
     ]),
   })
-  if (unreadable.length > 0) throw new CommandError('FAILED', unreadableSentence(unreadable))
+  const problems = [
+    ...(unreadable.length > 0 ? [unreadableSentence(unreadable)] : []),
+    ...topics.flatMap(({ facts, damaged }) => damaged.map((one) => lossSentence(facts.name, one))),
+  ]
+  if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
   if (rows.length === 0)
     shell.note(
       'No topic is there. Is the address that of the nodes, prefix included, and has a topic remote.storage.enable=true?',
@@ -126,7 +141,7 @@ interface BackupSummary {
   readonly copiedAtMs: number | null
   readonly deletedAtMs: number | null
   readonly hasSetAside: boolean
-  /** Partitions that have no manifest: their leaders never reached the store, or it has lost them. */
+  /** Partitions that have no manifest: their leaders never reached the store, or it has lost or damaged them. */
   readonly partitionsWithoutCopy: readonly number[]
   readonly partitions: readonly {
     readonly start: number
@@ -182,6 +197,7 @@ async function restore(
   const options = restoreOptionsOf(names, flags, shell)
   const { backups, ...found } = await find(shell, flags)
   const restored: RestoredTopic[] = []
+  const problems: string[] = []
   await withClient(shell, async (client) => {
     const liveIds = new Set<string>((await client.admin.listTopics()).flatMap(({ id }) => id ?? []))
     const wanted = choose(found, { names, liveIds })
@@ -191,15 +207,9 @@ async function restore(
       await bringSchemas(shell, client, { backups, clusterId })
     for (const chosen of wanted) {
       const backup = flags.setAside === true ? await backups.setAside(chosen) : chosen
-      const totalBytes = summaryOf(backup).bytes
-      let bytes = 0
-      const onCopied = (more: number): void => {
-        shell.progress(
-          `${backup.facts.name}: ${roughBytes((bytes += more))} of ${roughBytes(totalBytes)}`,
-        )
-      }
+      const told = { ...options, ...reporting(shell, backup, flags) }
       try {
-        restored.push(await restoreTopic(client, { backups, backup }, { ...options, onCopied }))
+        restored.push(await restoreTopic(client, { backups, backup }, told))
         remarkOnCopy(shell, backup, found)
         remarkOnRetention(
           shell,
@@ -210,17 +220,54 @@ async function restore(
           }),
         )
       } catch (cause) {
-        if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS')
-          throw cause
-        shell.note(`Topic ${backup.facts.name} exists, and is left as it is.`)
+        if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
+          problems.push(unfinishedSentence(options.name ?? backup.facts.name, cause))
+        else if (flags.all === true && describeFailure(cause).code === 'TOPIC_ALREADY_EXISTS')
+          shell.note(`Topic ${backup.facts.name} exists, and is left as it is.`)
+        else throw cause
       } finally {
         shell.endProgress()
       }
     }
   })
-  shell.answer(restored, restored.map(sentenceOn).join('\n'))
+  if (restored.length > 0 || problems.length === 0)
+    shell.answer(restored, restored.map(sentenceOn).join('\n'))
   if (flags.all === true && found.unreadable.length > 0)
-    throw new CommandError('FAILED', unreadableSentence(found.unreadable))
+    problems.push(unreadableSentence(found.unreadable))
+  if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
+}
+
+/** Shows the progress, and each loss at once: a restore that is ended and run again does not meet it a second time. */
+function reporting(
+  shell: Shell,
+  backup: TopicBackup,
+  { skipDamaged = false }: RestoreFlags,
+): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
+  const { name } = backup.facts
+  const total = roughBytes(summaryOf(backup).bytes)
+  let bytes = 0
+  const onSkipped = (damage: Damage): void => {
+    shell.endProgress()
+    shell.note(lossSentence(name, damage))
+  }
+  return {
+    onCopied: (more) => {
+      shell.progress(`${name}: ${roughBytes((bytes += more))} of ${total}`)
+    },
+    ...(skipDamaged && { onSkipped }),
+  }
+}
+
+function lossSentence(name: string, damage: Damage): string {
+  return `The backup of ${name} has lost ${describeDamage(damage)}.`
+}
+
+function unfinishedSentence(name: string, { message }: ObjectStoreFault): string {
+  return [
+    `Topic ${name} is restored only in part, and takes no new records yet. Its backup has lost`,
+    ...message.split('\n').map((line) => `  ${line}`),
+    'Put these objects back and run the command again, or add --skip-damaged to go on without them.',
+  ].join('\n')
 }
 
 /** The schemas come before the records: no reader may meet an id that the registry lacks, or has for another schema. */
@@ -349,14 +396,19 @@ function remarkOnRetention(
   )
 }
 
-function sentenceOn({ name, partitions, groups, groupsLeftOut }: RestoredTopic): string {
+function sentenceOn({ name, partitions, groups, groupsLeftOut, skipped }: RestoredTopic): string {
   const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
+  const lostCount = skipped.reduce(
+    (sum, { offsets }) => sum + (offsets ? offsets.to - offsets.from : 0),
+    0,
+  )
+  const lost = lostCount === 0 ? '' : ` ${lostCount} of these offsets have lost their records.`
   const where = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`
   const positions = groups.length === 0 ? '' : `, and the positions of ${groups.join(', ')}`
   const leftOut = groupsLeftOut.map(
     ({ group, reason }) => ` Group ${group} keeps its own positions: ${reason}.`,
   )
-  return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${leftOut.join('')}`
+  return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${lost}${leftOut.join('')}`
 }
 
 function unreadableSentence(reasons: readonly string[]): string {

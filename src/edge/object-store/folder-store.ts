@@ -52,7 +52,7 @@ export class FolderStore implements ObjectStore {
       } finally {
         await file.close()
       }
-      throw new StorageFault('corrupt', `it ends before byte ${position + length}`)
+      throw new ObjectStoreFault(`${key} in ${this.url} is shorter than it was`, 'damaged')
     })
   }
 

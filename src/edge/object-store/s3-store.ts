@@ -28,6 +28,7 @@ interface S3Client {
   readonly getObject: S3Command<{
     readonly Body: AsyncIterable<Uint8Array> & { readonly destroy: () => void }
     readonly ContentLength?: number
+    readonly ContentRange?: string
     readonly ETag?: string
   }>
   readonly putObject: S3Command<{ readonly ETag?: string }>
@@ -48,6 +49,7 @@ const advice: Readonly<Record<string, string>> = {
   SignatureDoesNotMatch: 'check AWS_SECRET_ACCESS_KEY',
   AccessDenied: 'the login needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket',
   NoSuchBucket: 'make the bucket first',
+  InvalidObjectState: 'a rule of the bucket has moved the object to an archive, so bring it back',
   PermanentRedirect: 'the bucket is in another region',
   AuthorizationHeaderMalformed: 'the bucket may be in another region',
 }
@@ -165,9 +167,20 @@ export class S3Store implements ObjectStore {
         if (count > (length ?? Infinity)) break
         chunks.push(chunk)
       }
+      // `bytes 10-14/15`: the size of the object follows the slash.
+      const objectBytes = Number(answer.ContentRange?.split('/')[1])
+      if (range !== undefined && objectBytes < range.position + range.length)
+        throw this.#shorter(`reading ${key}`)
       if (count !== (length ?? count)) throw new Error(`other than the ${length ?? 0} bytes came`)
       return { bytes: Buffer.concat(chunks), version: tagOf(answer) }
     })
+  }
+
+  #shorter(what: string): ObjectStoreFault {
+    return new ObjectStoreFault(
+      `${what} in ${this.url} failed: it is shorter than it was`,
+      'damaged',
+    )
   }
 
   #placeOf(key: string): { readonly Bucket: string; readonly Key: string } {
@@ -183,8 +196,12 @@ export class S3Store implements ObjectStore {
     try {
       return await work()
     } catch (cause) {
-      const { name, message } = cause instanceof Error ? cause : new Error(String(cause))
+      if (cause instanceof ObjectStoreFault) throw cause
+      // A host name with several addresses fails with one error for each, and without a message of its own.
+      const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause
+      const { name, message } = first instanceof Error ? first : new Error(String(first))
       if (expected.includes(name)) return undefined
+      if (name === 'InvalidRange') throw this.#shorter(what)
       if (name === 'NotImplemented')
         throw new ObjectStoreFault(`${this.url} lacks what ${what} needs: ${message}`, 'unfit')
       const said = message.replace(/\.$/, '')

@@ -1,14 +1,16 @@
 /**
  * Reads a bucket as a backup, without a cluster: which topics it has, their batches, the positions of their groups, and schemas. It writes nothing. A
- * request that fails is tried a few times; then the call rejects with `ObjectStoreFault`.
+ * request that fails is tried a few times; then the call rejects with `ObjectStoreFault`. An object that is damaged costs only itself.
  */
-import { isUuid, type Offset } from '../../base/id.ts'
+import { isUuid, offset, type Offset } from '../../base/id.ts'
+import { ProducerState } from '../../core/replica/producer-state.ts'
 import { decodeCopy, type RegistryCopy } from '../../core/schema/registry/copy.ts'
 import {
   decodeDeletion,
   decodePositions,
   type StoredPosition,
 } from '../../core/tiered/documents.ts'
+import { type BeforeGap, fillGap } from '../../core/tiered/fill-gap.ts'
 import {
   deletedName,
   groupsFolder,
@@ -17,12 +19,18 @@ import {
   type TopicPlace,
   topicPrefix,
 } from '../../core/tiered/keys.ts'
-import { endOf, type Manifest, type TopicFacts } from '../../core/tiered/manifest.ts'
+import {
+  endOf,
+  type Manifest,
+  objectIndexAt,
+  type StoredObject,
+  type TopicFacts,
+} from '../../core/tiered/manifest.ts'
 import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { cutRun } from '../storage/log/run.ts'
+import { cutRun, greater, indexOfBatch, lesser } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
 import { StoredPartition } from '../tiered/stored-partition.ts'
 
@@ -33,7 +41,32 @@ export interface TopicBackup extends TopicPlace {
   readonly manifests: ReadonlyMap<number, Manifest>
   /** Absent unless its cluster has deleted it. */
   readonly deletedAtMs?: number
+  /** The partitions whose manifests are damaged. */
+  readonly damaged: readonly Damage[]
 }
+
+/** Something that a backup has lost. */
+export interface Damage {
+  /** Absent: the positions of some groups. */
+  readonly partition?: number
+  /** Absent: all records of the partition. */
+  readonly offsets?: { readonly from: Offset; readonly to: Offset }
+  readonly reason: string
+}
+
+/** A run of whole batches. With `damage` they only stand in for offsets that are lost. */
+export interface BackupRun {
+  readonly bytes: Uint8Array
+  readonly damage?: Damage
+}
+
+/** A block of an object, or the reason why the offsets up to `next` cannot be read. */
+type Piece =
+  | ({ readonly type: 'sound'; readonly bytes: Uint8Array; readonly next: Offset } & Omit<
+      BeforeGap,
+      'open'
+    >)
+  | { readonly type: 'lost'; readonly next: Offset; readonly reason: string }
 
 export interface FoundBackups {
   /** By name, then by cluster and id. */
@@ -90,26 +123,49 @@ export class Backups {
   }
 
   /** Runs of whole batches of one partition, from the one that holds `from` to the end. */
-  async *batches(backup: TopicBackup, partition: number, from: Offset): AsyncGenerator<Uint8Array> {
+  async *batches(backup: TopicBackup, partition: number, from: Offset): AsyncGenerator<BackupRun> {
+    const manifest = backup.manifests.get(partition)
+    if (manifest === undefined) return
     const stored = this.#partition(backup, partition)
-    for (const object of backup.manifests.get(partition)?.objects ?? []) {
-      if (object.next <= from) continue
-      const { blocks } = await this.#persistently(async () => stored.index(object))
-      for (const block of blocks.filter(({ base, next }) => next > from && base < object.next)) {
-        const bytes = await this.#persistently(async () => stored.block(object, block))
-        const cut = cutRun(bytes, from, { upTo: object.next, bytesMax: Infinity, atLeastOne: true })
-        if (cut !== undefined) yield cut.slice
-      }
+    // The walk begins an object early, to learn which transactions are open at `from` and how they end.
+    const first = Math.max(0, objectIndexAt(manifest, from) - 1)
+    const objects = manifest.objects.slice(first)
+    const producers = await this.#producersAfter(stored, manifest.objects[first - 1])
+    let known: Omit<BeforeGap, 'open'> = { aborted: [], timestampMs: -1 }
+    let at = objects[0]?.base ?? from
+    for await (const piece of this.#pieces(stored, objects)) {
+      const { next } = piece
+      const open = piece.type === 'lost' ? producers.transactions.open() : []
+      const bytes =
+        piece.type === 'lost' ? fillGap({ from: at, to: next }, { ...known, open }) : piece.bytes
+      if (piece.type === 'sound') known = piece
+      producers.replayRun(bytes, 0)
+      // Both make it forget the transactions that have ended.
+      producers.transactions.lastStableOffset(next)
+      producers.transactions.startMoved(next)
+      const cut = cutRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
+      const offsets = { from: greater(at, from), to: next }
+      const lost = piece.type === 'lost' && { damage: { partition, offsets, reason: piece.reason } }
+      if (cut !== undefined) yield { bytes: cut.slice, ...lost }
+      at = next
     }
   }
 
-  async positions(backup: TopicBackup): Promise<readonly StoredPosition[]> {
+  async positions(backup: TopicBackup): Promise<{
+    readonly positions: readonly StoredPosition[]
+    readonly damaged: readonly Damage[]
+  }> {
     const prefix = topicPrefix(backup) + groupsFolder
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
-    const found = await mapBounded(togetherMax, names, async (name) =>
-      this.#persistently(async () => this.#bucket.get(prefix + name, decodePositions)),
+    // A folder that somebody has looked into or copied may have other files, too.
+    const own = names.filter((name) => /^\d+\.json$/.test(name))
+    const found = await mapBounded(togetherMax, own, async (name) =>
+      this.#orDamage(async () => this.#bucket.get(prefix + name, decodePositions)),
     )
-    return found.flatMap((one) => one?.value ?? [])
+    return {
+      positions: found.flatMap((one) => (typeof one === 'string' ? [] : (one?.value ?? []))),
+      damaged: found.flatMap((one) => (typeof one === 'string' ? [{ reason: one }] : [])),
+    }
   }
 
   /** The ids that `_schemas` has had in a cluster: one, unless the topic or the cluster was made anew. */
@@ -123,25 +179,73 @@ export class Backups {
     return this.#persistently(async () => this.#bucket.read(key, decodeCopy))
   }
 
-  /** Undefined when no partition has a manifest, or the topic has left the store. */
+  async *#pieces(stored: StoredPartition, objects: readonly StoredObject[]): AsyncGenerator<Piece> {
+    for (const object of objects) {
+      const index = await this.#orDamage(async () => stored.index(object))
+      if (typeof index === 'string') {
+        yield { type: 'lost', next: object.next, reason: index }
+        continue
+      }
+      for (const block of index.blocks.filter(({ base }) => base < object.next)) {
+        const bytes = await this.#orDamage(async () => stored.block(object, block))
+        const next = lesser(block.next, object.next)
+        if (typeof bytes === 'string') {
+          yield { type: 'lost', next, reason: bytes }
+          continue
+        }
+        const named = bytes.subarray(0, indexOfBatch(bytes, next))
+        yield {
+          type: 'sound',
+          next,
+          bytes: named,
+          aborted: index.aborted,
+          timestampMs: block.maxTimestampMs,
+        }
+      }
+    }
+  }
+
+  async #producersAfter(
+    stored: StoredPartition,
+    object: StoredObject | undefined,
+  ): Promise<ProducerState> {
+    const found = object && (await this.#orDamage(async () => stored.producers(object, 0)))
+    return found instanceof ProducerState ? found : new ProducerState(offset(0), true)
+  }
+
+  /** Undefined when no partition has a manifest, or the topic has left the store. Rejects when all its manifests are damaged. */
   async #topic(place: TopicPlace): Promise<TopicBackup | undefined> {
     const prefix = topicPrefix(place)
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
     const partitions = names
       .filter((name) => /^\d{1,9}\/$/.test(name))
       .map((name) => parseInt(name))
+    const damaged: Damage[] = []
     const loaded = await mapBounded(togetherMax, partitions, async (partition) => {
-      const found = await this.#persistently(async () => this.#partition(place, partition).load())
-      return found === undefined ? [] : [[partition, found.manifest] as const]
+      const found = await this.#orDamage(async () => this.#partition(place, partition).load())
+      if (typeof found === 'object') return [[partition, found.manifest] as const]
+      if (found !== undefined) damaged.push({ partition, reason: found })
+      return []
     })
     const manifests = new Map(loaded.flat())
+    if (manifests.size === 0 && damaged[0] !== undefined)
+      throw new ObjectStoreFault(damaged[0].reason, 'damaged')
     const all = [...manifests.values()].map(({ topic }) => topic)
     const [facts] = all.toSorted((one, other) => other.asOf - one.asOf)
     if (facts?.configs['remote.storage.enable'] !== 'true') return undefined
     const deletion = names.includes(deletedName)
-      ? await this.#persistently(async () => this.#bucket.get(prefix + deletedName, decodeDeletion))
+      ? await this.#orDamage(async () => this.#bucket.get(prefix + deletedName, decodeDeletion))
       : undefined
-    return { ...place, facts, manifests, ...(deletion && { deletedAtMs: deletion.value }) }
+    // A damaged note still says that the topic was deleted, which was after its last upload.
+    const copiedAtMs = [...manifests.values()].reduce((ms, one) => Math.max(ms, one.copiedAtMs), 0)
+    const deletedAtMs = typeof deletion === 'string' ? copiedAtMs : deletion?.value
+    return {
+      ...place,
+      facts,
+      manifests,
+      damaged,
+      ...(deletedAtMs !== undefined && { deletedAtMs }),
+    }
   }
 
   async #idsBelow(prefix: string): Promise<readonly string[]> {
@@ -153,12 +257,23 @@ export class Backups {
     return new StoredPartition(this.#bucket, partitionPrefix(place, partition))
   }
 
+  /** The result of `work`, or the sentence that names the damaged object which it met. */
+  async #orDamage<T extends object | undefined>(work: () => Promise<T>): Promise<T | string> {
+    try {
+      return await this.#persistently(work)
+    } catch (cause) {
+      if (cause instanceof ObjectStoreFault && cause.code === 'damaged') return cause.message
+      throw cause
+    }
+  }
+
   async #persistently<T>(work: () => Promise<T>): Promise<T> {
     for (let count = 1; ; count++)
       try {
         return await work()
       } catch (cause) {
-        if (!(cause instanceof ObjectStoreFault) || count === tryCountMax) throw cause
+        const mayPass = cause instanceof ObjectStoreFault && cause.code === 'failed'
+        if (!mayPass || count === tryCountMax) throw cause
         await sleep(this.#clock, firstPauseMs * 2 ** (count - 1))
       }
   }

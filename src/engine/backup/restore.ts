@@ -20,8 +20,9 @@ import { type ClusterView } from '../client/cluster-view.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type Deadline } from '../client/waiting.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { type Backups, type TopicBackup } from './backups.ts'
+import { type Backups, type Damage, type TopicBackup } from './backups.ts'
 
 export interface RestoreOptions {
   /** Default: the name that it had. */
@@ -34,6 +35,8 @@ export interface RestoreOptions {
   readonly timeoutMs: number
   /** Called with the bytes of each run of batches that the cluster has taken. */
   readonly onCopied?: (bytes: number) => void
+  /** Lets the restore go on without what the backup has lost, and is told of each loss before it is passed by. */
+  readonly onSkipped?: (damage: Damage) => void
 }
 
 export interface RestoredTopic {
@@ -43,6 +46,8 @@ export interface RestoredTopic {
   readonly groups: readonly string[]
   /** Groups whose positions the cluster did not take, each with the reason. */
   readonly groupsLeftOut: readonly { readonly group: string; readonly reason: string }[]
+  /** The losses of the backup that this run has passed by. */
+  readonly skipped: readonly Damage[]
 }
 
 /** The part of a client that a restore uses. */
@@ -56,7 +61,10 @@ const attemptMsMax = 10_000
 /** Settings that name brokers of the old cluster. */
 const leftBehind = /\.throttled\.replicas$/
 
-/** Rejects with `SluiceError` or `ObjectStoreFault`; with `TOPIC_ALREADY_EXISTS` when a topic of the name is not this restore's. */
+/**
+ * Rejects with `SluiceError` or `ObjectStoreFault`; with `TOPIC_ALREADY_EXISTS` when a topic of the name is not this restore's. Without
+ * `onSkipped` it copies each partition up to its first damage, and rejects with the code `damaged`: the object may yet be put back.
+ */
 export async function restoreTopic(
   client: RestoringClient,
   from: { readonly backups: Backups; readonly backup: TopicBackup },
@@ -72,6 +80,14 @@ export async function restoreTopic(
   }
 }
 
+/** Such as `offsets 10 to 19 of partition 2: REASON`. */
+export function describeDamage({ partition, offsets, reason }: Damage): string {
+  if (partition === undefined) return `the positions of some groups: ${reason}`
+  const which =
+    offsets === undefined ? 'all records' : `offsets ${offsets.from} to ${offsets.to - 1}`
+  return `${which} of partition ${partition}: ${reason}`
+}
+
 interface RestoreParts {
   readonly backups: Backups
   readonly backup: TopicBackup
@@ -84,6 +100,7 @@ interface RestoreParts {
 class Restore {
   readonly #parts: RestoreParts
   readonly #source: string
+  readonly #damages: Damage[] = []
 
   constructor(parts: RestoreParts) {
     this.#parts = parts
@@ -95,7 +112,7 @@ class Restore {
     const resource = { type: 'topic', name } as const
     const copied = `${this.#source}/copied`
     // Read first: later ones may lie beyond what is copied.
-    const positions = await backups.positions(backup)
+    const { positions, damaged } = await backups.positions(backup)
     await this.#create()
     const mark = (await admin.describeConfig(resource)).find(({ key }) => key === restoreKey)?.value
     if (mark !== this.#source && mark !== copied)
@@ -105,16 +122,29 @@ class Restore {
       )
     const { id, partitions: described } = await admin.describeTopic(name)
     const indexes = described.map(({ partition }) => partition)
-    if (mark !== copied) {
+    for (const damage of [...backup.damaged, ...damaged]) this.#skips(damage)
+    if (mark !== copied)
       await mapBounded(partitionsTogetherMax, indexes, async (index) => this.#copy(index))
-      await admin.alterConfig(resource, { [restoreKey]: copied })
-    }
+    const skipped = this.#damages.toSorted(
+      (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
+    )
+    if (skipped.length > 0 && this.#parts.options.onSkipped === undefined)
+      throw new ObjectStoreFault(skipped.map(describeDamage).join('\n'), 'damaged')
+    if (mark !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
     const partitions = await mapBounded(partitionsTogetherMax, indexes, async (index) =>
       this.#end(index),
     )
     const groups = await this.#commitAll(id, positions, partitions)
     await admin.alterConfig(resource, { [restoreKey]: undefined })
-    return { name, partitions, ...groups }
+    return { name, partitions, ...groups, skipped }
+  }
+
+  /** Notes a damage; true when the restore goes on beyond it. */
+  #skips(damage: Damage): boolean {
+    const { onSkipped } = this.#parts.options
+    this.#damages.push(damage)
+    onSkipped?.(damage)
+    return onSkipped !== undefined
   }
 
   async #create(): Promise<void> {
@@ -136,9 +166,10 @@ class Restore {
     const start = backup.manifests.get(partition)?.start ?? offset(0)
     let reached = await this.#send(partition, { reached: offset(0), records: [] })
     const from = offset(Math.max(start, reached))
-    for await (const run of backups.batches(backup, partition, from)) {
-      reached = await this.#send(partition, { reached, records: [run] })
-      options.onCopied?.(run.length)
+    for await (const { bytes, damage } of backups.batches(backup, partition, from)) {
+      if (damage !== undefined && !this.#skips(damage)) return
+      reached = await this.#send(partition, { reached, records: [bytes] })
+      options.onCopied?.(bytes.length)
     }
     // All its records were deleted, and new ones must not get their offsets.
     if (reached < start) await this.#send(partition, { reached, records: [encodeGap(start)] })

@@ -8,10 +8,13 @@
 /** The store failed, refused, or gave something that cannot be used. */
 export class ObjectStoreFault extends Error {
   override readonly name = 'ObjectStoreFault'
-  /** `unfit`: trying again cannot help, since the store or its address is of no use. */
-  readonly code: 'failed' | 'unfit'
+  /**
+   * Trying again can help only with `failed`. `unfit`: the store or its address is of no use. `damaged`: the store works, and one object is
+   * gone, too short, or not what was written.
+   */
+  readonly code: 'failed' | 'unfit' | 'damaged'
 
-  constructor(message: string, code: 'failed' | 'unfit' = 'failed') {
+  constructor(message: string, code: ObjectStoreFault['code'] = 'failed') {
     super(message)
     this.code = code
   }
@@ -34,7 +37,7 @@ export interface ObjectStore {
   readonly url: string
   /** A whole object; undefined when there is none. */
   readonly get: (key: string, signal: AbortSignal) => Promise<Versioned | undefined>
-  /** All bytes of a range, or a fault; undefined when there is no such object. */
+  /** All bytes of a range, or a fault, `damaged` if the object ends before; undefined when there is no such object. */
   readonly read: (
     key: string,
     range: ByteRange,

@@ -1,8 +1,8 @@
 /**
  * The object store as the rest of this folder uses it: no call outlasts its time-out or the end of its owner, whatever the store does, and
- * bytes that cannot be decoded are a fault that names their key. Every method rejects with `ObjectStoreFault`; none tries again.
+ * bytes that cannot be decoded are a fault that names their key. Every method rejects with `ObjectStoreFault`; none repeats a request that failed.
  */
-import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
+import { equalBytes, MalformedBytesError, utf8 } from '../../base/bytes.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type ByteRange, type ObjectStore, ObjectStoreFault } from '../ports/object-store.ts'
 
@@ -16,6 +16,9 @@ export interface BucketOptions {
 
 /** Turns bytes into a value, or throws `MalformedBytesError`. */
 type Decode<T> = (bytes: Uint8Array) => T
+
+/** A bit may flip on the way. The object itself counts as damaged when the same wrong bytes come so often. */
+const sameReadCountMin = 3
 
 export class Bucket {
   readonly url: string
@@ -43,14 +46,18 @@ export class Bucket {
 
   /** An object that a manifest names, or a range of it. */
   async read<T>(key: string, decode: Decode<T>, range?: ByteRange): Promise<T> {
-    const bytes = await this.#call(`reading ${key}`, async (signal) =>
-      range === undefined
-        ? (await this.#store.get(key, signal))?.bytes
-        : this.#store.read(key, range, signal),
-    )
-    if (bytes !== undefined) return this.sound(key, () => decode(bytes))
-    const why = 'a rule of the bucket or somebody else may have removed it'
-    throw new ObjectStoreFault(`${this.url} lacks ${key}, which its manifest names: ${why}`)
+    let before: Uint8Array | undefined
+    for (let count = 1; ; count++) {
+      const bytes = await this.#bytesOf(key, range)
+      try {
+        return this.sound(key, () => decode(bytes))
+      } catch (cause) {
+        if (!(cause instanceof ObjectStoreFault)) throw cause
+        if (!equalBytes(bytes, before ?? bytes)) throw new ObjectStoreFault(cause.message)
+        if (count === sameReadCountMin) throw cause
+        before = bytes
+      }
+    }
   }
 
   async put(key: string, slices: readonly Uint8Array[]): Promise<void> {
@@ -79,7 +86,10 @@ export class Bucket {
       return decode()
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      throw new ObjectStoreFault(`${key} in ${this.url} cannot be used: ${cause.message}`)
+      throw new ObjectStoreFault(
+        `${key} in ${this.url} cannot be used: ${cause.message}`,
+        'damaged',
+      )
     }
   }
 
@@ -105,6 +115,20 @@ export class Bucket {
     if (isStale) throw unfit('wrote over an object that had changed')
     if (second === undefined)
       throw new ObjectStoreFault(`${this.url} refused a conditional write whose condition held`)
+  }
+
+  async #bytesOf(key: string, range: ByteRange | undefined): Promise<Uint8Array> {
+    const bytes = await this.#call(`reading ${key}`, async (signal) =>
+      range === undefined
+        ? (await this.#store.get(key, signal))?.bytes
+        : this.#store.read(key, range, signal),
+    )
+    if (bytes !== undefined) return bytes
+    const why = 'a rule of the bucket or somebody else may have removed it'
+    throw new ObjectStoreFault(
+      `${this.url} lacks ${key}, which its manifest names: ${why}`,
+      'damaged',
+    )
   }
 
   async #call<T>(what: string, call: (signal: AbortSignal) => Promise<T>): Promise<T> {

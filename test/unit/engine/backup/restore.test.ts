@@ -1,28 +1,20 @@
 /** Topics come back from a bucket, into the cluster that deleted them and into an empty one. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { Backups, type TopicBackup } from '../../../../src/engine/backup/backups.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { type Damage } from '../../../../src/engine/backup/backups.ts'
 import {
   type RestoredTopic,
   type RestoreOptions,
   restoreTopic,
 } from '../../../../src/engine/backup/restore.ts'
-import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { numbers, onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
-
-async function found(stage: TieredStage): Promise<{ backups: Backups; backup: TopicBackup }> {
-  const { clock, openObjectStore } = stage.on.cluster.clientPorts()
-  const store = present(await openObjectStore?.(stage.node(1).settings), 'a store')
-  const { signal } = new AbortController()
-  const backups = new Backups(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
-  return { backups, backup: present((await backups.list()).topics[0], 'a backup') }
-}
 
 async function restore(
   stage: TieredStage,
   options: Partial<RestoreOptions> = {},
 ): Promise<RestoredTopic> {
-  return restoreTopic(stage.client, await found(stage), { timeoutMs: 30_000, ...options })
+  return restoreTopic(stage.client, await stage.found(), { timeoutMs: 30_000, ...options })
 }
 
 /** Runs `write` on one cluster, and `read` on an empty one that has nothing of it but the bucket. */
@@ -69,6 +61,7 @@ test('an empty cluster gets offsets, settings and positions; those beyond the ba
         ],
         groups: ['quick', 'slow'],
         groupsLeftOut: [],
+        skipped: [],
       })
       const committed = async (group: string) =>
         (await stage.admin.groups.describe(group)).partitions[0]?.committed
@@ -128,7 +121,7 @@ test('a restore that was ended keeps producers out, and goes on when it is run a
       await stage.leftBrokers([1], 60)
     },
     async (stage) => {
-      const from = await found(stage)
+      const from = await stage.found()
       let runCount = 0
       const onCopied = (): void => {
         if (++runCount === 3) throw new Error('ended')
@@ -159,7 +152,7 @@ test('a deleted topic comes back with the positions that its groups had, and an 
     await stage.on.sleep(1000)
     await stage.admin.deleteTopic('t')
     await stage.on.sleep(4000)
-    const deleted = await found(stage)
+    const deleted = await stage.found()
     expect(deleted.backup.deletedAtMs).toBeGreaterThan(
       deleted.backup.manifests.get(0)?.copiedAtMs ?? Infinity,
     )
@@ -191,9 +184,165 @@ test('what was set aside after an unclean election can be restored', async () =>
     await stage.failOver(1, 2)
     await stage.on.until(() => stage.manifest()?.setAside.length === 1)
     await stage.on.sleep(3000)
-    const { backups, backup } = await found(stage)
+    const { backups, backup } = await stage.found()
     const from = { backups, backup: await backups.setAside(backup) }
     await restoreTopic(stage.client, from, { timeoutMs: 30_000, name: 'before' })
     expect(await stage.values('committed', 'before')).toEqual(numbers(0, 20))
   })
+})
+
+/** Damages the object that holds an offset of `t`; gives its offsets, and a function that puts it back. */
+function damage(
+  stage: TieredStage,
+  at: number,
+  change: (bytes: Uint8Array) => Uint8Array | undefined,
+): { from: number; to: number; undo: () => void } {
+  const { objects } = stage.store
+  const { name, base, next } = present(
+    stage.manifest()?.objects.find((one) => one.next > at),
+    'an object',
+  )
+  const key = present(stage.keys(name)[0], name)
+  const sound = present(objects.get(key), key)
+  const changed = change(sound)
+  if (changed === undefined) objects.delete(key)
+  else objects.set(key, changed)
+  return { from: base, to: next, undo: () => objects.set(key, sound) }
+}
+
+test('a restore stops at a damaged object, and goes on when that is put back, or without exactly the offsets that it names', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    for (let end = 4; end <= 24; end += 4) {
+      await stage.send(end - 4, end)
+      await stage.leftBrokers([1], end)
+    }
+    const from = await stage.found()
+    const mended = damage(stage, 4, () => undefined)
+    const lost = [
+      damage(stage, 8, (bytes) => bytes.subarray(0, -9)),
+      damage(stage, 12, (bytes) => bytes.with(70, (bytes[70] ?? 0) ^ 1)),
+      damage(stage, 23, () => undefined),
+    ]
+    const options = { name: 'again', timeoutMs: 30_000 }
+    const stopsAt = async (at: number) =>
+      expect(restoreTopic(stage.client, from, options)).rejects.toMatchObject({
+        code: 'damaged',
+        message: expect.stringMatching(
+          `^offsets ${at} to \\d+ of partition 0: .*\\.records`,
+        ) as unknown,
+      })
+    await stopsAt(4)
+    mended.undo()
+    await stopsAt(8)
+    const told: Damage[] = []
+    const skipping = { ...options, onSkipped: (one: Damage) => told.push(one) }
+    // A store that only fails has lost nothing.
+    stage.store.faults = ({ operation }) => (operation === 'read' ? 'refused' : undefined)
+    await expect(restoreTopic(stage.client, from, skipping)).rejects.toMatchObject({
+      code: 'failed',
+    })
+    stage.store.faults = () => undefined
+    const { skipped, partitions } = await restoreTopic(stage.client, from, skipping)
+    expect(skipped).toEqual(told)
+    expect(skipped.map(({ offsets }) => offsets?.from)).toEqual(lost.map((one) => one.from))
+    // The flipped bit costs one block, not its object.
+    expect(skipped[1]?.offsets?.to).toBeLessThan(16)
+    expect(partitions).toEqual([{ start: 0, end: 24 }])
+    const named = skipped.flatMap(({ offsets }) => numbers(offsets?.from ?? 0, offsets?.to ?? 0))
+    const expected = numbers(0, 24).filter((value) => !named.includes(value))
+    expect(await stage.values('committed', 'again')).toEqual(expected)
+    await stage.leftBrokers([1], 24, 'again')
+    expect(await stage.values('committed', 'again')).toEqual(expected)
+  })
+})
+
+test.each([
+  ['aborted', []],
+  ['committed', ['first']],
+])(
+  'a transaction that was %s stays so when the object with its marker is lost',
+  async (how, values) => {
+    await onTiers(
+      1,
+      async (stage) => {
+        // Each batch of 1100 bytes ends its object.
+        await stage.create([1], { 'remote.log.copy.disable': 'true' })
+        const producer = stage.client.producer({ transactionalId: 'till' })
+        for (const value of ['first', 'later'])
+          await producer
+            .transaction(async (open) => {
+              await open.send('t', { value: value.padEnd(1100) })
+              if ((how === 'aborted') === (value === 'first')) throw new Error('abort')
+            })
+            .catch(() => undefined)
+        await stage.alter({ 'remote.log.copy.disable': 'false' })
+        await stage.leftBrokers([1], 4)
+        const from = await stage.found()
+        // The block has the first marker and the next record; the second marker says the opposite.
+        expect(damage(stage, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from).toBe(1)
+        const options = { name: 'again', timeoutMs: 30_000 }
+        await expect(restoreTopic(stage.client, from, options)).rejects.toThrow('offsets 1 to 2 ')
+        await restoreTopic(stage.client, from, { ...options, onSkipped: () => undefined })
+        expect(await stage.values('committed', 'again')).toEqual(values)
+      },
+      { 'remote.log.object.bytes': '1024' },
+    )
+  },
+)
+
+test('a damaged manifest costs its partition, and damaged positions their groups; files of others are passed by', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.admin.createPartitions('t', 2)
+    await stage.send(0, 5)
+    await stage.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 't' })
+    await stage.on.sleep(1000)
+    await stage.admin.deleteTopic('t')
+    await stage.on.sleep(1000)
+    const { objects } = stage.store
+    for (const key of stage.keys('.json').filter((one) => !one.endsWith('/0/manifest.json'))) {
+      objects.set(key, utf8('{'))
+      objects.set(key.replace(/[^/]+$/, 'Thumbs.db'), utf8(''))
+    }
+    await expect(restore(stage)).rejects.toThrow(
+      /^the positions of some groups: .*\nall records of partition 1: .*not JSON$/,
+    )
+    expect(await restore(stage, { onSkipped: () => undefined })).toMatchObject({
+      groups: [],
+      skipped: [{ reason: expect.stringContaining('/groups/') as unknown }, { partition: 1 }],
+    })
+    expect(await stage.values()).toEqual(numbers(0, 5))
+  })
+})
+
+test('limits for producers do not hold a restore up, and records keep the times of their first append', async () => {
+  let times: readonly number[] = []
+  const timesIn = async (stage: TieredStage): Promise<readonly number[]> => {
+    await using consumer = stage.client.consumer({ from: 'earliest' })
+    const all: number[] = []
+    for await (const { timestampMs } of consumer.subscribe('t', { until: 'end' }))
+      all.push(timestampMs)
+    return all
+  }
+  await afterDisaster(
+    async (stage) => {
+      await stage.create([1], { 'message.timestamp.type': 'LogAppendTime' })
+      await stage.send(0, 4)
+      await stage.client.producer().send('t', { value: 'large'.padEnd(2000) })
+      await stage.alter({
+        'max.message.bytes': '1024',
+        'min.insync.replicas': '3',
+        'message.timestamp.before.max.ms': '1',
+      })
+      await stage.on.sleep(1000)
+      times = await timesIn(stage)
+    },
+    async (stage) => {
+      await restore(stage)
+      expect(times).toHaveLength(5)
+      expect(await timesIn(stage)).toEqual(times)
+    },
+    1,
+  )
 })

@@ -1,9 +1,11 @@
 /** A simulated cluster with an object store, on which records leave the brokers as soon as they may. */
 import { present } from '../../../../src/base/assert.ts'
 import { type Manifest } from '../../../../src/core/tiered/manifest.ts'
+import { Backups, type TopicBackup } from '../../../../src/engine/backup/backups.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'
+import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { type SimObjectStore } from '../../../../src/sim/sim-object-store.ts'
 import { manifestAt, prefixOf } from '../../../../src/sim/tiered/stored-batches.ts'
@@ -122,6 +124,15 @@ export class TieredStage {
     )
     const prefix = hosted && prefixOf(this.store, hosted)
     return prefix === undefined ? undefined : manifestAt(this.store, prefix)
+  }
+
+  /** The store as a backup, and the first topic in it. */
+  async found(): Promise<{ backups: Backups; backup: TopicBackup }> {
+    const { clock, openObjectStore } = this.on.cluster.clientPorts()
+    const store = present(await openObjectStore?.(this.node(1).settings), 'a store')
+    const { signal } = new AbortController()
+    const backups = new Backups(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
+    return { backups, backup: present((await backups.list()).topics[0], 'a backup') }
   }
 
   /** The keys that end so. */
