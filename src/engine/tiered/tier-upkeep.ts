@@ -9,6 +9,7 @@ import { offset } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { EpochHistory } from '../../core/record/epoch-history.ts'
 import { type Leader } from '../../core/replica/leader.ts'
+import { type ProducerState } from '../../core/replica/producer-state.ts'
 import { planRetention } from '../../core/replica/segment-plan.ts'
 import {
   bytesOf,
@@ -16,12 +17,14 @@ import {
   endOf,
   type Manifest,
   notUploaded,
+  type StoredObject,
   withObject,
   withStart,
   withTopic,
 } from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
 import { greater, lesser } from '../storage/log/run.ts'
 import { type ManifestKeeper } from './manifest-keeper.ts'
 import { type StoredPartition } from './stored-partition.ts'
@@ -50,11 +53,15 @@ export class TierUpkeep {
   #foundNothing: Leader | undefined
   /** The local start for which this follower has read the manifest. */
   #lookedAt = -1
+  /** The object whose index was found damaged last. */
+  #damagedName: string | undefined
 
   constructor(parts: TierUpkeepParts) {
     this.#parts = parts
     this.sweeper = new Sweeper(parts, parts.stored.prefix)
-    this.#uploader = new Uploader(parts, parts.partition, parts.stored)
+    this.#uploader = new Uploader(parts, parts.partition, parts.stored, async (object) =>
+      this.#producersAfter(object),
+    )
   }
 
   /** One turn of a leader; true when the next is due at once. Rejects with `ObjectStoreFault`, `StorageFault` or `DeposedError`. */
@@ -75,8 +82,13 @@ export class TierUpkeep {
     if (policy.mode === 'copying' && this.#isUploadDue(manifest, ageOf))
       manifest = await this.#upload(leader, manifest)
     this.#localAges.sweep()
-    const hasMore = await this.#sweep(leader)
-    return (hasMore || endOf(manifest) > end) && !partition.isDropped()
+    const hasUploaded = endOf(manifest) > end
+    const hasMore = await this.#sweep(leader).catch((cause: unknown) => {
+      // A store that refuses removals must not slow uploads down. The turn after the last upload tells of the fault.
+      if (hasUploaded && cause instanceof ObjectStoreFault) return true
+      throw cause
+    })
+    return (hasMore || hasUploaded) && !partition.isDropped()
   }
 
   /** One turn of a follower. Rejects as `lead` does. */
@@ -197,16 +209,31 @@ export class TierUpkeep {
 
   /** A replica that began at the local start has seen no record of the producers that wrote only before it. */
   async #learnProducers({ objects, epochs }: Manifest): Promise<void> {
-    const { partition, stored, errands, ports } = this.#parts
+    const { partition, errands } = this.#parts
     const { log, producers } = partition
     if (!producers.mayLackSome()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
     if (object === undefined || object.next < log.startOffset()) return
-    const earlier = await errands.run(async () => stored.producers(object, ports.clock.nowMs()))
+    const earlier = await errands.run(async () => this.#producersAfter(object))
     const last = offset(object.next - 1)
     const isOfThisLog =
       object.next === log.startOffset() ||
       log.epochs().epochAt(last) === new EpochHistory(epochs).epochAt(last)
     if (earlier !== undefined && isOfThisLog) await producers.learnFrom(earlier)
+  }
+
+  /** The producers of a damaged object count as forgotten. Else one lost object would stop all uploads of its partition, and fill the disk. */
+  async #producersAfter(object: StoredObject): Promise<ProducerState | undefined> {
+    const { partition: hosted, stored, ports } = this.#parts
+    if (object.name === this.#damagedName) return undefined
+    try {
+      return await stored.producers(object, ports.clock.nowMs())
+    } catch (cause) {
+      if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause
+      this.#damagedName = object.name
+      const where = { topic: hosted.topicName, partition: hosted.partition }
+      ports.telemetry.log('error', 'object-damaged', { ...where, reason: cause.message })
+      return undefined
+    }
   }
 }

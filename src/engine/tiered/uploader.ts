@@ -23,6 +23,9 @@ export interface Uploaded {
   readonly epochs: readonly EpochEntry[]
 }
 
+/** Reads the producers at the end of an object; undefined when the object does not tell. */
+type ReadProducers = (object: StoredObject) => Promise<ProducerState | undefined>
+
 /** A request costs about as much processor time as a megabyte in it does. */
 const blockBytesMax = 4 * 1024 * 1024
 const blockCountMin = 4
@@ -31,13 +34,20 @@ export class Uploader {
   readonly #parts: TierParts
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
+  readonly #readProducers: ReadProducers
   /** The producers at the end of the object that was uploaded last, so that they need not be read back. */
   #last: { readonly name: string; readonly producers: ProducerState } | undefined
 
-  constructor(parts: TierParts, hosted: HostedPartition, stored: StoredPartition) {
+  constructor(
+    parts: TierParts,
+    hosted: HostedPartition,
+    stored: StoredPartition,
+    readProducers: ReadProducers,
+  ) {
     this.#parts = parts
     this.#hosted = hosted
     this.#stored = stored
+    this.#readProducers = readProducers
   }
 
   /**
@@ -78,8 +88,7 @@ export class Uploader {
     this.#last = undefined
     const end = endOf(manifest)
     if (last?.name === object?.name && last?.producers.endOffset() === end) return last.producers
-    const nowMs = this.#parts.ports.clock.nowMs()
-    const stored = object && (await this.#stored.producers(object, nowMs))
+    const stored = object && (await this.#readProducers(object))
     return stored ?? new ProducerState(end, end > 0)
   }
 

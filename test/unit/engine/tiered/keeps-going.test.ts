@@ -1,0 +1,161 @@
+/** Uploads, reads and deletions go on after odd records, settings and stores. Each of these has stopped those of another product. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
+import { numbers, onTiers, type TieredStage } from './tiered-stage.ts'
+
+async function problemOf(stage: TieredStage): Promise<string | undefined> {
+  return (await stage.admin.describeLogDirs(1))[0]?.objectStore?.problem
+}
+
+test.each(['gone', 'damaged'])(
+  'uploads go on after a restart when the newest object is %s',
+  async (how) => {
+    await onTiers(1, async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      const key = present(stage.keys('.records').at(-1), 'an object')
+      if (how === 'gone') stage.store.objects.delete(key)
+      else stage.store.objects.get(key)?.fill(0)
+      stage.on.cluster.stop(stage.node(1), 'kill')
+      stage.on.cluster.start(stage.node(1))
+      await stage.send(5, 10)
+      await stage.leftBrokers([1], 10)
+      await stage.admin.deleteRecords('t', [{ partition: 0, before: 5 }])
+      expect(await stage.values()).toEqual(numbers(5, 10))
+    })
+  },
+)
+
+test('a store that refuses removals gets uploads as fast as ever, is named by doctor, and loses its litter when it allows them', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      const litter = stage.keys('.records')
+      stage.store.faults = ({ operation }) => (operation === 'remove' ? 'refused' : undefined)
+      await stage.admin.deleteRecords('t', [{ partition: 0, before: 5 }])
+      await stage.on.sleep(10_000)
+      const beganAtMs = stage.on.nowMs()
+      await stage.send(5, 65)
+      await stage.leftBrokers([1], 65)
+      // With a pause after each of the 15 objects it takes 15 s and more.
+      expect(stage.on.nowMs() - beganAtMs).toBeLessThan(6000)
+      await stage.on.sleep(3000)
+      expect(await problemOf(stage)).toMatch(/remove of .*\.records/)
+      stage.store.faults = () => undefined
+      await stage.on.until(() => litter.every((key) => !stage.store.objects.has(key)))
+    },
+    { 'remote.log.object.bytes': '1024', 'remote.log.manager.task.interval.ms': '2000' },
+  )
+})
+
+test('uploads that a mistyped limit has stopped go on when it is taken away', async () => {
+  await onTiers(1, async (stage) => {
+    const limit = async (value?: string) =>
+      stage.admin.alterConfig(
+        { type: 'cluster', name: '' },
+        { 'remote.log.manager.copy.max.bytes.per.second': value },
+      )
+    await limit('1')
+    await stage.create([1])
+    await stage.send(0, 30)
+    await stage.on.sleep(2000)
+    expect(stage.replica(1)?.log.startOffset()).toBeLessThan(30)
+    await limit()
+    await stage.leftBrokers([1], 30)
+  })
+})
+
+test('a record whose time lies years ahead leaves the brokers and the store like any other', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1], {
+      'local.retention.bytes': '-2',
+      'local.retention.ms': '1000',
+      'retention.ms': '5000',
+      'message.timestamp.after.max.ms': '9000000000000',
+    })
+    await stage.client.producer().send('t', { value: 'early', timestampMs: 4e12 })
+    await stage.leftBrokers([1], 1)
+    expect(await stage.values()).toEqual(['early'])
+    await stage.on.until(() => stage.keys('.records').length === 0)
+  })
+})
+
+test.each([
+  ['uploads are off', 'true'],
+  ['they are on', 'false'],
+])(
+  'records that follow a deletion of all others while %s are uploaded, and read from the right offset',
+  async (_, isOff) => {
+    await onTiers(1, async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      await stage.alter({ 'remote.log.copy.disable': isOff })
+      await stage.send(5, 10)
+      await stage.alter({ 'retention.bytes': '0' })
+      await stage.on.until(() => stage.manifest()?.start === 10)
+      await stage.alter({ 'retention.bytes': undefined })
+      // The deletion ends inside of a batch.
+      const producer = stage.client.producer({ lingerMs: 50 })
+      await Promise.all(numbers(10, 15).map(async (value) => producer.send('t', { value })))
+      await stage.admin.deleteRecords('t', [{ partition: 0, before: 12 }])
+      await stage.alter({ 'remote.log.copy.disable': 'false' })
+      await stage.send(15, 17)
+      await stage.leftBrokers([1], 17)
+      expect(await stage.offsetOf({ type: 'earliest' })).toBe(12)
+      expect(await stage.values()).toEqual(numbers(12, 17))
+      const { backups, backup } = await stage.found()
+      await restoreTopic(stage.client, { backups, backup }, { timeoutMs: 30_000, name: 'again' })
+      expect(await stage.values('committed', 'again')).toEqual(numbers(12, 17))
+    })
+  },
+)
+
+test('partitions whose uploads fail do not keep others from theirs, however many they are', async () => {
+  await onTiers(1, async (stage) => {
+    stage.store.faults = ({ key }) => (/\/[1-9]\/.*\.records$/.test(key) ? 'hung' : undefined)
+    await stage.create([1])
+    await stage.admin.createPartitions('t', 10)
+    const records = numbers(1, 10).map((value) => ({ value, partition: Number(value) }))
+    await stage.client.producer().sendMany('t', records)
+    await stage.on.sleep(500)
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+  })
+})
+
+test('a reader gets on when each answer of the store takes longer than a fetch waits', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 20)
+      await stage.leftBrokers([1], 20)
+      stage.store.faults = () => 'slow'
+      expect(await stage.values()).toEqual(numbers(0, 20))
+    },
+    { 'remote.log.request.timeout.ms': '10000' },
+  )
+})
+
+test('a search by time among old records and new markers finds what it finds on disk', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1], { 'retention.ms': '-1' })
+    const producer = stage.client.producer({ transactionalId: 'import' })
+    for (const timestampMs of [1000, 2000, 3000])
+      await producer.transaction(async (open) => open.send('t', { value: '', timestampMs }))
+    await stage.create([1], { 'retention.ms': '-1', 'remote.storage.enable': 'false' }, 'local')
+    for (const timestampMs of [1000, 2000, 3000])
+      await producer.transaction(async (open) => open.send('local', { value: '', timestampMs }))
+    await stage.leftBrokers([1], 6)
+    for (const timestampMs of [1000, 1500, 3000]) {
+      const question = { type: 'at-time', timestampMs } as const
+      expect(await stage.offsetOf(question)).toBe(await stage.offsetOf(question, 'local'))
+    }
+  })
+})
