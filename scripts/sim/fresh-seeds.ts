@@ -30,6 +30,9 @@ interface Share {
 /** A seed takes seconds. One that takes this long hangs in a loop without an end. */
 const seedMsMax = 300_000
 
+/** A larger young generation saves a sixth of a seed's time: most of its objects die young. */
+const execArgv = [...process.execArgv, '--min-semi-space-size=32']
+
 /** Each scenario gets as much time as the others. Resolves to how many seeds broke a rule. */
 export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   const { print, seedCount, minutes } = options
@@ -49,7 +52,7 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       const { scenario } = share
       const seed = firstSeed + share.begunCount
       share.begunCount += 1
-      worker ??= fork(new URL('seed-worker.ts', import.meta.url))
+      worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
       const answer = await ask(worker, { scenario, seed })
       share.ms += performance.now() - beganAtMs
