@@ -1,7 +1,7 @@
 /**
- * The whole gate (`npm run check`). It writes nothing into the tree. The static steps run side by
- * side, two at a time, then every test; `--static` leaves the tests out. The last line is
- * `N passed, N failed`, each static step counted as one.
+ * The whole gate (`npm run check`); `--static` leaves the tests out. Tests of real processes and clocks wait much, so the static
+ * steps and the tests that only compute run beside them, at the lowest priority. The last line is `N passed, N failed`, each
+ * static step counted as one.
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -17,6 +17,9 @@ interface Count {
   readonly passed: number
   readonly failed: number
 }
+
+/** In the background a program has the lowest priority, and its output is kept for later. */
+type Ground = 'foreground' | 'background'
 
 const root = new URL('..', import.meta.url).pathname
 const tool = (path: string): string => join(root, 'node_modules', path)
@@ -52,15 +55,20 @@ const steps: readonly Step[] = [
 
 async function main(): Promise<void> {
   const startedAtMs = performance.now()
-  let total = await runAll(steps)
-  if (!process.argv.includes('--static')) {
-    const tested = await runTests()
-    total = add(total, tested)
-  }
+  const total = process.argv.includes('--static') ? await runAll(steps) : await runEverything()
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
   process.stdout.write(`\nThe gate took ${seconds} s.\n`)
   process.stdout.write(`${total.passed} passed, ${total.failed} failed\n`)
   process.exitCode = total.failed === 0 ? 0 : 1
+}
+
+async function runEverything(): Promise<Count> {
+  const waiting = runTests('!computing', 'foreground')
+  const checked = await runAll(steps)
+  const computed = await runTests('computing', 'background')
+  const waited = await waiting
+  process.stdout.write(computed.output)
+  return [waited, computed].reduce(add, checked)
 }
 
 /** Two at a time: the machine that runs the gate may have two cores only. */
@@ -79,27 +87,31 @@ async function runAll(all: readonly Step[]): Promise<Count> {
 
 async function runStep(step: Step): Promise<Count> {
   const startedAtMs = performance.now()
-  const { status, output } = await run(step.command, 'pipe')
+  const { status, output } = await run(step.command, 'background')
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1)
   process.stdout.write(`${status === 0 ? '✓' : '✗'} ${step.name} (${seconds} s)\n`)
   if (status !== 0) process.stdout.write(`${output.trimEnd()}\n`)
   return status === 0 ? { passed: 1, failed: 0 } : { passed: 0, failed: 1 }
 }
 
-async function runTests(): Promise<Count> {
+async function runTests(
+  project: string,
+  ground: Ground,
+): Promise<Count & { readonly output: string }> {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
   const report = join(folder, 'report.json')
   try {
-    const { status } = await run(
+    const { status, output } = await run(
       [
         tool('vitest/vitest.mjs'),
         ...['run', '--config', 'test/vitest.config.ts', '--reporter=default', '--reporter=json'],
         `--outputFile.json=${report}`,
+        `--project=${project}`,
       ],
-      'inherit',
+      ground,
     )
-    const count = readReport(report)
-    return status !== 0 && count.failed === 0 ? { passed: count.passed, failed: 1 } : count
+    const { passed, failed } = readReport(report)
+    return { passed, failed: status === 0 ? failed : Math.max(1, failed), output }
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -126,11 +138,16 @@ function add(one: Count, other: Count): Count {
 
 async function run(
   command: readonly string[],
-  stdio: 'pipe' | 'inherit',
+  ground: Ground,
 ): Promise<{ readonly status: number; readonly output: string }> {
   return new Promise((resolve, reject) => {
     let output = ''
-    const child = spawn(process.execPath, command, { cwd: root, stdio: ['ignore', stdio, stdio] })
+    const niceness = ground === 'background' ? '19' : '0'
+    const stdio = ground === 'background' ? 'pipe' : 'inherit'
+    const child = spawn('nice', ['-n', niceness, process.execPath, ...command], {
+      cwd: root,
+      stdio: ['ignore', stdio, stdio],
+    })
     const keep = (chunk: Buffer): void => {
       output += chunk.toString()
     }

@@ -45,7 +45,6 @@ test.each([8, 10])(
       ])
     })
   },
-  60_000,
 )
 
 test('a follower of another history whose end is where the leader starts', async () => {
@@ -72,7 +71,7 @@ test('a follower of another history whose end is where the leader starts', async
       await stage.sleep(10)
     expect(stage.replica(2, 't')?.log.endOffset()).toBe(20)
   })
-}, 60_000)
+})
 
 /** Broker 1 has died when brokers 2 and 3 had both fetched the same part of a compacted log. */
 async function halfFetched(stage: BrokerStage): Promise<CompactedStage> {

@@ -85,4 +85,4 @@ test('a transaction goes on, whichever of its steps the coordinator dies at', as
     },
     { settings: { 'transaction.state.log.num.partitions': '1' } },
   )
-}, 120_000)
+})

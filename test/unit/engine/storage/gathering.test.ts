@@ -37,7 +37,7 @@ test('rows of logs that settle all the time are gathered, also while a batch of 
     expect(calls.batchCount).toBeLessThan(60) // 289 when only the first was gathered
     await directory.close()
   })
-}, 30_000)
+})
 
 test('when retention moves the starts of many logs, appends do not wait for a batch of each', async () => {
   const world = new StorageWorld({

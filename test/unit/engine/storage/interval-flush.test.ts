@@ -36,7 +36,7 @@ test('what is written while a file is synced is durable after the next flush', a
     expect(same.endOffset()).toBe(end)
     await again.close()
   })
-}, 30_000)
+})
 
 test('an append does not wait for ever for what logs of the other flush mode hold', async () => {
   const settings = { unsettledBytesMax: 16 * 1024, directBytesMin: 1e9, settleBytes: 64 * 1024 }

@@ -275,7 +275,7 @@ describe('compacted partitions', () => {
     checker.observe({ type: 'polled', consumer: 'c', partition, records: seen })
     checker.observe({ type: 'final-read', partition, logStartOffset: 0, records: seen })
     expect(checker.finish()).toEqual([])
-  }, 120_000)
+  })
 
   test('a tombstone goes only where tombstones go, with all that it superseded', () => {
     expect(rulesBroken(...deleted, left())).toEqual(['L1'])
