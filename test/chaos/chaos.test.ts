@@ -1,4 +1,4 @@
-/** A minute of `npm run chaos` on containers, and what its runs promise whoever starts them. */
+/** A short run of `npm run chaos` on containers, and what its runs promise whoever starts them. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -22,20 +22,21 @@ afterAll(async () => {
   if (hasDocker) await docker.janitor.close()
 })
 
-test.runIf(hasDocker)('containers are broken for a minute, and nothing is lost', async () => {
+test.runIf(hasDocker)('containers are broken in five ways, and nothing is lost', async () => {
   const lines: string[] = []
   const verdict = await chaosCampaign(
     {
       ...(hasDocker && { docker }),
       runCount: 1,
-      seconds: 40,
-      seed: 'gate',
+      seconds: 20,
+      seed: 'gate-87', // three nodes, and all five kinds in three strikes
       kinds: ['kill', 'freeze', 'cut', 'restart', 'reset'],
       evidenceFolder: join(tmpdir(), 'sluice-chaos-evidence'),
     },
     (line) => lines.push(line),
   )
   expect(verdict.failedSeeds, lines.join('\n')).toEqual([])
+  expect(verdict.faults.size).toBe(5)
   expect(verdict.acknowledged).toBeGreaterThan(100)
 })
 

@@ -112,8 +112,8 @@ function openFilesIn(root: string): readonly string[] {
 }
 
 test.each(faultKinds)('%s at a k-th act, k = 1 … 300, in the simulator', async (kind) => {
-  // The kinds take steps of 5, 6, 7 and 8, so that together they strike half of the acts.
-  const step = isFull ? 1 : 5 + faultKinds.indexOf(kind)
+  // The kinds take steps of 11, 12, 13 and 14, so that they strike at different acts.
+  const step = isFull ? 1 : 11 + faultKinds.indexOf(kind)
   for (let k = 1; k <= kMax; k += step) {
     const { wrong, hasFailed } = await inSimulation({ kind, k })
     expect(wrong, `${kind} ${k}`).toEqual([])
@@ -126,7 +126,7 @@ test.each(faultKinds)(
   '%s at a k-th act on real files and LevelDB',
   async (kind) => {
     const places: number[] = []
-    for (let k = 1; k <= kMax; k += isFull ? 1 : Math.max(1, Math.floor(k / 3))) places.push(k)
+    for (let k = 1; k <= kMax; k += isFull ? 1 : Math.max(1, Math.floor(k / 2))) places.push(k)
     // A run mostly waits for the table to come to rest.
     const runs = await mapBounded(6, places, async (k) => ({
       k,

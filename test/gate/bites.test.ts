@@ -51,6 +51,9 @@ beforeAll(async () => {
     writeFileSync(join(copy, path), text)
   }
   appendFileSync(join(copy, deadExport.path), deadExport.text)
+  // The compiler's options are those of the gate; it has checked all other files there.
+  const pure = { extends: './tsconfig.pure.json', include: ['../../src/core/replica/planted-*'] }
+  writeFileSync(join(copy, 'scripts/lint/planted.json'), JSON.stringify(pure))
   const planted = Object.keys(breaches)
   const lint = 'scripts/lint'
   await Promise.all([
@@ -60,9 +63,9 @@ beforeAll(async () => {
     run('layers', [
       'dependency-cruiser/bin/dependency-cruiser.mjs',
       ...['--config', `${lint}/layers.cjs`, ...planted],
-    ]).then(async () => run('pure', ['typescript-7/bin/tsc', '-p', `${lint}/tsconfig.pure.json`])),
+    ]).then(async () => run('pure', ['typescript-7/bin/tsc', '-p', `${lint}/planted.json`])),
   ])
-}, 110_000)
+})
 
 afterAll(() => {
   rmSync(copy, { recursive: true, force: true })

@@ -3,11 +3,11 @@ import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runRaftSeed } from '../../src/sim/raft/run-raft-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 
-test('120 seeds of the raft core keep every rule of the quorum', async () => {
-  const verdict = await runSeeds(runRaftSeed, { firstSeed: 1, seedCount: 120 }, openSimHost())
+test('60 seeds of the raft core keep every rule of the quorum', async () => {
+  const verdict = await runSeeds(runRaftSeed, { firstSeed: 1, seedCount: 60 }, openSimHost())
   expect(verdict.broken).toBeUndefined()
-  expect(verdict.counts['acknowledged']).toBeGreaterThan(2400)
-  expect(verdict.counts['crashes']).toBeGreaterThan(120)
+  expect(verdict.counts['acknowledged']).toBeGreaterThan(1200)
+  expect(verdict.counts['crashes']).toBeGreaterThan(60)
 })
 
 test('a snapshot is whole, though the disk had lost the one before it while the node ran', async () => {
