@@ -7,8 +7,11 @@ import { type LocalNodeStatus } from '../../src/app/local-cluster/local-cluster.
 /** All 63: 3 of three nodes with both roles, and 60 of three brokers and three controllers. */
 export const allOrders: readonly string[] = [...arrangements('nnN'), ...arrangements('bbbccC')]
 
-/** The active controller first and last, brokers before, after and between the controllers. */
-export const mainOrders: readonly string[] = ['nnN', 'Nnn', 'bbbccC', 'Cccbbb', 'cbCbcb']
+/**
+ * A few orders that together take every step of all 63. A step is a node's turn, with the nodes that came before it in any order:
+ * `bcC` and `cbC` have the same third step, since the cluster has the same versions by then.
+ */
+export const mainOrders: readonly string[] = coveringOrders()
 
 /** The next node of those that are left. Where leadership has moved so that none fits the letter, one of the same roles. */
 export function nextNode(
@@ -19,6 +22,23 @@ export function nextNode(
   const alike = left.filter(({ roles }) => roles.includes('controller') === (letter !== 'b'))
   const wantsActive = letter === 'C' || letter === 'N'
   return alike.find(({ id }) => (id === activeId) === wantsActive) ?? alike[0]
+}
+
+function coveringOrders(): readonly string[] {
+  const left = new Set(allOrders.flatMap(stepsOf))
+  const gainOf = (order: string): number => stepsOf(order).filter((step) => left.has(step)).length
+  const chosen: string[] = []
+  while (left.size > 0) {
+    const best = allOrders.reduce((one, other) => (gainOf(other) > gainOf(one) ? other : one))
+    for (const step of stepsOf(best)) left.delete(step)
+    chosen.push(best)
+  }
+  return chosen
+}
+
+function stepsOf(order: string): readonly string[] {
+  const letters = order.match(/./g) ?? []
+  return letters.map((letter, at) => `${letters.slice(0, at).toSorted().join('')} ${letter}`)
 }
 
 function arrangements(letters: string): readonly string[] {
