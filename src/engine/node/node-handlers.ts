@@ -31,6 +31,8 @@ type Handlers = {
   ) => Promise<Outcome<Apis[A]['response']>>
 }
 
+const notReady = refuse('NOT_READY', 'this node is starting or stopping')
+
 /** For controller listeners: the operations of voters, of the quorum's leader and of the active controller. */
 export function controllerService(parts: AnsweringParts): ListenerService {
   return serviceOf({
@@ -41,7 +43,13 @@ export function controllerService(parts: AnsweringParts): ListenerService {
 
 /** For all other listeners: the operations that brokers answer or pass on. */
 export function brokerService(parts: AnsweringParts): ListenerService {
-  return serviceOf(answering(apisOfBrokers(), parts.broker))
+  return {
+    apis: apisOfBrokers(),
+    handler: {
+      handle: async (api, request, context) =>
+        parts.broker()?.handle(api, request, context) ?? notReady,
+    },
+  }
 }
 
 interface Answering<A extends ApiName> {
@@ -62,8 +70,7 @@ function answering<A extends ApiName>(
       request: Apis[A]['request'],
       context: RequestContext,
     ): Promise<Outcome<Apis[A]['response']>> =>
-      part()?.handle(api, request, context) ??
-      refuse('NOT_READY', 'this node is starting or stopping')
+part()?.handle(api, request, context) ?? notReady
     handlers = { ...handlers, [api]: handle }
   }
   return handlers
