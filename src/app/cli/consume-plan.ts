@@ -28,7 +28,7 @@ export interface WantedRange {
   readonly mayWait: boolean
 }
 
-/** What the consumer is told, and when it has read enough. */
+/** The consumer's options, and when it has read enough. */
 export interface ConsumePlan {
   readonly subscribe: Pick<SubscribeOptions, 'from' | 'partitions'>
   /** The partitions in which there are records to read, each with the offset before which reading ends. */

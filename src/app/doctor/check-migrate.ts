@@ -13,7 +13,7 @@ export interface SourceFacts {
   readonly brokerCount: number
   /** Why some of its brokers gave no answer. */
   readonly unreached: readonly string[]
-  /** Of one replica of each partition; undefined when the source does not tell. */
+  /** The size of one replica of each partition; undefined when the source does not tell. */
   readonly bytes: number | undefined
   readonly topicConfigs: ReadonlyMap<string, Configs>
   readonly brokerConfigs: Configs
@@ -24,7 +24,7 @@ export interface SourceFacts {
 
 export interface TargetFacts {
   readonly clusterId: string
-  /** Of `metadata.version`. */
+  /** This cluster's `metadata.version`. */
   readonly level: number
   readonly hasAuthorizer: boolean
   readonly brokerCount: number

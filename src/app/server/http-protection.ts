@@ -17,7 +17,7 @@ export interface HttpProtection {
 export function httpProtection({ node, settings, listeners }: SystemNode): HttpProtection {
   const forClients = listeners.filter(({ listen }) => listen.topics !== undefined)
   const own = forClients.length > 0 ? forClients : listeners
-  // Of two that ask for the same, the one that encrypts.
+  // When two listeners ask for the same login, the one that encrypts comes first.
   const sorted = own.toSorted((one, other) => Number(!!other.tls) - Number(!!one.tls))
   const model =
     sorted.find(({ listen }) => listen.logins !== undefined) ??

@@ -1,4 +1,4 @@
-/** What a caller sees who is not let in: a login, or the reason with the way in. */
+/** The page for a caller who is not let in: a login, or the reason with the way in. */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { type ApiError, enter } from '../api.ts'

@@ -10,7 +10,7 @@ import { Glimpse } from '../records/record-detail.tsx'
 import { useAnswer } from '../use-answer.ts'
 import { count, counted, duration, time, visible } from '../words.ts'
 
-/** Of a share group, or of one in a partition. */
+/** The columns for a share group, or for one partition of it. */
 export const sharedColumns: readonly Column<{
   readonly lag: number | null
   readonly shared: GroupRow['shared']

@@ -1,4 +1,4 @@
-/** What happened lately, and why, as a timeline: of the cluster, or of one thing in it. */
+/** Recent events and their causes, as a timeline: of the cluster, or of one thing in it. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'

@@ -6,7 +6,7 @@ export function bytesOf(field: JsonBytes): Uint8Array {
   return Uint8Array.from(atob(field.base64), (character) => character.charCodeAt(0))
 }
 
-/** What is no UTF-8 gets replacement characters. */
+/** Bytes that are no UTF-8 become replacement characters. */
 export function textOf(field: JsonBytes): string {
   return typeof field === 'string' ? field : new TextDecoder().decode(bytesOf(field))
 }

@@ -55,7 +55,7 @@ export type SourceTls = Value<typeof sourceTls>
 const sourceAccess = { from: text, login: optional(sourceLogin), tls: optional(sourceTls) }
 export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceAccess>>>
 
-/** What is copied, and how fast. `topics`, `except` and `groups` are patterns of whole names. */
+/** The topics and groups to copy, and how fast. `topics`, `except` and `groups` are patterns of whole names. */
 const mirrorChoice = {
   topics: text,
   except: optional(text),
@@ -89,7 +89,7 @@ const halt = shape({
 })
 export type Halt = Value<typeof halt>
 
-/** What the leaders of a partition have noted about its copy. */
+/** The note that a partition's leaders keep about its copy. */
 export const partitionCopy = shape({
   /** Counts the notes: one that comes late does not overwrite a newer one. */
   version: count,

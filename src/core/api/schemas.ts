@@ -125,7 +125,7 @@ const registryApis = {
     /** The versions that fit all that is given. */
     request: shape({
       subject: optional(text),
-      /** Of `subject`. */
+      /** A version of `subject`. */
       version: optional(version),
       subjectPrefix: optional(text),
       id: optional(id),

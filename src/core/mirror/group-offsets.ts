@@ -3,9 +3,9 @@
 export interface OffsetFacts {
   /** The source's offset, but not beyond the copy's end: a consumer would be reset there. */
   readonly wanted: number
-  /** What the group has here. */
+  /** The group's committed offset in this cluster. */
   readonly local: number | undefined
-  /** What was wanted when this broker looked last. */
+  /** The offset that was wanted when this broker looked last. */
   readonly before: number | undefined
 }
 

@@ -49,7 +49,7 @@ export function withStretches(
   return stretches === copy.stretches ? copy : { ...copy, stretches: trimmed(stretches, fetched) }
 }
 
-/** What the source says of one partition. */
+/** The offsets and epochs of one partition, as the source tells them. */
 export interface SourceHistory {
   readonly startOffset: number
   /** The greatest of its epochs that is not past the one asked for, and where that ends. */

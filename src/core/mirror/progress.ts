@@ -21,7 +21,7 @@ interface SourceEnd {
   readonly atMs: number
 }
 
-/** What one leader of a copy knows. Of the time before it, only the note tells. */
+/** The progress of a copy under one leader, which learns about earlier leaders only from the note. */
 export class CopyProgress {
   #currentAtMs: number | undefined
   #goal: SourceEnd | undefined

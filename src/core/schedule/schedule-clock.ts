@@ -65,7 +65,7 @@ export class ScheduleClock {
     const { timeOfDayMs } = this.stamp(moment)
     const leastMs = stamp.elapsedMs - moment.nowMs
     if (epoch !== undefined && epoch === this.#witnessedEpoch) {
-      // Of one leader's stamps, the one that came fastest tells its clock best.
+      // The stamp that came fastest tells a leader's clock best.
       this.#elapsedLeadMs = Math.max(this.#elapsedLeadMs, leastMs)
       return
     }

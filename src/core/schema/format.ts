@@ -1,4 +1,4 @@
-/** What the registry needs of each format of schemas; `judge.ts` has the table of them. */
+/** The functions that each format of schemas gives to the registry; `judge.ts` has the table of them. */
 import { type SchemaImport } from '../api/schemas.ts'
 import { type Effort } from './bounds.ts'
 

@@ -1,4 +1,4 @@
-/** What the registry asks of `judge.ts`, and what it hears. Both are plain data, which travels to a thread and back. */
+/** The registry's questions to `judge.ts`, and their answers. Both are plain data, which travels to a thread and back. */
 import { type SchemaType } from '../api/schemas.ts'
 import { type SchemaForms, type SchemaSource } from './format.ts'
 

@@ -9,7 +9,7 @@ export function bearerMessage(token: string): Uint8Array {
   return utf8(`n,,${end}auth=Bearer ${token}${end}${end}`)
 }
 
-/** What a client's message says. */
+/** The fields of a client's login message. */
 export interface BearerLogin {
   readonly token: string
   /** As whom the client wants to act; absent: as whom the token names. */

@@ -1,5 +1,5 @@
 /**
- * What is still to be read of a topic, and its form as a cursor: `0:10-20,3:0-7`. A caller holds it between the steps of a search, so a
+ * The offsets of a topic that are still to be read, and their form as a cursor: `0:10-20,3:0-7`. A caller holds it between the steps of a search, so a
  * node remembers nothing, and any node can go on.
  */
 

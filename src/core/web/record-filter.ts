@@ -95,7 +95,7 @@ class DecodedField {
     this.#bytes = bytes
   }
 
-  /** Of bytes that are no UTF-8, the characters of ASCII among them: words in Avro or Protobuf are found too. */
+  /** Bytes that are no UTF-8 give their ASCII characters, so words in Avro or Protobuf are found too. */
   text(): string | undefined {
     const bytes = this.#bytes
     if (bytes === undefined || this.#text !== undefined) return this.#text

@@ -1,6 +1,9 @@
 /**
  * Turns the gRPC status with which a call ended into a fault of the transport. Answers of the service never
  * come as a status.
+ *
+ * grpc-js ends a call with UNAVAILABLE whether it was sent or not, and tells the difference in `details` alone. Its version is
+ * pinned, `connection.test.ts` holds each text against a real socket, and an unknown text counts as "may have been sent".
  */
 import { status, type StatusObject } from '@grpc/grpc-js'
 import type { Refusal } from '../../core/api/error-code.ts'

@@ -61,7 +61,7 @@ export interface RouteFamily<Reach> {
    * With logins, both ask for one. `page`: files that tell nothing of the cluster, for everybody and without a login.
    */
   readonly audience: 'near' | 'all' | 'page'
-  /** Of JSON answers and of errors. */
+  /** The content type of JSON answers and of errors. */
   readonly contentType: string
   /** The JSON of an error, also of those that the door gives by itself: 400, 401, 403, 404, 405, 413, 429, 500, 503. */
   readonly errorBody: (refusal: WebRefusal) => unknown

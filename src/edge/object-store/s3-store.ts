@@ -102,7 +102,7 @@ export class S3Store implements ObjectStore {
   async put(key: string, slices: readonly Uint8Array[], abortSignal: AbortSignal): Promise<void> {
     const input = {
       ...this.#placeOf(key),
-      // Of a stream the SDK takes no SHA-256, which would hold up the event loop for 20 ms and more.
+      // The SDK takes no SHA-256 of a stream, which would hold up the event loop for 20 ms and more.
       Body: Readable.from(slices),
       ContentLength: slices.reduce((sum, { length }) => sum + length, 0),
       ChecksumCRC32C: checksumOf(slices),

@@ -23,7 +23,7 @@ export interface GroupPosition {
   readonly committed: number
   /** Absent when the partition's leader did not say. */
   readonly end?: number
-  /** Of a share group, which may be done with records behind `committed`: those that are not done. */
+  /** The number of records that a share group is not done with. It may be done with some behind `committed`. */
   readonly lag?: number
 }
 

@@ -75,7 +75,7 @@ export class Admin {
   readonly acls: AclAdmin
   /** Users that can log in. */
   readonly users: UserAdmin
-  /** What users, client ids and addresses may use of each broker. */
+  /** Limits for users, client ids and addresses, on each broker. */
   readonly quotas: QuotaAdmin
   /** Records that wait for their time. */
   readonly scheduled: ScheduledAdmin

@@ -50,7 +50,7 @@ export interface DeadLetterChoice {
   readonly ids?: readonly string[] | undefined
 }
 
-/** What `retry` has done. */
+/** The result of `retry`. */
 export interface RetriedLetters {
   readonly count: number
   /** Letters that stay: they were too large for their topic and have only the place of their record, not its bytes. */

@@ -18,7 +18,7 @@ import { before, type Deadline } from './waiting.ts'
 /** A dead letter in its topic. */
 export interface TopicLetter {
   readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
-  /** What its headers `dead-letter-*` say: `reason`, `topic`, `partition`, `group`, … */
+  /** The values of its headers `dead-letter-*`: `reason`, `topic`, `partition`, `group`, … */
   readonly facts: ReadonlyMap<string, string>
   /** The headers of the record before it became a letter. */
   readonly headers: readonly RecordHeader[]

@@ -71,7 +71,7 @@ export class QuotaAdmin {
     throwItem(answer.resources[0]?.error)
   }
 
-  /** What `Admin.describeClientQuotas` answers. */
+  /** The answer of `Admin.describeClientQuotas`. */
   async ofClients(options: CallOptions): Promise<ReadonlyMap<string, readonly ConfigEntry[]>> {
     const clients = (await this.#describe(options)).filter(
       ({ resource }) => resource.type === 'client',

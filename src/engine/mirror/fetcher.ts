@@ -25,7 +25,7 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { byTopic, nameOf } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
 
-/** What the fetchers of one mirror on one broker share. */
+/** The parts that the fetchers of one mirror on one broker share. */
 export interface FetcherParts extends MirrorParts {
   readonly budget: Budget
   /** This broker's share of the mirror's limit; `Infinity` without one. */

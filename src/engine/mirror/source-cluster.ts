@@ -28,7 +28,7 @@ interface SourceTopic {
   readonly partitions: readonly SourcePartition[]
 }
 
-/** What one broker of the source says of its cluster. */
+/** The source's brokers and topics, as one of its brokers tells them. */
 export interface SourceLayout {
   readonly clusterId: string
   readonly brokers: ReadonlyMap<number, Address>

@@ -36,7 +36,7 @@ export class Steward {
     this.#groups = new GroupSync(parts, mirror.sourceId)
   }
 
-  /** What the last look could not copy. */
+  /** A sentence for each thing that the last look could not copy. */
   problems(): readonly string[] {
     return this.#isInCharge() ? this.#problems : []
   }
@@ -121,7 +121,7 @@ export class Steward {
     return [...problems, ...(outcome.ok ? outcome.value.problems : [outcome.message])]
   }
 
-  /** Of the sealed topics, those for which nothing more is waited for. */
+  /** Returns the sealed topics that wait for nothing more. */
   async #finished(
     sealed: readonly MirroredTopicRecord[],
     layout: SourceLayout,

@@ -17,7 +17,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type SourceLayout } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
-/** What is to be told to the controller, and a sentence for each thing that is left out. */
+/** The request for the controller, and a sentence for each thing that is left out. */
 export interface Survey extends Omit<SyncMirrorRequest, 'settings'> {
   readonly problems: readonly string[]
 }
@@ -128,7 +128,7 @@ async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
   return `The source does not tell its users: ${errorName(errorCode)}.`
 }
 
-/** What a group has committed for a partition. */
+/** A group's committed offset for a partition of the source. */
 export interface SourceOffset {
   readonly topic: string
   readonly partition: number

@@ -47,7 +47,7 @@ const bounds: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budge
 
 const connectionBounds = { spareMs: 10_000, waitMsMax: 600_000 }
 
-/** What a quota of 1 allows in a second, in the unit in which it is spent. Time is spent in ms. */
+/** The amount that a quota of 1 allows in a second, in the unit in which it is spent. Time is spent in ms. */
 const unit: Readonly<Record<ClientQuotaKey, number>> = {
   producer_byte_rate: 1,
   consumer_byte_rate: 1,

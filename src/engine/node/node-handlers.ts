@@ -69,8 +69,7 @@ function answering<A extends ApiName>(
     const handle = async (
       request: Apis[A]['request'],
       context: RequestContext,
-    ): Promise<Outcome<Apis[A]['response']>> =>
-part()?.handle(api, request, context) ?? notReady
+    ): Promise<Outcome<Apis[A]['response']>> => part()?.handle(api, request, context) ?? notReady
     handlers = { ...handlers, [api]: handle }
   }
   return handlers

@@ -1,4 +1,4 @@
-/** What topics take: known before a record is sent, since its operator is to blame for one that its topic would refuse. */
+/** The limits of topics, known before a record is sent, since its operator is to blame for one that its topic would refuse. */
 import { type BytesRecord, type OutputRecord } from '../../core/topology/record.ts'
 import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'

@@ -21,7 +21,7 @@ const refreshTurnCount = 12
 export class GroupBackup {
   readonly #parts: TierParts
   readonly #positions: () => Promise<PositionsBySeat>
-  /** What was written last, by partition of `__consumer_offsets` and topic. */
+  /** The bytes that were written last, by partition of `__consumer_offsets` and topic. */
   readonly #written = new Map<PartitionIndex, Map<TopicId, Uint8Array>>()
   #turnCount = 0
 

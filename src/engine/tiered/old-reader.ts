@@ -27,7 +27,7 @@ interface Walk {
 
 const aheadCountMax = 16
 const aheadBytesMax = 16 * 1024 * 1024
-/** What an entry of the cache costs beside its bytes. Without it a million tiny objects would count as nothing. */
+/** The cost of an entry of the cache beside its bytes. Without it a million tiny objects would count as nothing. */
 const entryBytes = 4096
 
 export class OldReader {

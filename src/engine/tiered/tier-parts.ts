@@ -12,7 +12,7 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type Bucket } from './bucket.ts'
 import { type ReadCache } from './read-cache.ts'
 
-/** What a broker gives to `Tiers`. */
+/** The parts that a broker gives to `Tiers`. */
 export interface TierSurroundings {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: SteadyTime

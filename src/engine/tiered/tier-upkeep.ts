@@ -44,9 +44,9 @@ export class TierUpkeep {
   readonly sweeper: Sweeper
   readonly #parts: TierUpkeepParts
   readonly #uploader: Uploader
-  /** Of local segments and of the last upload; asked about in each turn. */
+  /** The ages of local segments and of the last upload; asked about in each turn. */
   readonly #localAges = new Ages()
-  /** Of objects; asked about each `log.retention.check.interval.ms`. */
+  /** The ages of objects; asked about each `log.retention.check.interval.ms`. */
   readonly #totalAges = new Ages()
   #retentionAtMs = 0
   /** The leader that has found nothing to empty. */

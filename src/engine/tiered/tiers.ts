@@ -21,7 +21,7 @@ import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
 import { type StoreCheck } from './store-check.ts'
 import { type TierParts, type TierSurroundings, type Transfer } from './tier-parts.ts'
 
-/** What the work for the whole broker needs beside its partitions. */
+/** The sources for work that concerns the whole broker, not one partition. */
 export interface TierChores {
   readonly positions: () => Promise<PositionsBySeat>
   readonly schemas: ChangedSchemas
@@ -53,7 +53,7 @@ const indexShare = 1 / 16
 export class Tiers {
   readonly #parts: TierParts
   readonly #known = new WeakMap<HostedPartition, KnownReplica>()
-  /** Of the work for the whole broker, by its name. */
+  /** The problems of work that concerns the whole broker, by the work's name. */
   readonly #problems = new Map<string, TierProblem>()
   /** When the present failure was last logged. */
   #toldAtMs = -Infinity

@@ -1,4 +1,4 @@
-/** What happens at the simulated source while it is copied: it is written to and read, and it misbehaves as its plan allows. */
+/** The life of the simulated source while it is copied: it is written to and read, and it misbehaves as its plan allows. */
 import { type Random } from '../../base/random.ts'
 import { type SimTopic } from './kafka-answers.ts'
 import { type SimKafka } from './sim-kafka.ts'

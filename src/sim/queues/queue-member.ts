@@ -160,7 +160,7 @@ export class QueueMember {
       const outcome = await cluster.request(leader, 'share-fetch', request, { timeoutMs: 3000 })
       if (!outcome.ok) return false
       for (const { partition, acquired } of outcome.value.partitions) {
-        // Of some records it says nothing: their locks have to end.
+        // The member says nothing about some records: their locks have to end.
         const offsets = acquired.flatMap(offsetsIn).filter(() => !random.chance(0.02))
         const said = offsets.map((at): Acknowledgement => {
           const type = random.chance(0.2) ? 'release' : 'accept'

@@ -38,7 +38,7 @@ export class PartitionSearch {
   readonly #search: Search
   readonly #place: LedPartition
   readonly #range: OffsetRange
-  /** What was not looked at yet. */
+  /** The offsets that were not looked at yet. */
   #left: OffsetRange
   #windowCount: number
   #hasFailed = false

@@ -23,7 +23,7 @@ type RecordsQuery = Takes<'GET /topics/{topic}/records'>
 
 interface Ranges {
   readonly ranges: readonly OffsetRange[]
-  /** Of the partitions whose offsets are not known. */
+  /** A problem for each partition whose offsets are not known. */
   readonly problems: StepView['problems']
 }
 

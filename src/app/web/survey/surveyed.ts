@@ -9,7 +9,7 @@ export interface SurveyedPartition {
   readonly start: number | undefined
   readonly end: number | undefined
   readonly stable: number | undefined
-  /** Of its largest copy. */
+  /** The size of its largest copy. */
   bytes: number | undefined
 }
 
@@ -31,7 +31,7 @@ export interface GroupPlace {
   readonly memberId: string | undefined
   /** Since then it is at this offset while records wait. */
   readonly stillSinceMs: number
-  /** Of a share group, where `committed` is the first record that is not done. */
+  /** Only share groups have it. There `committed` is the first record that is not done. */
   readonly shared?: SharedProgress | undefined
 }
 
@@ -49,7 +49,7 @@ export interface Survey {
   readonly groups: ReadonlyMap<string, SurveyedGroup>
   /** See `markers.ts`. */
   readonly markers: ReadonlyMap<string, boolean>
-  /** Of the brokers that answered. */
+  /** The log directories of the brokers that answered. */
   readonly directories: ReadonlyMap<
     NodeId,
     readonly (Omit<DescribedLogDir, 'logs'> & { readonly bytes: number })[]

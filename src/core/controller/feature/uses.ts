@@ -1,4 +1,4 @@
-/** What a cluster has that nodes of a lower `metadata.version` do not know. While it has any of it, the level is not lowered. */
+/** Finds the things in a cluster that nodes of a lower `metadata.version` do not know. While it has any, the level is not lowered. */
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { isLaterQuota } from '../../config/client-quotas.ts'
 import { groupResourcePrefix } from '../../config/group-settings.ts'

@@ -25,7 +25,7 @@ export const noMirrors: MirrorsImage = {
 
 const noCopy: PartitionCopy = { version: 0, stretches: [], isSealed: false }
 
-/** What was noted of a partition's copy. */
+/** The note about a partition's copy. */
 export function copyAt(
   { copies }: MirrorsImage,
   place: { readonly topicId: TopicId; readonly partition: PartitionIndex },

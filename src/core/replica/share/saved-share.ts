@@ -17,7 +17,7 @@ export interface SavedStretch {
   readonly last: number
   readonly deliveryCount: number
   readonly phase: Phase
-  /** Of a free stretch: what is left of its wait. Of a worker's: how long its lock lasts. */
+  /** The rest of the wait, for a free stretch; the time that the lock lasts, for a worker's. */
   readonly waitMs: number
   /** The worker that holds it; '' for all others. */
   readonly workerId: string

@@ -117,7 +117,7 @@ function checkKeywords(schema: JsonObject, path: string): void {
   }
 }
 
-/** What a keyword takes, if its value is something else. */
+/** Names the kind of value that a keyword takes; undefined when its value is of that kind. */
 function wantedOf(key: string, value: Json): string | undefined {
   if (key === 'type') {
     const isKnown = (name: Json): boolean => typeNames.some((each) => each === name)

@@ -203,7 +203,7 @@ export function describeRegistry(
   }
 }
 
-/** What is wrong in the records of another registry. */
+/** A sentence for each flaw in the records of another registry. */
 export function findingsOf(registry: Registry): readonly string[] {
   const ambiguous = registry.ids().filter((id) => isAmbiguous(registry, id))
   const conflicts = ambiguous.slice(0, findingCountMax).map((id) => {

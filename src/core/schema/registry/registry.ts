@@ -72,7 +72,7 @@ export class Registry implements Machine<RegistryRecord> {
     return this.#subjects.get(subject)?.get(version)
   }
 
-  /** Of all subjects, in no order. */
+  /** The versions of all subjects, in no order. */
   allVersions(): readonly StoredVersion[] {
     return [...this.#byId.values()].flatMap((versions) => [...versions])
   }

@@ -47,7 +47,7 @@ export async function askKeeper<A extends KeeperApi>(
   return last
 }
 
-/** What the group coordinator needs for share groups. */
+/** The group coordinator's way to the stored states of share groups. */
 export function shareStorage(parts: BrokerParts): ShareStorage {
   return {
     prepare: async (context) => {

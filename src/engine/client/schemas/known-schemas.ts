@@ -1,5 +1,5 @@
 /**
- * What one client has learned from the schema registry: the schemas behind the ids in records, and the ids of the schemas
+ * A client's cache of the schema registry: the schemas behind the ids in records, and the ids of the schemas
  * that it writes by. An id never gets a second meaning, so each is asked for once and kept.
  */
 import { RecentMap } from '../../../base/recent-map.ts'

@@ -93,7 +93,7 @@ function idsIn(sides: SchemaSides, batches: readonly OpenedBatch[]): ReadonlySet
       else cursor.openInflated(stored.bytes, stored.at, plain)
       noteAll()
     } catch (cause) {
-      // Whoever iterates over the batch hears of it, at the right record.
+      // Iterating over the batch throws this again, at the right record.
       if (!(cause instanceof MalformedBytesError)) throw cause
     }
   }
