@@ -16,8 +16,10 @@ import {
 import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { ClassicGroup, type ClassicStore } from '../../core/coordinator/group/classic-group.ts'
+import { topicsNamedIn } from '../../core/coordinator/group/consumer-protocol.ts'
 import { type StoredClassicGroup } from '../../core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
+import { type Topics } from '../../core/coordinator/group/topics.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
@@ -28,6 +30,8 @@ export interface ClassicDeskParts {
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: GroupSettings
+  /** The topics of the newest image. */
+  readonly topics: () => Topics
   /** Writes a group's state. Undefined once it is committed, else why it is not. */
   readonly store: (groupId: string, group: ClassicStore['group']) => Promise<Refusal | undefined>
 }
@@ -79,9 +83,10 @@ export class ClassicDesk {
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
     const newMemberId = `${context.clientId}-${this.#parts.ports.entropy.uuid()}`
-    const { clientId, peer: host } = context
+    const { clientId, peer: host, principal } = context
+    const lack = this.#parts.topics().refuseNames({ principal, host }, topicsNamedIn(request))
     return this.#joins.park(context, (ticket) => {
-      group.join({ request, clientId, host, ticket }, newMemberId, this.#nowMs())
+      group.join({ request, clientId, host, principal, lack, ticket }, newMemberId, this.#nowMs())
       this.#follow(group)
     })
   }

@@ -51,6 +51,8 @@ export function decideJoinConsumerGroup(
   if (protocol === undefined || subscription === undefined || refusal !== undefined) {
     return refusal ?? inconsistent(group.id, 'what the member says of itself cannot be read')
   }
+  const lack = view.topics.refuseNames(caller, subscription.topicNames)
+  if (lack !== undefined) return lack
   if (request.memberId === '' && instanceId === undefined && request.isMemberIdRequired) {
     return decided([], memberIdRequired(caller.newMemberId))
   }

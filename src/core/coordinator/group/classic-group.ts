@@ -143,8 +143,14 @@ export class ClassicGroup {
     const refusal = this.#refuseJoin(joining)
     const holder = this.#members.holderOf(instanceId)
     const member = this.#members.get(memberId)
+    const lack = this.#members.refuseLack(joining)
     if (refusal !== undefined) this.#joins.push([ticket, refusal])
-    else if (member !== undefined) this.#joinAgain(member, joining, nowMs)
+    else if (lack !== undefined) {
+      this.#joins.push([ticket, lack])
+      // The others do not wait for it.
+      if (member !== undefined) this.leave({ groupId: this.id, members: [{ memberId }] }, nowMs)
+      else if (this.#members.unpromise(memberId)) this.tick(nowMs)
+    } else if (member !== undefined) this.#joinAgain(member, joining, nowMs)
     else if (holder !== undefined) this.#replace(holder, newMember(newMemberId, joining), nowMs)
     else if (memberId === '' && instanceId === undefined && request.isMemberIdRequired) {
       this.#members.promise(newMemberId, nowMs + request.sessionTimeoutMs)
@@ -301,7 +307,9 @@ export class ClassicGroup {
     return refuse('REBALANCE_IN_PROGRESS', `Group ${this.id} is sharing out anew: join again.`)
   }
 
-  #joinAgain(member: ClassicMember, { request, ticket }: Joining, nowMs: number): void {
+  #joinAgain(member: ClassicMember, joining: Joining, nowMs: number): void {
+    const { request, ticket } = joining
+    member.principal = joining.principal
     // The member missed an answer, or a follower joins again with the same protocols: no rebalance is needed.
     const isSettled =
       this.#phase === 'syncing' ||

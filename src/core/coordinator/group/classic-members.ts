@@ -19,6 +19,8 @@ export interface ClassicMember {
   readonly instanceId: string | undefined
   readonly clientId: string
   readonly host: string
+  /** Unknown for a member that has not joined at this coordinator yet. */
+  principal?: string | undefined
   protocols: readonly ClassicProtocol[]
   sessionTimeoutMs: number
   rebalanceTimeoutMs: number
@@ -38,15 +40,19 @@ export interface Joining {
   readonly request: JoinGroupRequest
   readonly clientId: string
   readonly host: string
+  readonly principal?: string
+  /** Says which of the topics that it names it may not read. */
+  readonly lack?: Refusal | undefined
   readonly ticket: Ticket
 }
 
 /** A member that joins. */
-export function newMember(id: string, { request, clientId, host, ticket }: Joining): ClassicMember {
+export function newMember(id: string, joining: Joining): ClassicMember {
+  const { request, clientId, host, principal, ticket } = joining
   const { instanceId, protocols, sessionTimeoutMs, rebalanceTimeoutMs } = request
   const waits = { join: ticket, sync: undefined, hasSynced: false, aliveUntilMs: 0 }
   const said = { protocols, sessionTimeoutMs, rebalanceTimeoutMs, assignment: new Uint8Array() }
-  return { id, instanceId, clientId, host, ...said, ...waits }
+  return { id, instanceId, clientId, host, principal, ...said, ...waits }
 }
 
 export class ClassicMembers {
@@ -198,9 +204,7 @@ export class ClassicMembers {
     const isNew = memberId === '' || this.#promisedIds.has(memberId)
     const stranger = isNew ? undefined : this.refuseStranger(request)
     if (stranger !== undefined) return stranger
-    const others = this.all().filter(({ id, instanceId }) => {
-      return id !== memberId && (instanceId === undefined || instanceId !== request.instanceId)
-    })
+    const others = this.#othersThan(request)
     const common = commonProtocols(others)
     const isUnderstood =
       others.length === 0 ||
@@ -212,6 +216,25 @@ export class ClassicMembers {
       'INCONSISTENT_GROUP_PROTOCOL',
       `Group ${this.#groupId} speaks ${ours}, the member that joins ${theirs}.`,
     )
+  }
+
+  /**
+   * Refuses a member that may not read one of its topics, where it could keep partitions from members of another principal. Among its
+   * equals it joins and hears of the lack when it fetches, as in Kafka: it goes on reading its other topics then.
+   */
+  refuseLack({ request, principal, lack }: Joining): Refusal | undefined {
+    if (lack === undefined) return undefined
+    return this.#othersThan(request).some((other) => other.principal !== principal)
+      ? lack
+      : undefined
+  }
+
+  #othersThan(request: JoinGroupRequest): readonly ClassicMember[] {
+    return this.all().filter(({ id, instanceId }) => {
+      return (
+        id !== request.memberId && (instanceId === undefined || instanceId !== request.instanceId)
+      )
+    })
   }
 }
 

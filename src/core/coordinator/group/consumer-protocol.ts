@@ -3,7 +3,7 @@
  * and assignments. The coordinator needs them where such members are in a consumer group.
  */
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
-import { type ClassicProtocol } from '../../api/classic-groups.ts'
+import { type ClassicProtocol, type JoinGroupRequest } from '../../api/classic-groups.ts'
 import { consumerAssignment, consumerSubscription } from '../../wire/schemas/consumer-protocol.ts'
 import { decodeVersioned, encodeVersioned } from '../../wire/versioned.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
@@ -39,6 +39,12 @@ export function readSubscription(
 export function readSubscribedTopics(metadata: Uint8Array): readonly string[] | undefined {
   const asFirst = concatBytes([new Uint8Array(2), metadata.subarray(2)])
   return unlessMalformed(() => decodeVersioned(consumerSubscription, asFirst))?.topics
+}
+
+/** The topics that a member names when it joins; none for a member that is no consumer. */
+export function topicsNamedIn({ protocolType, protocols }: JoinGroupRequest): readonly string[] {
+  if (protocolType !== consumerProtocolType) return []
+  return protocols.flatMap(({ metadata }) => readSubscribedTopics(metadata) ?? [])
 }
 
 /** Reads an assignment that a leader made. Bytes that are not an assignment count as an empty one. */

@@ -5,15 +5,23 @@
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { topicId, type TopicId } from '../../../base/id.ts'
+import { refuse, type Refusal } from '../../api/error-code.ts'
 import { type MetadataImage, type TopicImage } from '../../metadata/image/image.ts'
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from './topic-pattern.ts'
 
 type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern' | 'principal' | 'host'>
 
+/** The client that asks. Without a principal it may read everything. */
+type Asker = Pick<Subscription, 'principal' | 'host'>
+
 /** The rights of one principal at one address: the same object for as long as they stay the same. */
 interface Reader {
   readonly refusalAt: (operation: 'read', id: TopicId) => object | undefined
+  readonly refusal: (
+    operation: 'read',
+    topic: { readonly type: 'topic'; readonly name: string },
+  ) => Refusal | undefined
 }
 
 /** The part of `core/access/authorizer.ts` that groups need. */
@@ -64,6 +72,22 @@ export class Topics {
     return this.#matching(pattern).flatMap((id) => this.byId(id)?.name ?? [])
   }
 
+  /** Refuses a client that may not read one of these topics, whether it exists or not. */
+  refuseNames(asker: Asker, names: readonly string[]): Refusal | undefined {
+    const reader = this.#readerOf(asker)
+    return names
+      .map((name) => reader?.refusal('read', { type: 'topic', name }))
+      .find((refusal) => refusal !== undefined)
+  }
+
+  /** Refuses a client that may not read all that a pattern matches. The topic is not named: the client may not know of it. */
+  refusePattern(asker: Asker, topicPattern: string): Refusal | undefined {
+    const readable = this.#matchingFor({ ...asker, topicPattern })
+    if (readable.length === this.#matching(topicPattern).length) return undefined
+    const message = `${asker.principal ?? ''} may not read every topic that ${topicPattern} matches: narrow the pattern, or grant the rights.`
+    return refuse('TOPIC_AUTHORIZATION_FAILED', message)
+  }
+
   /** Partition counts, by id, of all that a group's members subscribe to. */
   partitionCounts({ members }: Subscribers): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
@@ -94,10 +118,11 @@ export class Topics {
   }
 
   /** The topics that a member's pattern stands for. Members with the same pattern and rights get the same array. */
-  #matchingFor({ topicPattern, principal, host }: Subscription): readonly TopicId[] {
+  #matchingFor(member: Omit<Subscription, 'topicNames'>): readonly TopicId[] {
+    const { topicPattern } = member
     if (topicPattern === undefined) return none
     const all = this.#matching(topicPattern)
-    const reader = principal === undefined ? undefined : this.#rights?.accessOf(principal, host)
+    const reader = this.#readerOf(member)
     if (reader === undefined) return all
     const known = this.#readable.get(reader) ?? new Map<string, readonly TopicId[]>()
     this.#readable.set(reader, known)
@@ -105,6 +130,10 @@ export class Topics {
       known.get(topicPattern) ?? all.filter((id) => reader.refusalAt('read', id) === undefined)
     known.set(topicPattern, ids)
     return ids
+  }
+
+  #readerOf({ principal, host }: Asker): Reader | undefined {
+    return principal === undefined ? undefined : this.#rights?.accessOf(principal, host)
   }
 
   #matching(pattern: string): readonly TopicId[] {

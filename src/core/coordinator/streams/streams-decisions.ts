@@ -27,7 +27,7 @@ import { refuseSharedName } from '../share/share-decisions.ts'
 export function decideStreamsGroupHeartbeat(
   view: GroupsView,
   request: StreamsGroupHeartbeatRequest,
-  caller: Pick<Caller, 'clientId' | 'host'>,
+  caller: Omit<Caller, 'newMemberId'>,
 ): GroupDecision<StreamsGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
   const refusal = refuseRequest(request) ?? refuseSharedName(view, groupId)
@@ -45,6 +45,15 @@ export function decideStreamsGroupHeartbeat(
     const answer = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
     return decided(recordsOfRemoval(view, draft.group, memberId), answer)
   }
+  // All members run the same tasks, so a pattern cannot stand for fewer topics for one of them.
+  const lack = (request.topology ?? draft.group.topology)?.subtopologies
+    .flatMap(({ sourcePatterns, copartitionGroups }) => [
+      ...sourcePatterns,
+      ...copartitionGroups.flatMap(({ patterns }) => patterns),
+    ])
+    .map((pattern) => view.topics.refusePattern(caller, pattern))
+    .find((each) => each !== undefined)
+  if (lack !== undefined) return lack
   const heard = hear(draft, before, { view, request, caller })
   if ('code' in heard) return heard
   const ended = group === undefined || group.type === 'streams' ? [] : groupTombstones(group)

@@ -13,7 +13,10 @@ function allow(clerk: GroupClerk, readable: Readonly<Record<string, readonly str
       const ids = topics.map((name) => topicIdOf(name))
       return [
         principal,
-        { refusalAt: (_: 'read', id: TopicId) => (ids.includes(id) ? undefined : {}) },
+        {
+          refusalAt: (_: 'read', id: TopicId) => (ids.includes(id) ? undefined : {}),
+          refusal: () => expect.unreachable('the members name no topic'),
+        },
       ]
     }),
   )
