@@ -242,6 +242,9 @@ type ApisWith<Columns> = {
 /** Operations that nodes in one of these roles answer. */
 export type AnsweredBy<Role extends Answerer> = ApisWith<{ readonly answeredBy: Role }>
 
+/** Operations that may change something. */
+export type ChangingApi = Exclude<ApiName, ApisWith<{ readonly isRead: true }>>
+
 /** Operations that brokers answer themselves. */
 export type BrokerApi = Exclude<ApiName, AnsweredBy<ControllerRole>>
 

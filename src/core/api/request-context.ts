@@ -26,6 +26,8 @@ export interface RequestContext {
   readonly connection?: AbortSignal | undefined
   /** Tells the client to send nothing for so many ms; absent where the protocol has no way to say it. */
   readonly pause?: (ms: number) => void
+  /** Called for each topic that is made because the caller uses it; absent where no audit is kept. */
+  readonly onTopicMade?: ((name: string) => void) | undefined
   /** Set when the stream's Hello named a broker. */
   readonly broker?: BrokerHello
 }

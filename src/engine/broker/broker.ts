@@ -67,9 +67,9 @@ export class Broker {
       image: () => metadata.current(),
       authorizer: options.authorizer,
       enlist: parts.enlist,
-      makeTopics: async (topics) => {
+      makeTopics: async (topics, { onTopicMade }) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
-        const [refused] = await createTopics(parts, topics, { deadlineAtMs })
+        const [refused] = await createTopics(parts, topics, { deadlineAtMs, onTopicMade })
         return refused?.[1]
       },
       configOf: (groupId) => groupConfig(metadata.current(), parts.viewer, groupId),

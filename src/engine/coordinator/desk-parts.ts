@@ -1,5 +1,6 @@
 /** The parts of the node that the desks of all partitions share. */
 import { type ItemError } from '../../core/api/error-code.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
 import { type GroupConfig } from '../../core/config/group-settings.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
 import { type MemberRights, type Topics } from '../../core/coordinator/group/topics.ts'
@@ -25,5 +26,8 @@ export interface DeskParts {
   readonly authorizer: MemberRights | undefined
   readonly history: GroupHistory
   /** Makes topics for a streams group. Topics that exist are no failure. */
-  readonly makeTopics: (topics: readonly MissingTopic[]) => Promise<ItemError | undefined>
+  readonly makeTopics: (
+    topics: readonly MissingTopic[],
+    context: RequestContext,
+  ) => Promise<ItemError | undefined>
 }

@@ -122,7 +122,8 @@ export class Heartbeats {
       decideStreamsGroupHeartbeat(view, again ?? report, caller),
     )
     const isMissing = ({ type }: StreamsStatus): boolean => type === 'missing-internal-topics'
-    if (outcome.ok && outcome.value.statuses.some(isMissing)) this.#makeTopics(request.groupId)
+    if (outcome.ok && outcome.value.statuses.some(isMissing))
+      this.#makeTopics(request.groupId, context)
     return outcome
   }
 
@@ -203,14 +204,14 @@ export class Heartbeats {
   }
 
   /** Makes the topics that a streams group needs for itself. Its members hear of it by their next heartbeats. */
-  #makeTopics(groupId: string): void {
+  #makeTopics(groupId: string, context: RequestContext): void {
     const group = this.#parts.groups.group(groupId)
     if (group?.type !== 'streams' || group.topology === undefined) return
     if (this.#makingTopics.has(groupId)) return
     this.#makingTopics.add(groupId)
     const { missingTopics } = planTopology(group.topology, this.#parts.topics())
     this.#parts.background.spawn('make-topics', async () => {
-      const refusal = await this.#parts.makeTopics(missingTopics)
+      const refusal = await this.#parts.makeTopics(missingTopics, context)
       this.#makingTopics.delete(groupId)
       if (refusal === undefined) return
       this.#parts.history.note(groupId, 'its own topics could not be made', refusal.message)

@@ -7,7 +7,7 @@ import { type Apis, type ApiName } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { anonymous, ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
-import { auditEvents } from '../../core/access/audit.ts'
+import { auditEvents, topicMade } from '../../core/access/audit.ts'
 import { type Audit, type AuditLine } from '../ports/audit.ts'
 import { type Login, type Logins } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -16,6 +16,9 @@ import { type ListenOptions } from '../ports/transport.ts'
 import { type Authority } from './authorized-handler.ts'
 
 type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
+
+/** Operations that make the topics which they name. Their answers do not say so. */
+const makingTopics: ReadonlySet<ApiName> = new Set(['metadata', 'streams-group-heartbeat'])
 
 export class NodeAudit {
   readonly #ports: AuditPorts
@@ -52,9 +55,9 @@ export class NodeAudit {
         request: Apis[A]['request'],
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
-        const answer = handler.handle(api, request, context)
-        if (this.#isNode(context)) return answer
-        return answer.then((outcome) => {
+        if (this.#isNode(context)) return handler.handle(api, request, context)
+        const watched = makingTopics.has(api) ? this.#tellingTopics(api, context) : context
+        return handler.handle(api, request, watched).then((outcome) => {
           this.#tell({ api, request, outcome }, context)
           return outcome
         })
@@ -100,6 +103,17 @@ export class NodeAudit {
     return (
       broker !== undefined && this.#authority?.authorizer.accessOf(principal, peer) === undefined
     )
+  }
+
+  #tellingTopics(api: ApiName, context: RequestContext): RequestContext {
+    const { principal, peer: host, clientId: client } = context
+    const onTopicMade = (name: string): void => {
+      const event = topicMade(name, context, this.#authority?.authorizer)
+      this.#write({ principal, host, client, request: api, ...event })
+    }
+    // A listener's context has these two as getters, which a spread leaves out.
+    const { signal, connection } = context
+    return { ...context, ...(signal && { signal }), connection, onTopicMade }
   }
 
   #tell<A extends ApiName>(

@@ -55,14 +55,15 @@ function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): New
 export async function createTopics(
   parts: BrokerParts,
   topics: readonly NewTopic[],
-  context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>,
+  context: Pick<RequestContext, 'deadlineAtMs' | 'signal' | 'onTopicMade'>,
 ): Promise<ReadonlyMap<string, ItemError>> {
   const names = topics.map(({ name }) => name)
   const outcome = await forward(parts, 'create-topics', { topics, validateOnly: false }, context)
   if (!outcome.ok) return new Map(names.map((name) => [name, outcome]))
   const refused = new Map<string, ItemError>()
   for (const { name, error } of outcome.value.topics)
-    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') refused.set(name, error)
+    if (error === undefined) context.onTopicMade?.(name)
+    else if (error.code !== 'TOPIC_ALREADY_EXISTS') refused.set(name, error)
   const made = names.filter((name) => !refused.has(name))
   const { clock } = parts.ports
   await parts.metadata.published.until(

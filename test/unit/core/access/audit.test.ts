@@ -1,40 +1,123 @@
+/** The audit against all operations: none changes something, or refuses something, without a line. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { partitionIndex } from '../../../../src/base/id.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { apisOfBrokers, operationOf } from '../../../../src/core/api/operations.ts'
-import { auditEvents } from '../../../../src/core/access/audit.ts'
+import { auditEvents, type AuditEvent } from '../../../../src/core/access/audit.ts'
 import { arbitraries } from '../../edge/grpc/arbitraries.ts'
 
-/** The daily work of programs: it leaves no trace. */
+/** The daily work of programs and of nodes: it leaves no trace. */
 const everyday: readonly ApiName[] = [
-  ...(['produce', 'init-producer-id', 'commit-offsets', 'replica-fetch'] as const),
+  ...(['produce', 'init-producer-id', 'replica-fetch'] as const),
   ...(['consumer-group-heartbeat', 'streams-group-heartbeat', 'heartbeat'] as const),
-  ...(['share-group-heartbeat', 'share-fetch'] as const),
+  ...(['share-group-heartbeat', 'share-fetch', 'join-group', 'sync-group'] as const),
   ...(['claim-share-state', 'save-share-state', 'reset-share-state'] as const),
-  ...(['join-group', 'sync-group', 'leave-group'] as const),
-  ...(['add-partitions-to-transaction', 'add-offsets-to-transaction'] as const),
-  ...(['end-transaction', 'write-transaction-markers'] as const),
+  ...(['add-partitions-to-transaction', 'add-offsets-to-transaction', 'end-transaction'] as const),
 ]
 const changing = apisOfBrokers().filter(
   (api) => operationOf(api).isRead !== true && !everyday.includes(api),
 )
 
-test.each(changing)('%s leaves a trace of everything that it changes', (api) => {
-  const caller = { principal: 'User:ann', peer: '10.0.0.1:99', nameOf: () => 'orders' }
-  let eventCount = 0
-  fc.assert(
-    fc.property(arbitraries[api].request as fc.Arbitrary<never>, (request) => {
-      const done = { ok: true, value: {} as never } as const
-      const events = auditEvents({ api, request, outcome: done, ...caller }, undefined)
-      eventCount += events.length
-      for (const event of events)
-        expect(event).toMatchObject({ isAllowed: true, by: 'no authorizer' })
-      const code = 'CLUSTER_AUTHORIZATION_FAILED'
-      const refusal = { ok: false, code, message: 'User:ann lacks it. This grants it: x' } as const
-      const refused = auditEvents({ api, request, outcome: refusal, ...caller }, undefined)
-      expect(refused).toEqual([{ isAllowed: false, reason: 'User:ann lacks it' }])
-    }),
-    { numRuns: 20 },
+const caller = { principal: 'User:ann', peer: '10.0.0.1:99', nameOf: () => 'orders' }
+const code = 'TOPIC_AUTHORIZATION_FAILED'
+const error = { code, message: 'User:ann lacks it. This grants it: x' } as const
+const refused = { isAllowed: false, reason: 'User:ann lacks it' }
+
+function eventsOf(api: ApiName, request: object, response: object): readonly AuditEvent[] {
+  const outcome = { ok: true, value: response as never } as const
+  return auditEvents({ api, request, outcome, ...caller }, undefined)
+}
+
+function samplesOf(api: ApiName): readonly (readonly [object, object])[] {
+  const { request, response } = arbitraries[api]
+  return fc.sample(fc.tuple<[object, object]>(request, response), { seed: 1, numRuns: 25 })
+}
+
+/** The answer with each item of its lists changed. */
+function withItems(response: object, change: (item: object) => object): object {
+  const changed = (item: unknown): unknown =>
+    typeof item === 'object' && item !== null ? change(item) : item
+  const fields = Object.entries(response).map(([name, value]: [string, unknown]) => [
+    name,
+    Array.isArray(value) ? value.map(changed) : value,
+  ])
+  return Object.fromEntries(fields) as object
+}
+
+test.each(changing)('%s leaves a trace of its changes', (api) => {
+  const events = samplesOf(api).flatMap(([request, response]) =>
+    eventsOf(
+      api,
+      { ...request, member: undefined, transaction: undefined }, // makes a reset of a commit
+      withItems(response, (item) => ({ ...item, error: undefined })),
+    ),
   )
-  expect(eventCount).toBeGreaterThan(0)
+  expect(events.length).toBeGreaterThan(0)
+  for (const event of events) expect(event).toMatchObject({ isAllowed: true, by: 'no authorizer' })
+})
+
+test.each(apisOfBrokers())(
+  '%s leaves a trace of a refusal, and of each refused item in any list',
+  (api) => {
+    for (const [request, response] of samplesOf(api).slice(0, 5)) {
+      const outcome = { ok: false, ...error } as const
+      expect(auditEvents({ api, request, outcome, ...caller }, undefined)).toEqual([refused])
+      const expected: object[] = []
+      const answer = withItems(response, (item) => {
+        expected.push(refused)
+        return { ...item, error }
+      })
+      expect(eventsOf(api, request, answer).filter(({ isAllowed }) => !isAllowed)).toEqual(expected)
+    }
+  },
+)
+
+const [first, second] = [0, 1].map((index) => ({
+  topic: 'orders',
+  partition: partitionIndex(index),
+}))
+const failure = { error: { code: 'INVALID_REQUEST', message: '' } }
+const offsets = {
+  groupId: 'g',
+  partitions: [
+    { ...first, offset: 5 },
+    { ...second, offset: 7 },
+  ],
+}
+const secondOnly = { partitions: [failure, {}] }
+const marker = { producerId: 9, isCommit: false, topics: [{ topic: 'orders', partitions: [0, 1] }] }
+
+test.each<[ApiName, object, object, readonly string[]]>([
+  ['commit-offsets', offsets, secondOnly, ['offsets: orders-1 to 7']],
+  ['commit-offsets', { ...offsets, member: {} }, secondOnly, []],
+  ['commit-offsets', { ...offsets, transaction: {} }, secondOnly, []],
+  [
+    'delete-offsets',
+    { groupId: 'g', partitions: [first, second] },
+    secondOnly,
+    ['offsets: orders-1 removed'],
+  ],
+  ['elect-leaders', {}, secondOnly, ['leader election']],
+  ['elect-leaders', {}, { partitions: [failure] }, []],
+  [
+    'leave-group',
+    { members: [{ memberId: 'm' }, { memberId: '', instanceId: 'pod-1' }] },
+    { members: [{}, {}] },
+    ['pod-1 removed'],
+  ],
+  [
+    'write-transaction-markers',
+    { markers: [marker] },
+    { failed: [{ ...first, ...failure, producerId: 9 }] },
+    ['orders-1: transaction of producer 9 aborted'],
+  ],
+  [
+    'change-scheduled',
+    { partition: 0, action: 'cancel', ids: [3, 4] },
+    { changes: [{ isDone: false }] },
+    [],
+  ],
+])('%s tells the part of a request that was done (%#)', (api, request, response, details) => {
+  expect(eventsOf(api, request, response).map(({ detail }) => detail)).toEqual(details)
 })

@@ -212,7 +212,7 @@ export class BrokerStage {
 
   #channel(id: number, hello: Hello): Channel {
     const node = this.node(id)
-    const key = `${id}/${node.life}/${hello.broker?.brokerId ?? ''}`
+    const key = `${id}/${node.life}/${hello.broker?.brokerId ?? hello.clientId}`
     const known = this.#channels.get(key)
     if (known !== undefined) return known
     const options = { host: node.host, port: 7092, hello, role: 'client' as const }

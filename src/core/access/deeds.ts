@@ -1,0 +1,262 @@
+/**
+ * Names the changes that an answered request has made, for `audit.ts`. Every operation that is no mere read has a row: the compiler asks
+ * for it, so a new one cannot be forgotten.
+ */
+import { type TopicId } from '../../base/id.ts'
+import { type ApiName, type Apis } from '../api/apis.ts'
+import { type ItemError } from '../api/error-code.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
+import { type ChangingApi } from '../api/operations.ts'
+import { scheduleIdOf } from '../api/scheduled.ts'
+import { type Acl, type AskedOperation, clusterName, type Resource } from '../security/acl.ts'
+import { topicOfSubject } from './guards/schemas.ts'
+
+/** A change, and the right that it takes. */
+export interface Deed {
+  readonly operation: AskedOperation
+  readonly resource: Resource
+  readonly detail?: string
+}
+
+/** A request that was answered without a refusal of the whole. */
+interface Answered<A extends ApiName> {
+  readonly request: Apis[A]['request']
+  readonly response: Apis[A]['response']
+  readonly nameOf: (topicId: TopicId) => string | undefined
+}
+
+type DeedsOf<A extends ApiName> = (answered: Answered<A>) => readonly Deed[]
+
+interface Item {
+  readonly error?: ItemError
+}
+
+const cluster: Resource = { type: 'cluster', name: clusterName }
+
+/** A change of a topic. */
+export function onTopic(operation: AskedOperation, name: string, detail?: string): Deed {
+  return { operation, resource: { type: 'topic', name }, ...(detail !== undefined && { detail }) }
+}
+
+function onCluster(operation: AskedOperation, detail: string): Deed {
+  return { operation, resource: cluster, detail }
+}
+
+function onSubject(operation: AskedOperation, subject: string | undefined, what: string): Deed {
+  const [topic, detail] = [topicOfSubject(subject ?? ''), `${subject ?? 'all subjects'}: ${what}`]
+  return topic === undefined ? onCluster('alter', detail) : onTopic(operation, topic, detail)
+}
+
+function onGroup(operation: AskedOperation, name: string, detail?: string): Deed {
+  return { operation, resource: { type: 'group', name }, ...(detail !== undefined && { detail }) }
+}
+
+/** The items of a request whose answers, in the same order, have no error. */
+function done<T>(asked: readonly T[], answers: readonly Item[]): readonly T[] {
+  return asked.slice(0, answers.length).filter((_, index) => answers[index]?.error === undefined)
+}
+
+interface MovedOffset {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly offset?: number | undefined
+}
+
+/** One deed for all partitions, such as `offsets: orders-0 to 17, orders-1 removed`; none without a partition. */
+function onOffsets(
+  operation: AskedOperation,
+  moved: readonly MovedOffset[],
+  {
+    request,
+    nameOf,
+  }: Pick<Answered<ApiName>, 'nameOf'> & { readonly request: { readonly groupId: string } },
+): readonly Deed[] {
+  const words = moved.map(({ topicId, partition, offset }) => {
+    const to = offset === undefined ? 'removed' : `to ${offset}`
+    return `${nameOf(topicId) ?? topicId}-${partition} ${to}`
+  })
+  return words.length === 0
+    ? []
+    : [onGroup(operation, request.groupId, `offsets: ${words.join(', ')}`)]
+}
+
+/** The daily work of programs leaves no line. */
+const everyday = (): readonly Deed[] => []
+/** Only nodes may ask for it, to keep the cluster as it was told to be. */
+const amongNodes = everyday
+
+const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
+  produce: everyday,
+  'init-producer-id': everyday,
+  'delete-records': ({ request, response, nameOf }) =>
+    done(request.partitions, response.partitions).map(({ topicId, partition, before }) =>
+      onTopic('delete', nameOf(topicId) ?? topicId, `partition ${partition} before ${before}`),
+    ),
+  // Once for each partition, at its end: the requests before are as many as those of a producer.
+  'restore-records': ({ request: { topicId, partition, finalStart }, nameOf }) =>
+    finalStart === undefined
+      ? []
+      : [onTopic('write', nameOf(topicId) ?? topicId, `partition ${partition} restored`)],
+
+  'consumer-group-heartbeat': everyday,
+  'streams-group-heartbeat': everyday,
+  'join-group': everyday,
+  'sync-group': everyday,
+  heartbeat: everyday,
+  // An operator names a static member by its instance id alone.
+  'leave-group': ({ request, response }) =>
+    done(request.members, response.members)
+      .filter(({ memberId }) => memberId === '')
+      .map(({ instanceId = '' }) => onGroup('read', request.groupId, `${instanceId} removed`)),
+  // A reset is a commit by somebody who is no member. Kafka's consumers that choose their partitions themselves send the same.
+  'commit-offsets': (answered) => {
+    const { member, transaction, partitions } = answered.request
+    if (member !== undefined || transaction !== undefined) return []
+    return onOffsets('read', done(partitions, answered.response.partitions), answered)
+  },
+  'delete-offsets': (answered) =>
+    onOffsets('delete', done(answered.request.partitions, answered.response.partitions), answered),
+  'delete-groups': ({ request, response }) =>
+    done(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
+
+  'share-group-heartbeat': everyday,
+  'share-fetch': everyday,
+  'alter-share-offsets': (answered) => {
+    const moved = done(answered.request.partitions, answered.response.partitions).map(
+      ({ startOffset: offset, ...place }) => ({ ...place, offset }),
+    )
+    const isSet = moved.some(({ offset }) => offset !== undefined)
+    return onOffsets(isSet ? 'read' : 'delete', moved, answered)
+  },
+  'claim-share-state': amongNodes,
+  'save-share-state': amongNodes,
+  'reset-share-state': amongNodes,
+
+  'add-partitions-to-transaction': everyday,
+  'add-offsets-to-transaction': everyday,
+  'end-transaction': everyday,
+  'abort-transaction': ({ request: { transactionalId: name } }) => [
+    { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },
+  ],
+  // The requests of coordinators do not come here: the audit leaves out all that nodes ask.
+  'write-transaction-markers': ({ request, response: { failed } }) =>
+    request.markers.flatMap(({ producerId, isCommit, topics }) => {
+      const left = failed.filter((each) => each.producerId === producerId)
+      const what = `transaction of producer ${producerId} ${isCommit ? 'committed' : 'aborted'}`
+      return topics.flatMap(({ topic, partitions }) =>
+        partitions
+          .filter((index) => !left.some((each) => each.topic === topic && each.partition === index))
+          .map((index) =>
+            onCluster(isCommit ? 'cluster-action' : 'alter', `${topic}-${index}: ${what}`),
+          ),
+      )
+    }),
+
+  'change-scheduled': ({ request: { partition, action, ids, topic = scheduledTopic }, response }) =>
+    ids
+      .filter((_, index) => response.changes[index]?.isDone === true)
+      .map((id) => onTopic('delete', topic, `${action} ${scheduleIdOf(partition, id)}`)),
+
+  'register-schema': ({ request }) => [onSubject('write', request.subject, 'schema registered')],
+  'delete-schemas': ({ request: { subject, version = 'all', isPermanent } }) => [
+    onSubject(
+      'delete',
+      subject,
+      `versions deleted${isPermanent ? ' permanently' : ''}: ${version}`,
+    ),
+  ],
+  'configure-schemas': ({ request: { subject, settings, unset } }) => [
+    onSubject(
+      'alter-configs',
+      subject,
+      unset === undefined ? JSON.stringify(settings) : `${unset} removed`,
+    ),
+  ],
+  'take-over-schemas': ({ request: { isUndone } }) => [
+    onCluster('alter', `schema registry ${isUndone ? 'off' : 'on'}`),
+  ],
+
+  'create-topics': ({ request: { topics, validateOnly }, response }) =>
+    done(validateOnly ? [] : topics, response.topics).map(({ name }) => onTopic('create', name)),
+  'delete-topics': ({ request, response }) =>
+    done(request.names, response.topics).map((name) => onTopic('delete', name)),
+  'create-partitions': ({ request: { topics, validateOnly }, response }) =>
+    done(validateOnly ? [] : topics, response.topics).map(({ name, partitionCount }) =>
+      onTopic('alter', name, `${partitionCount} partitions`),
+    ),
+  'alter-configs': ({ request: { resources, validateOnly }, response }) =>
+    done(validateOnly ? [] : resources, response.resources).map(
+      ({ resource: { type, name }, changes }) => {
+        const keys = changes.map(({ key }) => key).join(', ')
+        return type === 'topic' || type === 'group'
+          ? { operation: 'alter-configs', resource: { type, name }, detail: keys }
+          : onCluster('alter-configs', `${type} ${name}: ${keys}`)
+      },
+    ),
+  'alter-replica-log-dirs': ({ request, response }) =>
+    done(request.moves, response.moves).map(({ topic, partition, path }) =>
+      onCluster('alter', `${topic}-${partition} to ${path}`),
+    ),
+  'alter-reassignments': ({ request, response }) =>
+    done(request.partitions, response.partitions).map(({ topic, partition, replicas }) =>
+      onCluster('alter', `${topic}-${partition} to ${replicas?.join(', ') ?? 'where it was'}`),
+    ),
+  'elect-leaders': ({ request: { isUnclean }, response }) =>
+    response.partitions.some(({ error }) => error === undefined)
+      ? [onCluster('alter', isUnclean ? 'unclean leader election' : 'leader election')]
+      : [],
+  'unregister-broker': ({ request }) => [
+    onCluster('alter', `broker ${request.brokerId} unregistered`),
+  ],
+  'update-features': ({ request: { updates, validateOnly } }) =>
+    (validateOnly ? [] : updates).map(({ name, level }) => onCluster('alter', `${name}=${level}`)),
+  'create-acls': ({ request, response }) =>
+    done(request.acls, response.results).map((acl) =>
+      onCluster('alter', `added: ${entryText(acl)}`),
+    ),
+  'delete-acls': ({ response }) =>
+    response.results.flatMap(({ deleted }) =>
+      deleted.map((acl) => onCluster('alter', `removed: ${entryText(acl)}`)),
+    ),
+  'alter-users': ({ request, response }) =>
+    done(request.changes, response.users).map(({ name, mechanism, credential }) =>
+      onCluster(
+        'alter',
+        `user ${name}: ${mechanism} ${credential === undefined ? 'removed' : 'set'}`,
+      ),
+    ),
+
+  'start-mirror': ({ request: { settings } }) => [
+    onCluster('alter', `mirror of ${settings.topics} at ${settings.from}`),
+  ],
+  'alter-mirror': ({ request: { sourceId, action, topics } }) => [
+    onCluster('alter', `mirror of ${sourceId}: ${[action, ...topics].join(' ')}`),
+  ],
+  'sync-mirror': amongNodes,
+  'note-copies': amongNodes,
+
+  'add-voter': ({ request }) => [onCluster('alter', `voter ${request.nodeId} added`)],
+  'remove-voter': ({ request }) => [onCluster('alter', `voter ${request.nodeId} removed`)],
+  vote: amongNodes,
+  'begin-quorum-epoch': amongNodes,
+  'end-quorum-epoch': amongNodes,
+  'quorum-fetch': amongNodes,
+  'replica-fetch': amongNodes,
+  'register-broker': amongNodes,
+  'broker-heartbeat': amongNodes,
+  'alter-partition': amongNodes,
+  'allocate-producer-ids': amongNodes,
+}
+
+/** The changes that a request has made. */
+export function deedsOf<A extends ApiName>(api: A, answered: Answered<A>): readonly Deed[] {
+  const rows: { readonly [B in ApiName]?: DeedsOf<B> } = deeds
+  return rows[api]?.(answered) ?? []
+}
+
+/** An entry of the access control lists in words: `User:ann allow read topic orders`. */
+export function entryText({ principal, permission, operation, host, ...of }: Acl): string {
+  const name = of.patternType === 'prefixed' ? `${of.name}*` : of.name
+  const from = host === '*' ? '' : ` from ${host}`
+  return `${principal} ${permission} ${operation} ${of.resourceType} ${name}${from}`
+}

@@ -1,0 +1,189 @@
+/** Rights and the audit on simulated brokers: every way to join a group, and every way to have a topic made. */
+import { expect, test } from 'vitest'
+import { type ApiName, type Apis } from '../../../../src/core/api/apis.ts'
+import { type Outcome } from '../../../../src/core/api/error-code.ts'
+import { type SubtopologySpec } from '../../../../src/core/api/streams-groups.ts'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+import { consumerSubscription } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
+import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
+import { type AuditLine } from '../../../../src/engine/ports/audit.ts'
+import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+
+const settings = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+  'auto.create.topics.enable': 'true',
+  'offsets.topic.num.partitions': '1',
+  'group.initial.rebalance.delay.ms': '0',
+}
+
+type Ask = <A extends ApiName>(
+  api: A,
+  request: Apis[A]['request'],
+) => Promise<Outcome<Apis[A]['response']>>
+
+interface Secured {
+  readonly stage: BrokerStage
+  /** May read the topic `open` and only describe `pay`. May do everything with topics that begin with `own`. */
+  readonly ann: Ask
+  /** May read all topics. */
+  readonly bob: Ask
+  readonly lines: readonly AuditLine[]
+}
+
+function entry(
+  user: string,
+  operation: Acl['operation'],
+  name: string,
+  more: Partial<Acl> = {},
+): Acl {
+  const allowed = {
+    resourceType: 'topic',
+    patternType: 'literal',
+    host: '*',
+    permission: 'allow',
+  } as const
+  return { ...allowed, principal: `User:${user}`, operation, name, ...more }
+}
+
+async function onSecured(work: (secured: Secured) => Promise<void>): Promise<void> {
+  const lines: AuditLine[] = []
+  const audit = {
+    tell: (line: AuditLine) => lines.push(line),
+    close: async () => Promise.resolve(),
+  }
+  const run = async (stage: BrokerStage): Promise<void> => {
+    for (const name of ['open', 'pay']) await stage.topic(name, [1])
+    const acls = [
+      entry('*', 'read', '*', { resourceType: 'group' }),
+      entry('ann', 'read', 'open'),
+      entry('ann', 'describe', 'pay'),
+      entry('ann', 'all', 'own', { patternType: 'prefixed' }),
+      entry('bob', 'read', '*'),
+    ]
+    await stage.ask(1, 'create-acls', { acls })
+    await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+    await stage.sleep(1000)
+    const as =
+      (user: string): Ask =>
+      async (api, request) => {
+        const hello = { protocolMin: 1, protocolMax: 1, clientId: `User:${user}`, features: [] }
+        return stage.ask(1, api, request, { hello })
+      }
+    lines.length = 0
+    await work({ stage, ann: as('ann'), bob: as('bob'), lines })
+  }
+  await onBrokers(1, run, settings, (_, __, ports) => ({ ...ports, openAudit: () => audit }))
+}
+
+const joining = { memberId: '', memberEpoch: 0, rebalanceTimeoutMs: 60_000 }
+
+async function joinClassic(
+  ask: Ask,
+  groupId: string,
+  topic: string,
+  memberId = '',
+): Promise<Outcome<Apis['join-group']['response']>> {
+  const metadata = encodeVersioned(consumerSubscription, 0, {
+    topics: [topic],
+    ownedPartitions: [],
+  })
+  return ask('join-group', {
+    groupId,
+    memberId,
+    sessionTimeoutMs: 60_000,
+    rebalanceTimeoutMs: 60_000,
+    protocolType: 'consumer',
+    protocols: [{ name: 'range', metadata }],
+    isMemberIdRequired: false,
+    canSkipAssignment: false,
+  })
+}
+
+async function joinStreams(
+  ask: Ask,
+  groupId: string,
+  reading: Partial<SubtopologySpec>,
+): Promise<Outcome<object>> {
+  const part = {
+    id: '0',
+    sourceTopics: [],
+    sourcePatterns: [],
+    repartitionSinkTopics: [],
+    repartitionSourceTopics: [],
+    changelogTopics: [],
+    copartitionGroups: [],
+    ...reading,
+  }
+  return ask('streams-group-heartbeat', {
+    ...joining,
+    groupId,
+    topology: { epoch: 0, subtopologies: [part] },
+  })
+}
+
+type Join = (users: Secured, groupId: string, topic: string) => Promise<Outcome<object>>
+
+const ways: Readonly<Record<string, Join>> = {
+  'a consumer': async ({ ann }, groupId, topic) =>
+    ann('consumer-group-heartbeat', { ...joining, groupId, topicNames: [topic] }),
+  'a share consumer': async ({ ann }, groupId, topic) =>
+    ann('share-group-heartbeat', { groupId, memberId: 'm', memberEpoch: 0, topicNames: [topic] }),
+  'a streams process': async ({ ann }, groupId, topic) =>
+    joinStreams(ann, groupId, { sourceTopics: [topic] }),
+  'a streams process with a pattern': async ({ ann }, groupId, topic) =>
+    joinStreams(ann, groupId, { sourcePatterns: [`${topic}.*`] }),
+  'a classic member among consumers': async ({ ann, bob }, groupId, topic) => {
+    await bob('consumer-group-heartbeat', { ...joining, groupId, topicNames: [topic] })
+    return joinClassic(ann, groupId, topic)
+  },
+  'a classic member that comes second': async ({ stage, ann, bob }, groupId, topic) => {
+    const first = await joinClassic(bob, groupId, topic)
+    const second = joinClassic(ann, groupId, topic)
+    await stage.sleep(100)
+    await joinClassic(bob, groupId, topic, first.ok ? first.value.memberId : '')
+    return second
+  },
+  'a classic member that was there first': async ({ stage, ann, bob }, groupId, topic) => {
+    const first = await joinClassic(ann, groupId, topic)
+    expect(first.ok).toBe(true)
+    const [second, fromMs] = [joinClassic(bob, groupId, topic), stage.nowMs()]
+    await stage.sleep(100)
+    const again = await joinClassic(ann, groupId, topic, first.ok ? first.value.memberId : '')
+    expect((await second).ok).toBe(true)
+    expect(stage.nowMs() - fromMs, 'the other waits for nobody who was refused').toBeLessThan(1000)
+    return again
+  },
+}
+
+test('a member gets no topic that it may not read, in whichever way it joins', async () => {
+  await onSecured(async (users) => {
+    for (const [way, join] of Object.entries(ways)) {
+      expect(await join(users, `${way} 1`, 'open'), way).toMatchObject({ ok: true })
+      const countBefore = users.lines.length
+      expect(await join(users, `${way} 2`, 'pay'), way).toMatchObject({
+        code: 'TOPIC_AUTHORIZATION_FAILED',
+      })
+      expect(users.lines.slice(countBefore), way).toMatchObject([
+        { principal: 'User:ann', isAllowed: false },
+      ])
+    }
+  })
+})
+
+test('a topic that is made by its use is a line of the audit, once, and so is one that is hidden', async () => {
+  await onSecured(async ({ stage, ann, lines }) => {
+    for (const name of ['own-1', 'own-1', 'hidden']) await ann('metadata', { topics: [name] })
+    await joinStreams(ann, 'g', {
+      sourceTopics: ['open'],
+      changelogTopics: [{ name: 'own-2', configs: {} }],
+    })
+    await stage.sleep(1000)
+    const made = { principal: 'User:ann', operation: 'create', by: 'User:ann allow all topic own*' }
+    expect(lines).toMatchObject([
+      { ...made, request: 'metadata', resource: 'topic own-1' },
+      { isAllowed: false, operation: 'describe', resource: 'topic hidden' },
+      { ...made, request: 'streams-group-heartbeat', resource: 'topic own-2' },
+    ])
+  })
+})
