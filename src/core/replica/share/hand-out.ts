@@ -28,6 +28,8 @@ export interface HandOutRoom {
   readonly takesWholeBatches: boolean
   leftCount: number
   leftBytes: number
+  /** Set with the request's first batch, which alone may be larger than `leftBytes`. */
+  hasBatch?: true
 }
 
 /** Smaller batches are sent as they are. */
@@ -58,6 +60,10 @@ export class HandOut {
 
   #addBatch(batch: Uint8Array, rules: ShareRules): void {
     const room = this.#room
+    if (room.hasBatch === true && batch.length > room.leftBytes) {
+      room.leftBytes = 0
+      return
+    }
     const [first, last] = [baseOffset(batch, 0), lastOffset(batch, 0)]
     const isEmpty = isControl(batch, 0) || recordCount(batch, 0) === 0
     const emptyTo = isEmpty ? last : first - 1
@@ -74,6 +80,7 @@ export class HandOut {
     const sent = isPart ? cutTo(batch, lowest, highest) : batch
     this.records.push(sent)
     room.leftBytes -= sent.length
+    room.hasBatch = true
   }
 
   #note(range: AcquiredRange): void {

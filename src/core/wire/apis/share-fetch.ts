@@ -54,7 +54,8 @@ export const shareFetch = kafkaApi(shareFetchApi, {
     const wish = {
       waitMsMax: Math.max(0, request.maxWaitMs),
       bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.answerBytesMax),
-      recordCountMax: request.isRenewAck ? 0 : Math.max(0, request.maxRecords),
+      recordCountMax:
+        request.isRenewAck || request.maxBytes === 0 ? 0 : Math.max(0, request.maxRecords),
       ...(request.shareAcquireMode !== recordLimitMode && { takesWholeBatches: true as const }),
     }
     const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>

@@ -92,3 +92,8 @@ test('an error of a partition that passes by itself is one after which Kafka’s
   }
   expect(new Set(errorCodes.filter(isRetriable).map(numberOf))).toEqual(new Set([2, 3, 6, 56, 100]))
 })
+
+test('a request for no bytes gets no records, as in Kafka', () => {
+  const [asked] = connection()(shareFetch, 0, { ...naming([], 0), maxBytes: 0 })
+  expect(asked).toMatchObject({ recordCountMax: 0 })
+})

@@ -57,6 +57,18 @@ async function prepare(
   }
 }
 
+test('an answer has more bytes than were asked for only when it has one batch', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const value = 'x'.repeat(1000)
+  const fetch = await prepare(cluster, client, { values: [value] })
+  const producer = client.producer()
+  for (let count = 0; count < 3; count++) await producer.send('jobs', { value })
+  expect((await fetch('ann', { bytesMax: 1 })).got).toEqual(['0-0/1'])
+  expect((await fetch('ann', { bytesMax: 1500 })).got).toEqual(['1-1/1'])
+  expect((await fetch('ann', { bytesMax: 2500 })).got).toEqual(['2-3/1'])
+})
+
 test('a lock ends on time, the next member gets the record, and the first is told that it is too late', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
