@@ -27,6 +27,7 @@ const lines: readonly (readonly string[])[] = [
     `topic list --token-file eyJhbGciOiJSUzI1NiJ9.${mark}.${mark}`,
     `topic list --bootstrap sasl://ann:${mark}@127.0.0.1`,
     `doctor connect ann:${mark}@127.0.0.1`,
+    `mirror start --from sasl://ann:${mark}@127.0.0.1:1 --topics orders`,
     `config set cluster ssl.key.password=${mark}`,
     `config set cluster ssl.key.pasword=${mark}`,
     `config set broker 1 listener.name.client.sasl.jaas.config=${mark}`,

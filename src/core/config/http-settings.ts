@@ -12,11 +12,14 @@ export const httpSettings = {
     false,
     'Whether other machines get the console and /api/v1 of a cluster that asks for no login.',
   ),
-  'http.host.names': list(
-    'static',
-    [],
-    'Names by which the HTTP port is reached without TLS, besides addresses, advertised hosts and local names; *: any.',
-  ),
+  'http.host.names': {
+    ...list(
+      'static',
+      [],
+      'Names by which the HTTP port is reached without TLS, besides addresses, advertised hosts and local names; *: any.',
+    ),
+    items: { pattern: /^(\*|[\w.-]+)$/, expected: 'whole names without http:// and port, or *' },
+  },
   'http.plaintext.login.enable': boolean(
     'static',
     false,

@@ -11,7 +11,7 @@ import { listenerKeyName, listenerSettingKey, listenerSettingOf } from './listen
 import { nearestWord } from './nearest.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
-import { parseSettingValue, type SettingValue, unquoted } from './value.ts'
+import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
 
 type AnyKey = SettingKey | ListenerSettingKey
 
@@ -52,6 +52,15 @@ interface Given {
   readonly name: string
 }
 
+/** Matches `https://ann:secret@host`, and not a port before a path: `https://host:8443/a@b`. */
+const loginInAddress = /:\/\/[^\s/:@,]+:(?!\d+[/,])\S*@/
+
+function hintsAtKeys(key: string): string {
+  return key.startsWith('remote.')
+    ? ' Give keys as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.'
+    : ''
+}
+
 /** Lays the layers (strongest first) over the defaults. */
 export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   for (const layer of layers) {
@@ -71,6 +80,11 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
       continue
     }
     const { source, where } = found.layer
+    if (!isSecret(setting) && loginInAddress.test(one.raw))
+      return {
+        ok: false,
+        message: `Setting ${one.name} in ${where} takes no password in an address, since it is shown to others.${hintsAtKeys(key)}`,
+      }
     const parsed = parseSettingValue(setting, one.raw)
     if (!parsed.ok)
       return {

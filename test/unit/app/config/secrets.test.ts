@@ -92,3 +92,13 @@ test.each(keys)('%s', async (key) => {
     }
   }
 })
+
+test('a password in an address is shown by no setting', async () => {
+  const addresses = Object.keys(settings).filter((key) => /url|endpoint|listener|servers/.test(key))
+  expect(addresses).toContain('remote.log.storage.url')
+  for (const key of addresses)
+    for (const address of [`https://ann:${mark}@example.com/keys`, `s3://KEY:a/${mark}@bucket`])
+      expect(await shownAt({ set: [`${key}=${address}`] })).not.toContain(mark)
+  const plain = 'https://example.com:8443/keys@v1'
+  expect(await shownAt({ set: [`sasl.oauthbearer.jwks.endpoint.url=${plain}`] })).toContain(plain)
+})

@@ -132,3 +132,12 @@ test('what asks for nothing, or for what this node has not, stops no node', () =
   }
   expect(parseSettings([file({ ...secured, ...idle })])).toMatchObject({ ok: true })
 })
+
+test.each([
+  ['sluice.example.com,*', true],
+  ['https://sluice.example.com', false],
+  ['sluice.example.com:7080', false],
+  ['*.example.com', false],
+])('a name of the HTTP port is one that a request can have: %s', (names, isTaken) => {
+  expect(parseSettings([file({ 'http.host.names': names })]).ok).toBe(isTaken)
+})
