@@ -16,9 +16,10 @@ import { Topic } from './pages/topic.tsx'
 import { Topics } from './pages/topics.tsx'
 import { Transactions } from './pages/transactions.tsx'
 import { Why } from './pages/why.tsx'
-import { Choice, Head } from './parts/basics.tsx'
+import { Choice, Head, Note } from './parts/basics.tsx'
 import { Changes } from './parts/change.tsx'
 import { link, place } from './place.ts'
+import { useAnswer } from './use-answer.ts'
 
 /** A row for each entry of the menu: the first part of its links, and its page by the parts behind that. */
 const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = {
@@ -75,6 +76,7 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
         </ul>
       </nav>
       <main ref={main} tabIndex={-1}>
+        <Outdated />
         {page?.(name, tab) ?? <Head title="There is no such page" />}
       </main>
       <footer>
@@ -104,6 +106,16 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
       </footer>
       <Changes />
     </div>
+  )
+}
+
+/** Says on every page that the metadata may be old. */
+function Outdated(): VNode | null {
+  if (useAnswer('GET /node').value?.hasController !== false) return null
+  return (
+    <Note tone="bad">
+      No controller is active, so this is the last that was heard, and may be true no more.
+    </Note>
   )
 }
 

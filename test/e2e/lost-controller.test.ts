@@ -6,6 +6,7 @@ import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
 
 interface Quorum {
   readonly clusterId: string
@@ -46,4 +47,12 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   const created = await on('topic', 'create', 'orders', '--replication-factor', '2')
   expect(created).toMatchObject({ status: 0 })
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
+
+  // Without a majority the JSON API says that its answers may be old.
+  const api = new WebApi(running.status.nodes.find(({ id }) => id === 2)?.http ?? '')
+  expect(await api.ask('GET /node')).toMatchObject({ hasController: true })
+  await running.cluster.kill(3)
+  await expect
+    .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
+    .toMatchObject({ hasController: false })
 }, 200_000)

@@ -30,6 +30,10 @@ export const nodeView = object({
   hasLogins: flag,
   showsRecords: said('The setting http.records.enable.', flag),
   allowsChanges: said('The setting http.changes.enable.', flag),
+  hasController: said(
+    'False while no controller is active: other answers are then the last that was heard.',
+    flag,
+  ),
   brokerHosts: said('Of a node that is only a controller: where brokers are.', list(text)),
 })
 export type NodeView = Json<typeof nodeView>

@@ -31,7 +31,7 @@ export const clusterHandlers = {
 
   'GET /node': async ({ reach: { shared }, request }) => {
     const { node, settings } = shared.started
-    const { nodeId, clusterId, roles } = node.status()
+    const { nodeId, clusterId, roles, quorum } = node.status()
     const brokers = roles.includes('broker')
       ? []
       : [...node.parts().metadata.current().brokers.values()]
@@ -46,6 +46,7 @@ export const clusterHandlers = {
       hasLogins: shared.rules.needsLogin,
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
+      hasController: quorum.leaderId !== undefined,
       brokerHosts: [...new Set(hosts)],
     })
   },
