@@ -73,6 +73,14 @@ const programs: Readonly<Record<string, string>> = {
     value.done()
     await consumer.commit()
     await consumer.close()`,
+  'queue.run': `const queue = client.queue('ticks', { group: 'NAME', from: 'latest' })
+    await queue.run(() => queue.close())`,
+  'records for later, schemas and mirrors': `await client.admin.createTopic('NAME')
+    await client.admin.schemas.takeOver()
+    const notes = topic('NAME', { value: serde.avro('string') })
+    const { scheduleId } = await client.producer().send(notes, { value: '1', delayMs: 60_000 })
+    await client.admin.scheduled.cancel(scheduleId)
+    await client.admin.mirrors.list()`,
   'client.close': `void client.producer({ lingerMs: 300 }).send('written', { value: '1' })
     await client.close()`,
   'admin of topics': `await client.admin.createTopic('NAME')

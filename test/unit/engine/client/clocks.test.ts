@@ -69,6 +69,36 @@ const waits: readonly Wait[] = [
       }
     },
   },
+  {
+    name: 'the delay of a record for later',
+    ms: 20_000,
+    begin: async (client) => {
+      await client.admin.createTopic('jobs', { partitions: 1 })
+      await client.producer().send('jobs', { value: 'later', delayMs: 20_000 })
+      return async () => {
+        const [end] = await client.admin.listOffsets('jobs', { type: 'latest' })
+        return end?.offset === 0
+      }
+    },
+  },
+  {
+    name: 'the pause of a queue before its next try',
+    ms: 20_000,
+    begin: async (client) => {
+      await client.admin.createTopic('jobs', { partitions: 1 })
+      await client.producer().send('jobs', { value: 'hard' })
+      let tryCount = 0
+      await new Promise<void>((resolve, reject) => {
+        const fail = (): void => {
+          resolve()
+          if (++tryCount === 1) throw new Error('not yet')
+        }
+        const retry = { attempts: 2, backoff: { initialMs: 20_000, maxMs: 20_000 } }
+        client.queue('jobs', { group: 'g' }).run(fail, { retry }).catch(reject)
+      })
+      return async () => Promise.resolve(tryCount === 1)
+    },
+  },
 ]
 
 test('records are taken though the clocks of all brokers are an hour behind for a while', async () => {

@@ -16,7 +16,7 @@ import { startCluster } from './start-cluster.ts'
 const backoff = { initialMs: 5, maxMs: 10 }
 
 /** The ways of `run` to work on records. */
-const ways = ['by partition', 'by key', 'in transactions'] as const
+const ways = ['by partition', 'by key', 'in transactions', 'as a queue'] as const
 
 /** Runs `handler` in one of the ways, in a group of its own. */
 async function run<K, V>(
@@ -26,6 +26,8 @@ async function run<K, V>(
   options: RunOptions<K, V> & { readonly group?: string } = {},
 ): Promise<void> {
   const { group = 'g', ...others } = options
+  if (way === 'as a queue')
+    return client.queue(topic, { group }).run(handler as never, others as never)
   const consumer = client.consumer({ group, from: 'earliest' })
   const transaction = client.producer({ transactionalId: group })
   try {
@@ -180,7 +182,7 @@ function fateOf(code: SluiceErrorCode): 'run ends' | 'tried until it passes' | '
   return passes ? 'tried until it passes' : 'dead letter'
 }
 
-test.each(['by partition', 'in transactions'] as const)(
+test.each(['by partition', 'in transactions', 'as a queue'] as const)(
   '%s, an error counts against a record only if the next one would not meet it',
   async (way) => {
     await using cluster = await startCluster(1)
@@ -199,7 +201,7 @@ test.each(['by partition', 'in transactions'] as const)(
     const letterCount = async (): Promise<number> =>
       (await client.admin.listOffsets('dead', { type: 'latest' }))[0]?.offset ?? 0
     for (const [index, code] of codes.entries()) {
-      if (way === 'in transactions' && index % 5 > 0) continue // they take longer, and ask the same function
+      if (way !== 'by partition' && index % 5 > 0) continue // they take longer, and ask the same function
       const before = await letterCount()
       const stop = new AbortController()
       let tryCount = 0
@@ -217,6 +219,7 @@ test.each(['by partition', 'in transactions'] as const)(
         expect(String(cause)).toContain('wrapped')
       })
       await cluster.waitUntil(() => end !== '' || tryCount >= 3)
+      if (fateOf(code) === 'tried until it passes') await cluster.waitUntil(() => tryCount === 6)
       await cluster.advance(2000)
       if (end === '') end = tryCount === 6 ? 'tried until it passes' : 'dead letter'
       stop.abort()

@@ -61,3 +61,24 @@ test.each(Object.entries(causes))('%s: a reader says what it has not read', asyn
   await consumer.close()
   await running
 })
+
+test('records are deleted: the broker says what a share group has not got', async () => {
+  const reasons: unknown[] = []
+  await using cluster = await startCluster(1, {
+    logger: warningsTo((fields) => reasons.push(fields['reason'])),
+  })
+  await using client = cluster.client()
+  await client.admin.createTopic('t', { partitions: 1 })
+  const workOn = async (last: number): Promise<void> => {
+    const queue = client.queue('t', { group: 'g' })
+    await queue.run(async ({ offset }) => offset === last && queue.close())
+  }
+  await fill(client, 5)
+  await workOn(4)
+  await fill(client, 11)
+  await client.admin.deleteRecords('t', [{ partition: 0, before: 15 }])
+  await workOn(15)
+  expect(reasons).toContain(
+    'Records of t-0 from offset 5 to 14 were deleted before share group g was done with them.',
+  )
+})

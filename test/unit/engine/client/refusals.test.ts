@@ -4,10 +4,10 @@
  */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
+import { serde } from '../../../../src/app/sdk/index.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type ErrorCode, type Outcome, refuse } from '../../../../src/core/api/error-code.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
-import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -62,6 +62,27 @@ const loops: Readonly<Record<string, Loop>> = {
         return
       }
     },
+  },
+  'a record for later': {
+    apis: ['metadata', 'produce'],
+    use: async (client) => client.producer().send('t', { value: 'x', delayMs: 60_000 }),
+  },
+  'a record with a schema': {
+    apis: ['register-schema'],
+    use: async (client) =>
+      client.producer().send(topic('u', { value: serde.avro('string') }), { value: 'x' }),
+  },
+  'a worker of a queue': {
+    apis: ['metadata', 'find-coordinator', 'share-group-heartbeat', 'share-fetch'],
+    use: async (client, name) => client.queue('t', { group: name }).run(() => undefined),
+  },
+  'a list of records for later': {
+    apis: ['list-scheduled'],
+    use: async (client) => client.admin.scheduled.counts(),
+  },
+  'a look at mirrors': {
+    apis: ['describe-mirrors'],
+    use: async (client) => client.admin.mirrors.list(),
   },
   'an application of streams': {
     apis: [
@@ -157,6 +178,7 @@ test('every call that is refused ends at once, or says why it waits', async () =
   const { admin } = cluster.client()
   for (const name of ['t', 'u']) await admin.createTopic(name, { partitions: 1 })
   await cluster.client().producer().send('t', { value: 'a' })
+  await cluster.client().producer().send('t', { value: 'b', delayMs: 60_000 })
   const requests = Object.entries(loops).flatMap(([name, { apis, use }]) =>
     apis.flatMap((api) =>
       [false, ...(byPartition.includes(api) ? [true] : [])].map((isEach) => ({

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
+import { type QueueRunOptions } from '../../../../src/engine/client/queue/queue-options.ts'
 import { startCluster } from './start-cluster.ts'
 
 const recordCount = 60
@@ -138,5 +139,38 @@ test.each(Object.keys(ways))('%s: no handler begins after a stop', async (way) =
       signal.abort()
       await ended
       await consumer.close()
+    }
+})
+
+/** A queue has no pause: its records would go to other workers. */
+test.each<[string, QueueRunOptions]>([
+  ['a queue', {}],
+  ['a queue with many handlers', { concurrency: 8 }],
+  [
+    'a queue with tries that fail',
+    { retry: { attempts: 99, backoff: { initialMs: 20, maxMs: 20 } } },
+  ],
+])('%s: no handler begins after a stop', async (way, options) => {
+  await using cluster = await startWithRecords()
+  await using client = cluster.client()
+  for (const name of ['signal', 'close'])
+    for (const [moment, begunCount] of Object.entries(moments)) {
+      const queue = client.queue('t', { group: `${name}-${begunCount}` })
+      const signal = new AbortController()
+      const stop = (): void => {
+        if (name === 'signal') signal.abort()
+        else queue.close().catch(() => undefined)
+      }
+      let count = 0
+      const work: Work = async () => {
+        if (++count === begunCount) stop()
+        await cluster.advance(5)
+        if (way.endsWith('fail')) throw new Error('not yet')
+      }
+      const running = queue.run(work, { ...options, signal: signal.signal })
+      if (begunCount === 0) stop()
+      await running
+      await cluster.advance(3000)
+      expect([name, moment, count]).toEqual([name, moment, begunCount])
     }
 })

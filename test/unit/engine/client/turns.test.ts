@@ -19,6 +19,9 @@ const ways: Readonly<Record<string, (client: Client, compute: () => void) => Pro
     const transaction = client.producer({ transactionalId: 'x', transactionTimeoutMs: 60_000 })
     await client.consumer({ group: 'g', from: 'earliest' }).run('t', compute, { transaction })
   },
+  'a queue': async (client, compute) => client.queue('t', { group: 'g' }).run(compute),
+  'a queue with many handlers': async (client, compute) =>
+    client.queue('t', { group: 'g' }).run(compute, { concurrency: 64 }),
   'records of a group': async (client, compute) => {
     for await (const record of client.consumer({ group: 'g', from: 'earliest' }).subscribe('t')) {
       compute()
