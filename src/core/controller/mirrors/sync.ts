@@ -10,7 +10,7 @@ import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
-import { type Acl, aclKey, covers } from '../../security/acl.ts'
+import { type Acl, aclKey, covers, everybody } from '../../security/acl.ts'
 import { decided } from '../../term/machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
@@ -164,7 +164,8 @@ function update(
 
 /**
  * Entries about topics follow the source's for the copies that it still has. Programs depend on those of a promoted topic, while the
- * source withdraws them to shut writers out. An entry that was here before the mirror is never removed by it.
+ * source withdraws them to shut writers out. The same holds for the groups and transactional ids of these programs, which are known
+ * by their users. An entry that was here before the mirror is never removed by it.
  */
 function syncRights(
   draft: Draft,
@@ -184,12 +185,11 @@ function syncRights(
     if (surveyed.has(name)) followed.push(name)
     else left.push(name)
   }
-  const isAbout = (acl: Acl, names: readonly string[]): boolean =>
-    acl.resourceType === 'topic' && names.some((name) => covers(acl, name))
+  const hasMovedIn = movedIn(image, mirror)
   const problems: string[] = []
   const wanted = new Map<string, Acl>()
   for (const acl of acls) {
-    if (acl.resourceType === 'topic' && !isAbout(acl, followed)) continue
+    if (acl.resourceType === 'topic' ? !isAbout(acl, followed) : hasMovedIn(acl)) continue
     const wrong = refuseEntry(acl)
     if (wrong === undefined) wanted.set(aclKey(acl), acl)
     else problems.push(`An access entry about ${acl.name} is not copied: ${wrong.message}`)
@@ -198,13 +198,31 @@ function syncRights(
   const unwanted = mirror.aclKeys.flatMap((key) =>
     wanted.has(key) ? [] : (image.acls.get(key) ?? []),
   )
-  const gone = unwanted.filter((acl) => !isAbout(acl, left))
+  const gone = unwanted.filter((acl) => !isAbout(acl, left) && !hasMovedIn(acl))
   draft.add([
     ...added.map(([, acl]) => ({ type: 'access-control-entry', ...acl }) as const),
     ...gone.map((acl) => ({ type: 'remove-access-control-entry', ...acl }) as const),
   ])
   const kept = mirror.aclKeys.filter((key) => draft.view().image.acls.has(key))
   return { aclKeys: [...new Set([...kept, ...added.map(([key]) => key)])], problems }
+}
+
+/**
+ * Returns a test for entries about groups and transactional ids: true when the entry applies to a user who has a right on a promoted
+ * topic, and whose programs may therefore run here.
+ */
+function movedIn(image: MetadataImage, { promotedNames }: MirrorRecord): (acl: Acl) => boolean {
+  const users = new Set<string>()
+  for (const acl of image.acls.values())
+    if (acl.permission === 'allow' && isAbout(acl, promotedNames)) users.add(acl.principal)
+  if (users.size === 0) return () => false
+  return ({ resourceType, principal }) =>
+    resourceType !== 'topic' &&
+    (users.has(principal) || principal === everybody || users.has(everybody))
+}
+
+function isAbout(acl: Acl, topics: readonly string[]): boolean {
+  return acl.resourceType === 'topic' && topics.some((name) => covers(acl, name))
 }
 
 function isSame(left: readonly string[], right: readonly string[]): boolean {

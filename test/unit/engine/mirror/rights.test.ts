@@ -35,6 +35,39 @@ test('the access entries of a promoted topic are this cluster’s: the source ne
   )
 })
 
+test('users of a promoted topic keep their rights on groups and transactional ids, while those of others follow the source', async () => {
+  const on = (resourceType: Acl['resourceType'], acl: Acl): Acl => ({ ...acl, resourceType })
+  await besideKafka(
+    1,
+    async (stage) => {
+      for (const name of ['orders', 'audit']) stage.log(name)
+      stage.kafka.acls = [
+        entry('ann', 'orders'),
+        on('group', entry('ann', 'billing')),
+        on('transactional-id', entry('ann', 'billing-1')),
+        entry('bob', 'audit'),
+        on('group', entry('bob', 'auditors')),
+      ]
+      await stage.start()
+      await stage.mirrors.promote({ topics: 'orders' })
+      stage.kafka.acls = [
+        on('group', entry('ann', '*', 'deny')),
+        on('group', entry('*', 'billing', 'deny')),
+        entry('bob', 'audit'),
+        on('group', entry('bob', 'inspectors')),
+      ]
+      expect(await entriesAt(stage)).toEqual([
+        'User:ann billing',
+        'User:ann billing-1',
+        'User:ann orders',
+        'User:bob audit',
+        'User:bob inspectors',
+      ])
+    },
+    guarded,
+  )
+})
+
 test('a copy whose topic is deleted at the source keeps the entries that guard it', async () => {
   await besideKafka(
     1,
