@@ -1,6 +1,6 @@
 /**
  * A leader's part of a promotion. It notes where the copy ends and what is open there, appends the aborts and the batch after which
- * the source's producers are forgotten, and notes when that is committed. Whoever leads next goes on from the last note.
+ * the source's producers are forgotten, and notes when that is committed. The next leader goes on from the last note.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type CopyReport, type CutTransaction } from '../../core/api/mirrors.ts'
@@ -9,10 +9,14 @@ import { baseOffset, maxTimestampMs } from '../../core/record/batch-header.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { sleep } from '../runtime/sleep.ts'
 import { type LedCopy, type Note, storeNotes } from './led-copy.ts'
 import { type MirrorParts } from './mirror-parts.ts'
 
 const readBytesMax = 1024 * 1024
+/** A read of old records only starts their download; it is tried again after this time. */
+const downloadPauseMs = 10
 
 /** Takes the next step with each of the copies that can take one. */
 export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): Promise<void> {
@@ -40,31 +44,38 @@ export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): 
   await storeNotes(parts, notes)
 }
 
-/** The commits of some transactions among the copied records; undefined when not all of them could be read in time. */
+/**
+ * The commits of some transactions among the copied records, those in an object store too. Undefined when not all of the records
+ * could be read in time.
+ */
 export async function findCommits(
   led: LedCopy,
   aborted: readonly CutTransaction[],
   until: { readonly clock: Clock; readonly deadlineAtMs: number },
 ): Promise<CopyReport['commits'] | undefined> {
-  const { log, state } = led.hosted
+  const { hosted } = led
   const search = new CommitSearch(aborted)
-  const upTo = led.noted().cut?.endOffset ?? state.highWatermark()
+  const upTo = led.noted().cut?.endOffset ?? hosted.state.highWatermark()
   const timestampMs = aborted.reduce((least, { sinceMs }) => Math.min(least, sinceMs), Infinity)
-  if (upTo <= log.startOffset()) return []
   try {
-    const first = await log.batchAtTime({ timestampMs, from: log.startOffset(), upTo })
+    const times = hosted.old()?.times(until.deadlineAtMs) ?? hosted.log
+    if (upTo <= times.startOffset()) return []
+    const first = await times.batchAtTime({ timestampMs, from: times.startOffset(), upTo })
     let from =
-      first === undefined ? upTo : offset(Math.max(baseOffset(first, 0), log.startOffset()))
+      first === undefined ? upTo : offset(Math.max(baseOffset(first, 0), times.startOffset()))
     while (from < upTo) {
-      const read = await log.read({ from, upTo, bytesMax: readBytesMax, provesBodies: true })
-      if (until.clock.nowMs() > until.deadlineAtMs) return undefined
-      if (read.nextOffset <= from) break
+      const query = { from, upTo, bytesMax: readBytesMax, provesBodies: true }
+      const old = from < hosted.log.startOffset() ? hosted.old()?.read(query) : undefined
+      const read = old ?? (await hosted.log.read(query))
+      if (old?.fault !== undefined || until.clock.nowMs() > until.deadlineAtMs) return undefined
+      if (old?.slices.length === 0) await sleep(until.clock, downloadPauseMs)
+      else if (read.nextOffset <= from) break
       for (const slice of read.slices) search.take(slice)
       from = read.nextOffset
     }
     return search.found()
   } catch (cause) {
-    if (cause instanceof StorageFault) return undefined
+    if (cause instanceof StorageFault || cause instanceof ObjectStoreFault) return undefined
     throw cause
   }
 }

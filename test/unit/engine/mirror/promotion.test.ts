@@ -4,6 +4,7 @@ import { offset } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
+import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
 import { besideKafka } from './stage.ts'
 
 test('a new producer with an id that the source had used loses no record, whichever replica leads, after a restart too', async () => {
@@ -115,6 +116,30 @@ test('a promotion that does not wait aborts what is open, lists what is torn, an
     await stage.client.producer().send('orders', { key: 'k', value: 'new' })
     expect(await stage.read()).toEqual(['7:new'])
   })
+})
+
+test('a torn transaction is listed though its commit has left the broker for an object store', async () => {
+  await besideKafka(
+    1,
+    async (stage) => {
+      const [orders, audit] = [stage.log('orders'), stage.log('audit')]
+      const producer = { id: 7, epoch: 4 }
+      const write = { timestampMs: stage.wallMs(), isTransactional: true, values: ['x'], producer }
+      for (const log of [orders, audit]) log.write(write)
+      audit.mark({ ...producer, epoch: 5 }, true, stage.wallMs())
+      await stage.start()
+      await stage.reaches('caught-up')
+      await stage.client.admin.alterConfig({ type: 'topic', name: 'audit' }, tiered)
+      await stage.brokers.until(() =>
+        replicasOf(stage.brokers.cluster, 'audit', 0).some(({ log }) => log.startOffset() === 2),
+      )
+      const { lines } = promotionLines(await stage.mirrors.promote({ now: true }))
+      expect(lines.at(-1)).toMatch(
+        /^Torn: .* of orders-0 is aborted there, and committed in audit-0/,
+      )
+    },
+    storeSettings,
+  )
 })
 
 test('a compacted topic that is behind is promoted only by force, which names the offsets that it lacks', async () => {
