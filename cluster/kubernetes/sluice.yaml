@@ -112,6 +112,10 @@ spec:
             # With the namespace, so that clients in others find the nodes too.
             - name: SLUICE_ADVERTISED_LISTENERS
               value: CLIENT://$(POD).sluice.$(NAMESPACE):7092,CONTROLLER://$(POD).sluice:7093
+            # Brokers in each pod: half of its cores. Raise `resources` by the same factor. The further ones listen on 7192, 7292, … of
+            # the pod's own address, which the headless Service gives out whatever ports it lists. A NetworkPolicy or a mesh needs them.
+            - name: SLUICE_BROKER_PROCESSES
+              value: '1'
             - name: SLUICE_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS
               value: sluice-0.sluice:7093,sluice-1.sluice:7093,sluice-2.sluice:7093
           ports:
