@@ -32,6 +32,7 @@ import type { ConnectionShare } from '../listener/holdings.ts'
 import type { Stranger } from './login/server-logins.ts'
 import type { Mapping } from './mapping/mapping.ts'
 import { RequestLife } from '../listener/request-life.ts'
+import { writeAnswer } from './sent-answers.ts'
 import { overStatus } from './status.ts'
 import { boundReadAhead, breakOff } from './window.ts'
 
@@ -215,7 +216,7 @@ export class ServerStream<A extends ApiName> {
     this.#unsentBytes += frame.length
     this.#share.add(frame.length)
     this.#watchReader(answerStallMsMax)
-    this.#options.call.write(frame, () => {
+    writeAnswer(this.#options.call, frame, () => {
       if (this.#isOver) return
       this.#takenAtMs = clock.nowMs()
       this.#unsentBytes -= frame.length

@@ -21,6 +21,8 @@ import { present } from '../../base/assert.ts'
 import { windowBytesMax } from './flow-control.ts'
 import { connectionStreamCountMax } from './limits.ts'
 
+type StreamingCall = ServerDuplexStream<unknown, unknown> | ServerWritableStream<unknown, unknown>
+
 /** The caller's option: announces the window and raises the session's own. */
 export const callerWindow: ChannelOptions = { 'grpc-node.flow_control_window': windowBytesMax }
 
@@ -95,13 +97,16 @@ export function boundReadAhead(stream: Readable): void {
  * Ends a stream at once, with RESOURCE_EXHAUSTED: a status would wait behind the answers that its peer does
  * not take.
  */
-export function breakOff(
-  call: ServerDuplexStream<unknown, unknown> | ServerWritableStream<unknown, unknown>,
-): void {
+export function breakOff(call: StreamingCall): void {
+  http2StreamOf(call).close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
+}
+
+/** The HTTP/2 stream that carries a call. */
+export function http2StreamOf(call: StreamingCall): ServerHttp2Stream {
   const { call: inner } = call as unknown as {
     readonly call?: { readonly stream?: ServerHttp2Stream }
   }
-  present(inner?.stream, 'grpc-js: the stream of a call').close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
+  return present(inner?.stream, 'grpc-js: the stream of a call')
 }
 
 function inside(server: Server): ServerInside {

@@ -4,6 +4,7 @@
  */
 import type { ItemError } from '../../../core/api/error-code.ts'
 import type { PartitionIndex, TopicId } from '../../../base/id.ts'
+import { letGo } from '../../../base/lent-memory.ts'
 import { readItemError, refusalMessage } from './refusal-codec.ts'
 import { readPartition, readTopicId } from './named.ts'
 import {
@@ -32,7 +33,7 @@ export interface OwnFields<F> {
   readonly writeLast?: (writer: ProtobufWriter, fetched: F) => void
 }
 
-/** The response as a message; its records are read when the message is written to the wire. */
+/** The response as a message; its records are read when the message is written to the wire, and let go then. */
 export function fetchedMessage<F extends Fetched>(
   partitions: readonly F[],
   own: OwnFields<F>,
@@ -58,6 +59,7 @@ export function fetchedMessage<F extends Fetched>(
       if (error !== undefined) writer.message(3, error)
       own.write(writer, fetched)
       writer.slices(7, recordBytes, fetched.records)
+      for (const slice of fetched.records) letGo(slice)
       own.writeLast?.(writer, fetched)
     }
   })

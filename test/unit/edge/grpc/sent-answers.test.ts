@@ -1,0 +1,32 @@
+/** The memory of large answers, and of the reads that they were made of, is given back when the socket has them. */
+import { expect, test } from 'vitest'
+import { offset, partitionIndex } from '../../../../src/base/id.ts'
+import { lend } from '../../../../src/base/lent-memory.ts'
+import { pair, topic } from './fixture.ts'
+
+test('large answers that are under way together arrive whole, and their reads are given back', async () => {
+  const place = { topicId: topic, partition: partitionIndex(0) }
+  const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
+  const bytesMax = 900_000
+  const reads: Uint8Array[] = []
+  await using both = await pair({
+    fetch: async ({ partitions: [asked] }) => {
+      const read = new Uint8Array(bytesMax).fill(asked?.fetchOffset ?? 0)
+      lend(read.buffer, [read])
+      reads.push(read)
+      const partitions = [{ ...place, ...ends, records: [read] }]
+      return Promise.resolve({ ok: true, value: { partitions } })
+    },
+  })
+  const fills = [1, 2, 3, 4, 5, 6, 7, 8]
+  const answers = fills.map(async (fill) => {
+    const partitions = [{ ...place, fetchOffset: offset(fill), bytesMax }]
+    const request = { waitMsMax: 0, bytesMin: 1, bytesMax, isolation: 'uncommitted' } as const
+    const options = { timeoutMs: 20_000 }
+    const outcome = await both.channel.request('fetch', { ...request, partitions }, options)
+    const records = outcome.ok ? outcome.value.partitions[0]?.records[0] : undefined
+    return records !== undefined && Buffer.alloc(bytesMax, fill).equals(records)
+  })
+  expect(await Promise.all(answers)).toEqual(fills.map(() => true))
+  expect(reads.map(({ length }) => length)).toEqual(fills.map(() => 0))
+})
