@@ -22,6 +22,8 @@ export interface LogQuery {
   readonly bytesMax: number
   /** Checks the CRC of each batch that comes from disk. Default false: only headers are checked, by their row. */
   readonly provesBodies?: boolean
+  /** The reader will ask for what follows, so that is read from disk meanwhile. Default false. */
+  readonly readsAhead?: boolean
 }
 
 /**

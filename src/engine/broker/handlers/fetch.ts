@@ -234,6 +234,8 @@ async function readOne(
     upTo,
     bytesMax: Math.min(what.bytesMax, entry.bytesMax),
     provesBodies: entry.isSuspect === true,
+    // Kafka's consumers ask for as much of each partition every time, and have one fetch under way.
+    readsAhead: entry.bytesMax < what.bytesMax,
   }
   const old = readOld(hosted, query)
   if (old !== undefined) return old

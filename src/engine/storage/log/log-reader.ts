@@ -14,6 +14,7 @@ import { quarantine } from '../upkeep/quarantine.ts'
 import { type DamagedRange, type LogState, nameOf } from './log-state.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
+import { ReadsAhead } from './reads-ahead.ts'
 import { RecentExtents } from './recent-extents.ts'
 import { RecentReads } from './recent-reads.ts'
 import { cutRun, greater, isRun, lesser } from './run.ts'
@@ -36,10 +37,12 @@ export class LogReader {
   readonly #recent = new RecentReads()
   readonly #extents = new RecentExtents()
   readonly #reads: SegmentReads
+  readonly #ahead: ReadsAhead
 
   constructor(parts: TableParts) {
     this.#parts = parts
     this.#reads = new SegmentReads(parts.files)
+    this.#ahead = new ReadsAhead(parts, async (log, query) => this.#fromDisk(log, query))
   }
 
   /** Batches from memory at once, else from disk. */
@@ -49,7 +52,19 @@ export class LogReader {
       assertInside(log, query.from)
       return nothingAt(query.from)
     }
-    return log.tail.read(query, upTo) ?? this.#fromDisk(log, query)
+    const fromMemory = log.tail.read(query, upTo)
+    if (fromMemory !== undefined) return fromMemory
+    const readsAhead = query.readsAhead === true && query.provesBodies !== true
+    return readsAhead ? this.#withNext(log, query) : this.#fromDisk(log, query)
+  }
+
+  /** As `#fromDisk`, and begins the next read of a reader that is behind. */
+  async #withNext(log: LogState, query: LogQuery): Promise<LogRead> {
+    const read = (await this.#ahead.take(log, query)) ?? (await this.#fromDisk(log, query))
+    const isBehind = read.nextOffset < diskEndOf(log, query)
+    const isUsual = read.bytes > 0 && read.bytes <= query.bytesMax
+    if (isBehind && isUsual) this.#ahead.goOn(log, query, read)
+    return read
   }
 
   /** One read from disk, filled up to `bytesMax` with what earlier reads left in memory. */

@@ -1,0 +1,75 @@
+/** Reads that are made before their reader asks. One that is answered without the simulated time passing came from memory. */
+import { expect, test } from 'vitest'
+import { concatBytes } from '../../../../src/base/bytes.ts'
+import { offset } from '../../../../src/base/id.ts'
+import { letGo } from '../../../../src/base/lent-memory.ts'
+import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { type LogQuery } from '../../../../src/engine/storage/log-query.ts'
+import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
+import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+
+const host = openSimHost()
+/** Two make more than an extent, so each read from disk brings one. */
+const batches = [0, 1, 2].map((base) => makeBatch({ base, tag: `${base} `, bytes: 600_000 }))
+
+/** A log on disk whose first batch was read, and whose second one was read ahead since. */
+async function afterFirstRead(
+  work: (log: PartitionLog, world: StorageWorld) => Promise<void>,
+): Promise<void> {
+  const world = new StorageWorld({ seed: 'ahead', host, settings: { tailCacheBytes: 0 } })
+  await world.scheduler.run(async () => {
+    await world.format()
+    const directory = await world.open()
+    const log = await makeLog(directory, 0)
+    for (const batch of batches) await log.append(batch.slice())
+    await world.pass(300)
+    expect(await read(log, 0)).toEqual(textOf(batches[0]))
+    await world.pass(10)
+    await work(log, world)
+    await directory.close()
+  })
+}
+
+async function read(log: PartitionLog, at: number, more?: Partial<LogQuery>): Promise<string> {
+  const query = { from: offset(at), bytesMax: 1_000_000, readsAhead: true, ...more }
+  const { slices } = await log.read(query)
+  const text = textOf(concatBytes(slices))
+  slices.forEach(letGo)
+  return text
+}
+
+/** Texts are compared much faster than arrays. */
+function textOf(bytes: Uint8Array = new Uint8Array(0)): string {
+  return Buffer.from(bytes).toString('latin1')
+}
+
+test('a reader that goes on does not wait for the disk', async () => {
+  await afterFirstRead(async (log, world) => {
+    for (const at of [1, 2]) {
+      const askedAtMs = world.clock.nowMs()
+      expect(await read(log, at)).toBe(textOf(batches[at]))
+      expect(world.clock.nowMs()).toBe(askedAtMs)
+      await world.pass(10)
+    }
+  })
+})
+
+test('records that were read ahead and cut off since are not given', async () => {
+  await afterFirstRead(async (log, world) => {
+    await log.truncateTo(offset(1))
+    const other = makeBatch({ base: 1, tag: 'other', bytes: 600_000 })
+    await log.append(other)
+    await log.append(makeBatch({ base: 2, tag: 'last', bytes: 600_000 }))
+    await world.pass(300)
+    expect(await read(log, 1)).toBe(textOf(other))
+  })
+})
+
+test('records that were read ahead are not given to a reader that may not see them yet', async () => {
+  await afterFirstRead(async (log) => {
+    await log.append(makeBatch({ base: 3, count: 2, tag: 'two', bytes: 600_000 }))
+    await log.append(makeBatch({ base: 5, tag: 'last', bytes: 600_000 }))
+    await read(log, 2)
+    expect(await read(log, 3, { upTo: offset(4) })).toBe('')
+  })
+})
