@@ -125,6 +125,7 @@ function serviceOf(service: Service, sessions: Sessions): GrpcService {
     ownerOf: (peer) => sessions.principalOf(peer),
     loggedIn: (peer) => {
       service.strangers.remove(peer)
+      shareOf(peer).admit()
     },
   })
   return { ...service, widen: (peer) => sessions.widen(peer), shareOf, callers }

@@ -92,9 +92,9 @@ export class Sessions {
   }
 
   #begin(session: ServerHttp2Session): void {
-    const { clock, holdings } = this.#options
+    const { clock, holdings, strangers } = this.#options
     const peer = peerOf(session)
-    const share = holdings.open()
+    const share = holdings.open({ mustLogIn: strangers.has(peer) })
     const inflow = newInflow(windowAnnouncer(session))
     const principal = principalOf(session.socket)
     this.#byPeer.set(peer, { session, share, inflow, principal })

@@ -90,6 +90,7 @@ export class KafkaConnection {
     const { logins, loginMsMax = () => 0 } = service.listen
     const loggedIn = (): void => {
       service.strangers.remove(this.peer)
+      share.admit()
     }
     const { clock } = service
     const login = logins && new KafkaLogin({ logins, loginMsMax, clock, peer: this.peer, loggedIn })

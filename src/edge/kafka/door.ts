@@ -42,7 +42,7 @@ export class KafkaDoor {
     const connection = new KafkaConnection(socket, {
       service,
       frameBytesMax,
-      share: holdings.open(),
+      share: holdings.open({ mustLogIn: service.listen.logins !== undefined }),
       served: this.#served,
       refusals: this.#refusals,
       principal: principalOf(socket),

@@ -10,6 +10,8 @@
  *   that every connection may always have its fair share, and a few that let nothing go cannot shut out
  *   the rest. (Above some 700 connections with 128 MiB the least fair share is more than that.)
  * - Answers cannot be held back: while all hold too much, connections above their fair share are not read.
+ * - Callers that have not logged in have no fair share, and lessen that of nobody. Each may hold a short login; once they
+ *   hold a sixteenth of `bytesMax` together, longer frames of theirs wait.
  * - The whole length of an unfinished frame is reserved, so that two frames never wait for each other.
  */
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
@@ -32,6 +34,9 @@ export interface HoldingsOptions {
 }
 
 const fairBytesMin = 64 * 1024
+/** A login by password, or by an access token of a usual length. */
+const shortLoginBytes = 16 * 1024
+const strangersPart = 1 / 16
 
 /** The holdings of one node. */
 export class Holdings {
@@ -40,6 +45,8 @@ export class Holdings {
   readonly #arriving = new Set<ArrivingFrame>()
   #shareCount = 0
   #bytes = 0
+  /** The part of `#bytes` that callers hold who have not logged in. */
+  #strangerBytes = 0
   #timer: Timer | undefined
 
   constructor(options: HoldingsOptions) {
@@ -56,15 +63,25 @@ export class Holdings {
     return this.#bytes
   }
 
-  /** A connection begins. */
-  open(): ConnectionShare {
-    this.#shareCount += 1
+  /** A connection begins. Where its caller has to log in, it is a stranger's until `ConnectionShare.admit`. */
+  open({ mustLogIn = false } = {}): ConnectionShare {
+    let isStranger = mustLogIn
+    if (!isStranger) this.#shareCount += 1
     return new ConnectionShare(this.#options.connectionBytesMax, {
       add: (bytes) => {
         this.#bytes += bytes
+        if (isStranger) this.#strangerBytes += bytes
         if (bytes < 0) this.#wake()
       },
-      hasRoom: (held, bytes) => this.#hasRoom(held, bytes),
+      hasRoom: (held, bytes) =>
+        (!isStranger || this.#hasRoomForStranger(held + bytes)) && this.#hasRoom(held, bytes),
+      admit: (held) => {
+        if (!isStranger) return
+        isStranger = false
+        this.#strangerBytes -= held
+        this.#shareCount += 1
+        this.#wake()
+      },
       fairBytes: () => this.#fairBytes(),
       wait: (retry) => this.#wait(retry),
       arrive: (frame) => {
@@ -72,9 +89,13 @@ export class Holdings {
         return () => this.#arriving.delete(frame)
       },
       close: () => {
-        this.#shareCount -= 1
+        if (!isStranger) this.#shareCount -= 1
       },
     })
+  }
+
+  #hasRoomForStranger(bytes: number): boolean {
+    return bytes <= shortLoginBytes || this.#strangerBytes < this.bytesMax * strangersPart
   }
 
   #hasRoom(held: number, bytes: number): boolean {
@@ -85,7 +106,7 @@ export class Holdings {
   }
 
   #fairBytes(): number {
-    return Math.max(fairBytesMin, this.#keptBytes() / this.#shareCount)
+    return Math.max(fairBytesMin, this.#keptBytes() / Math.max(1, this.#shareCount))
   }
 
   /** The part of all memory that is kept for fair shares. */
@@ -120,6 +141,7 @@ export class Holdings {
 interface Whole {
   readonly add: (bytes: number) => void
   readonly hasRoom: (held: number, bytes: number) => boolean
+  readonly admit: (held: number) => void
   readonly fairBytes: () => number
   readonly wait: (retry: () => boolean) => () => void
   readonly arrive: (frame: ArrivingFrame) => () => void
@@ -149,6 +171,11 @@ export class ConnectionShare {
     this.#gone ??= new AbortController()
     if (this.#isClosed) this.#gone.abort()
     return this.#gone.signal
+  }
+
+  /** The caller has logged in. */
+  admit(): void {
+    if (!this.#isClosed) this.#whole.admit(this.#bytes)
   }
 
   /** Whether the connection's streams must not be read now; `watch` tells when that may be over. */

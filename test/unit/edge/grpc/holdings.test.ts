@@ -49,6 +49,19 @@ test('a connection may have one frame larger than its bound, and nothing beside 
   expect([share.take(31 * mib), share.take(2 * mib), share.take(mib)]).toEqual([true, false, true])
 })
 
+test('callers that have not logged in share a small room, in which a short login always fits', () => {
+  const holdings = holdingsOf(16 * mib)
+  const known = holdings.open()
+  const [first, second] = [holdings.open({ mustLogIn: true }), holdings.open({ mustLogIn: true })]
+  expect(known.fairBytes()).toBe((16 * mib) / 3)
+  expect([first.take(mib), second.take(100 * kib), second.take(kib)]).toEqual([true, false, true])
+  const taken: boolean[] = []
+  second.wait(() => taken.push(second.take(100 * kib)) > 0)
+  first.admit()
+  expect(taken).toEqual([true])
+  expect(known.fairBytes()).toBe((16 * mib) / 6)
+})
+
 test('a frame that takes nearly all room waits until others hold little, and leaves them their share', () => {
   const holdings = holdingsOf(120 * mib)
   const [large, other] = [holdings.open(), holdings.open()]

@@ -73,6 +73,28 @@ test('more idle connections than there is room for keep nobody out, and end nobo
   await listener.close({ graceMs: 0 })
 })
 
+test('callers that stop within a long message before their login take no memory from those who have logged in', async () => {
+  const listener = await serve({}, { logins, topics, heldBytesMax: 8 * 1024 * 1024 })
+  const { port } = listener.endpoint
+  const half = Buffer.alloc(20_000)
+  half.writeInt32BE(500_000)
+  const strangers: KafkaPeer[] = []
+  for (let count = 0; count < 40; count++) {
+    const stranger = await KafkaPeer.connect(port)
+    stranger.socket.write(half)
+    strangers.push(stranger)
+  }
+  const known = await KafkaPeer.connect(port)
+  await logIn(known)
+  const long = { clientSoftwareName: 'x'.repeat(900_000), clientSoftwareVersion: '1' }
+  known.send(apiVersionsApi, 3, 3, long)
+  expect((await known.next()).number).toBe(3)
+  // Had it waited for room, it would have got that of strangers who were ended.
+  expect(strangers.filter(({ socket }) => socket.destroyed)).toEqual([])
+  for (const peer of [known, ...strangers]) await peer[Symbol.asyncDispose]()
+  await listener.close({ graceMs: 0 })
+})
+
 test('a caller that has not logged in may send short messages only', async () => {
   const listener = await serve({}, { logins, topics })
   const long = { clientSoftwareName: 'x'.repeat(600_000), clientSoftwareVersion: '1' }
