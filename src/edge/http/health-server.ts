@@ -83,12 +83,7 @@ class Connections {
 
   add(socket: Socket): void {
     const peer = peerOf(socket)
-    if (this.#open.size >= connectionCountMax) {
-      const all = [...this.#open]
-      const [idlePeer = '', idle] = all.find(([, each]) => each.requestCount === 0) ?? all[0] ?? []
-      idle?.socket.destroy()
-      this.#open.delete(idlePeer)
-    }
+    if (this.#open.size >= connectionCountMax) this.#endOne()
     this.#open.set(peer, { socket, requestCount: 0 })
     socket.once('close', () => {
       if (this.#open.get(peer)?.socket === socket) this.#open.delete(peer)
@@ -111,6 +106,18 @@ class Connections {
 
   endAll(): void {
     for (const { socket } of this.#open.values()) socket.destroy()
+  }
+
+  /**
+   * Ends an idle connection of the older half: a new one is idle only because its request has yet to be read. When wrong
+   * logins keep all of these busy, the youngest of them ends, since the oldest are the streams.
+   */
+  #endOne(): void {
+    const older = [...this.#open].slice(0, connectionCountMax / 2)
+    const [peer = '', ended] =
+      older.find(([, each]) => each.requestCount === 0) ?? older.at(-1) ?? []
+    ended?.socket.destroy()
+    this.#open.delete(peer)
   }
 }
 

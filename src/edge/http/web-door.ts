@@ -37,6 +37,8 @@ export interface WebDoorOptions<Reach> {
 }
 
 const requestCountMax = 128
+/** Callers whose login is being checked take no place of a request: a wrong password is answered after a pause. */
+const checkCountMax = 768
 const streamCountMax = 64
 const bodyBytesMax = 1024 * 1024
 /** A stream's login is checked again after this time, and a comment keeps proxies from ending it. */
@@ -53,7 +55,8 @@ interface Passage<Reach> {
 
 export class WebDoor<Reach> {
   readonly #options: WebDoorOptions<Reach>
-  #requestCount = 0
+  readonly #checks = new Places(checkCountMax, 'logins')
+  readonly #requests = new Places(requestCountMax, 'requests')
   #streamCount = 0
 
   constructor(options: WebDoorOptions<Reach>) {
@@ -69,7 +72,8 @@ export class WebDoor<Reach> {
     const family = await this.#options.familyOf(path)
     const passage = { request, response, family, abort }
     try {
-      const answer = await this.#counted(async () => this.#call(passage, path))
+      const principal = await this.#checks.run(async () => this.#admit(request, family))
+      const answer = await this.#requests.run(async () => this.#call(passage, path, principal))
       if ('events' in answer) await this.#stream(passage, answer.events)
       else await writeWhole(response, answer, family.contentType)
     } catch (cause) {
@@ -77,21 +81,14 @@ export class WebDoor<Reach> {
     }
   }
 
-  async #counted(work: () => Promise<WebAnswer>): Promise<WebAnswer> {
-    if (this.#requestCount >= requestCountMax) throw busy(`${requestCountMax} requests`)
-    this.#requestCount += 1
-    try {
-      return await work()
-    } finally {
-      this.#requestCount -= 1
-    }
-  }
-
-  async #call(passage: Passage<Reach>, path: string): Promise<WebAnswer> {
+  async #call(passage: Passage<Reach>, path: string, principal: string): Promise<WebAnswer> {
     const { request, response, family, abort } = passage
-    const principal = await this.#admit(request, family)
     const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
-    const body = await readBody(request, route.bodyBytesMax ?? bodyBytesMax)
+    // Pages ask for no login, so anybody could hold places with a body that never comes.
+    const body =
+      family.audience === 'page'
+        ? new Uint8Array(0)
+        : await readBody(request, route.bodyBytesMax ?? bodyBytesMax)
     abort.signal.throwIfAborted()
     const asked: WebRequest = {
       params,
@@ -162,6 +159,28 @@ export class WebDoor<Reach> {
     this.#options.telemetry.log('error', 'http-request-failed', { path, cause })
     const message = 'The node failed to answer: its log has the reason (http-request-failed).'
     return { status: 500, code: 'UNKNOWN_SERVER_ERROR', message }
+  }
+}
+
+/** So many works of a kind are under way at most; one more is refused. */
+class Places {
+  readonly #countMax: number
+  readonly #kind: string
+  #count = 0
+
+  constructor(countMax: number, kind: string) {
+    this.#countMax = countMax
+    this.#kind = kind
+  }
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#count >= this.#countMax) throw busy(`${this.#countMax} ${this.#kind}`)
+    this.#count += 1
+    try {
+      return await work()
+    } finally {
+      this.#count -= 1
+    }
   }
 }
 

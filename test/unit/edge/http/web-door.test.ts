@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
 import { request as secureRequest } from 'node:https'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { readPlain } from '../../../../src/core/security/plain.ts'
 import { type DoorRules } from '../../../../src/core/web/admission.ts'
@@ -35,6 +35,8 @@ interface Answered {
 interface Served extends AsyncDisposable {
   readonly port: number
   readonly passwords: Map<string, string>
+  /** Each ends the check of one login of the user `slow`. */
+  readonly slowChecks: readonly (() => void)[]
   readonly logins: WebLogins
   readonly open: (path: string, asked?: Asked) => Promise<IncomingMessage>
   readonly ask: (path: string, asked?: Asked) => Promise<Answered>
@@ -87,12 +89,14 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
     ...own,
   }
   const passwords = new Map([['ann', 'a:b']])
+  const slowChecks: (() => void)[] = []
   const users: Logins = {
     mechanisms: [],
     begin: () => undefined,
     beginByPassword: () => ({
       answer: async (bytes) => {
         const { username = '', password } = readPlain(bytes) ?? {}
+        if (username === 'slow') await new Promise<void>((resolve) => slowChecks.push(resolve))
         return Promise.resolve(
           password !== undefined && passwords.get(username) === password
             ? { ok: true, value: { bytes, principal: `User:${username}` } }
@@ -137,7 +141,7 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
     const { statusCode: status = 0, headers } = response
     return { status, headers, text: (await text(response)).trim() }
   }
-  return { port, passwords, logins, open, ask, [Symbol.asyncDispose]: close }
+  return { port, passwords, slowChecks, logins, open, ask, [Symbol.asyncDispose]: close }
 }
 
 test('a route gets the decoded names of its path and its body, and errors have the form of their family', async () => {
@@ -244,4 +248,39 @@ test('/livez answers however many streams and idle connections there are, and st
   expect(String(streams[0]?.read())).toBe('event: first\nid: 7\ndata: "a\\nb"\n\n')
   expect(streams[0]?.destroyed).toBe(false)
   for (const each of [...idle, ...streams]) each.destroy()
+})
+
+test('callers whose login is being checked, or who owe a page its body, take no place of those who have logged in', async () => {
+  await using door = await serve({ needsLogin: true })
+  const headers = { authorization: basic('slow:wrong') }
+  const wrong = Array.from({ length: 130 }, async () => door.ask('/near', { headers }))
+  await vi.waitUntil(() => door.slowChecks.length === wrong.length, { timeout: 20_000 })
+  expect((await door.ask('/page', { headers: { 'content-length': '10' } })).status).toBe(200)
+  const ann = { authorization: basic('ann:a:b') }
+  expect((await door.ask('/near', { headers: ann })).status).toBe(200)
+  for (const end of door.slowChecks) end()
+  expect(new Set((await Promise.all(wrong)).map(({ status }) => status))).toEqual(new Set([401]))
+})
+
+test('while wrong logins keep all connections busy, a new one lives to send its request', async () => {
+  await using door = await serve({ needsLogin: true })
+  const headOf = (login: string): string =>
+    `GET /near HTTP/1.1\r\nhost: localhost\r\nauthorization: ${basic(login)}\r\n\r\n`
+  const sockets: Socket[] = []
+  const tryWrong = async (count: number): Promise<void> => {
+    const checkCount = door.slowChecks.length + count
+    for (let index = 0; index < count; index++) {
+      const socket = connect(door.port, '127.0.0.1').on('error', () => undefined)
+      socket.write(headOf('slow:wrong'))
+      sockets.push(socket)
+    }
+    await vi.waitUntil(() => door.slowChecks.length === checkCount, { timeout: 20_000 })
+  }
+  await tryWrong(511)
+  const late = connect(door.port, '127.0.0.1')
+  await once(late, 'connect')
+  await tryWrong(1)
+  late.write(headOf('ann:a:b'))
+  expect(String(await Promise.race([once(late, 'data'), once(late, 'close')]))).toMatch(/ 200 /)
+  for (const socket of [late, ...sockets]) socket.destroy()
 })
