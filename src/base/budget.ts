@@ -29,6 +29,11 @@ export class Budget {
     return this.#perSecond !== undefined
   }
 
+  /** The rate; infinite without a limit. */
+  perSecond(): number {
+    return this.#perSecond ?? Infinity
+  }
+
   /** How long until all is paid for. */
   waitMs(nowMs: number): number {
     return Math.max(0, Math.ceil(this.#paidAtMs - nowMs))

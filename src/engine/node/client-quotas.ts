@@ -1,7 +1,7 @@
 /**
  * Holds clients to their quotas of bytes, of this node's time, and of changes to topics. A request over a quota is answered, and its client
  * pauses until all is paid for: protocols that can tell a client so do it, for the others the answer comes late. Only changes to topics are
- * refused. Replicas of other brokers have no quota.
+ * refused, and fetches of a client that owes more than pauses make up for. Replicas of other brokers have no quota.
  */
 import { Budget } from '../../base/budget.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -44,6 +44,9 @@ const bounds: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budge
   request_percentage: { spareMs: 1000, waitMsMax: 1000 },
   controller_mutation_rate: { spareMs: 10_000, waitMsMax: 600_000 },
 }
+
+/** A late answer waits half of the usual time-out at most, and a client that is told to pause for longer may connect anew. */
+const owedMsMax = 15_000
 
 const connectionBounds = { spareMs: 10_000, waitMsMax: 600_000 }
 
@@ -112,14 +115,8 @@ export class ClientQuotas {
   ): Promise<Outcome<Apis[A]['response']>> {
     const { clock } = this.#options
     const { api, request, context } = call
-    const changes = budgets.controller_mutation_rate
     const startMs = clock.nowMs()
-    const answer =
-      changes !== undefined && isMutation(api)
-        ? (this.#change(handler, call as LimitedCall<MutationName>, changes) as ReturnType<
-            typeof handler.handle<A>
-          >)
-        : handler.handle(api, request, context)
+    const answer = this.#begin(handler, call, budgets) as ReturnType<typeof handler.handle<A>>
     const time = budgets.request_percentage
     time?.spend(clock.nowMs() - startMs, clock.nowMs())
     const bytes = bytesBudget(api, budgets)
@@ -129,6 +126,37 @@ export class ClientQuotas {
       await this.#pause(context, waitMs([bytes, time], clock.nowMs()))
       return outcome
     })
+  }
+
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+  #begin(
+    handler: RequestHandler,
+    call: LimitedCall<ApiName>,
+    { controller_mutation_rate: changes, consumer_byte_rate: bytes }: Budgets,
+  ): Promise<Outcome<unknown>> {
+    const { api, request, context } = call
+    if (changes !== undefined && isMutation(api))
+      return this.#change(handler, call as LimitedCall<MutationName>, changes)
+    if (bytes !== undefined && api === 'fetch')
+      return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
+    return handler.handle(api, request, context)
+  }
+
+  /** Gives a second's worth of records at most, and none to a client that owes too much: as in Kafka, its answer is empty. */
+  async #fetch(
+    handler: RequestHandler,
+    { request, context }: LimitedCall<'fetch'>,
+    budget: Budget,
+  ): Promise<Outcome<FetchResponse>> {
+    const owedMs = budget.waitMs(this.#options.clock.nowMs())
+    if (owedMs <= owedMsMax) {
+      const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
+      return handler.handle('fetch', { ...request, bytesMax }, context)
+    }
+    if (context.pause !== undefined) return { ok: true, value: { partitions: [] } }
+    // The SDK would take an empty answer for the end of its partitions.
+    const message = `The quota of bytes that are read (consumer_byte_rate) is used up for ${owedMs} ms.`
+    return refuse('THROTTLED', message)
   }
 
   /** Makes the changes for which the quota has room. A client that cannot hear of a part is refused as a whole. */
@@ -206,8 +234,11 @@ export class ClientQuotas {
   async #pause({ pause, deadlineAtMs, signal }: RequestContext, ms: number): Promise<void> {
     if (ms <= 0) return
     const { clock } = this.#options
-    if (pause !== undefined) pause(ms)
-    else await sleep(clock, Math.min(ms, (deadlineAtMs - clock.nowMs()) / 2), signal)
+    // A client that makes a connection for each request never feels a pause, so what it owes beyond the bound makes its answer late.
+    const heldMs = pause === undefined ? ms : ms - owedMsMax
+    const lateMs = Math.max(0, Math.min(heldMs, (deadlineAtMs - clock.nowMs()) / 2))
+    if (heldMs > 0) await sleep(clock, lateMs, signal)
+    pause?.(Math.ceil(ms - lateMs))
   }
 }
 

@@ -83,6 +83,25 @@ test('a client that cannot be told to pause gets its answer late, but before it 
   expect(pauses).toEqual([5 * second, 3 * second])
 })
 
+test('a producer that escapes its pauses by new connections gets late answers once it owes 15 s', async () => {
+  const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '500'])
+  const escape = (): void => undefined
+  for (let count = 0; count < 4; count++) await ask('produce', { pause: escape })
+  expect(pauses).toEqual([2 * second, 8 * second])
+})
+
+test('a consumer gets a second’s worth at a time, and nothing while it owes more than a pause makes up for', async () => {
+  const { ask, handled, pause, time } = quotas([client('a'), 'consumer_byte_rate', '10'])
+  const request = { bytesMax: 1_000_000 }
+  await ask('fetch', {}, request) // a batch of 600 bytes goes whole
+  expect(await ask('fetch', {}, request)).toMatchObject({ code: 'THROTTLED' })
+  expect(await ask('fetch', { pause }, request)).toEqual({ ok: true, value: { partitions: [] } })
+  expect(handled).toEqual([{ api: 'fetch', request: { bytesMax: 10 } }])
+  time.nowMs += 50 * second
+  await ask('fetch', {}, request)
+  expect(handled).toHaveLength(2)
+})
+
 test('clients without a quota, and brokers that copy, never pause; who only says that it is a broker does', async () => {
   const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '1'])
   const broker = { brokerId: 2 } as unknown as NonNullable<RequestContext['broker']>
