@@ -51,6 +51,28 @@ test('a new node formats itself once, and is reached by the listener through whi
   expect((await on(['produce', 'kept'], 'after\n')).stderr).toContain('1 acknowledged')
 }, 120_000)
 
+test('a broker that waits for its controllers says that it lives, and why it is not ready', async () => {
+  const [http, nobody] = [await freePort(), await freePort()]
+  const set = Object.entries({
+    'process.roles': 'broker',
+    'log.dirs': join(dir, 'records'),
+    'metadata.log.dir': join(dir, 'metadata'),
+    'http.listener': `127.0.0.1:${http}`,
+    'log.dir.reserve.bytes': '0',
+    'controller.quorum.bootstrap.servers': `127.0.0.1:${nobody}`,
+    listeners: 'CLIENT://127.0.0.1:0',
+  }).map(([key, value]) => `--set=${key}=${value}`)
+  const formatting = ['--format-if-new', '--cluster-id', 'MkU3OEVBNTcwNTJENDM2Qg']
+  running = spawn(process.execPath, [command, 'start', ...set, ...formatting], { stdio: 'ignore' })
+  const get = async (path: string): Promise<string> =>
+    (await fetch(`http://127.0.0.1:${http}${path}`)).text()
+
+  await expect.poll(async () => get('/livez'), { timeout: 60_000 }).toBe('live\n')
+  await expect
+    .poll(async () => get('/readyz'), { timeout: 60_000 })
+    .toMatch(/^not ready: .*(quorum|controller)/i)
+}, 120_000)
+
 /** Resolves with what it wrote on stderr until it was ready. */
 async function startNode(args: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, [command, 'start', ...args], {

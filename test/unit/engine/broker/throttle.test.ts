@@ -100,3 +100,20 @@ test('a broker that comes back catches up at full speed, or slowly where the top
     expect(await msToCatchUp()).toBeGreaterThan(6000)
   })
 })
+
+test('a broker that comes back says that it is ready when it is in sync again, and not before', async () => {
+  await onBrokers(3, async (stage) => {
+    const topic = await stage.topic('t', [1, 2, 3])
+    await limit(stage, '', 400_000)
+    await alter(stage, 2, 't', { key: 'leader.replication.throttled.replicas', value: '0:1' })
+    const back = stage.node(3)
+    stage.cluster.stop(back, 'kill')
+    await stage.until(() => !isInSync(stage, 3))
+    await fill(stage, topic, 15)
+    stage.cluster.start(back)
+    await stage.until(() => stage.isRunning(back))
+    expect(back.node?.whyNotServing()).toMatch(/catches up/)
+    await stage.until(() => back.node?.whyNotServing() === undefined)
+    expect(stage.replica(3, 't')?.state.registration()?.isr).toContain(3)
+  })
+})
