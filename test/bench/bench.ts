@@ -15,6 +15,7 @@ import { append } from './suites/append.ts'
 import { clients } from './suites/clients.ts'
 import { codecs } from './suites/codecs.ts'
 import { compact } from './suites/compact.ts'
+import { connections } from './suites/connections.ts'
 import { consoleSuite } from './suites/console.ts'
 import { encryption } from './suites/encryption.ts'
 import { failover } from './suites/failover.ts'
@@ -61,6 +62,7 @@ const ofSuite = (name: Case['suite']): readonly Case[] =>
 /** Suites that start Kafka themselves, to have Sluice and a rival in one run. */
 const besideKafka: Readonly<Record<string, Suite>> = {
   'kafka-tools': kafkaTools,
+  connections,
   transactions,
   clients,
   streams,

@@ -3,12 +3,13 @@
  * goes to gRPC, a Kafka request begins with its length. Says in a sentence why an address cannot be opened.
  */
 import { lookup } from 'node:dns/promises'
-import { createServer, isIP, type Socket } from 'node:net'
+import { createServer, isIP, type Server, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type EntranceTls, peerOf, TlsEntrance } from '../tls/entrance.ts'
-import { connectionCountMax, handshakeMsMax } from './limits.ts'
+import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
+import { openFileCountMax } from './open-files.ts'
 import type { Strangers } from './strangers.ts'
 
 /** The parts of a listener that take its connections. */
@@ -83,12 +84,12 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
       })
     } else recognise(socket, takers)
   })
-  server.maxConnections = connectionCountMax
+  limitConnections(server, refused)
   return new Promise((resolve, reject) => {
     server.once('error', (error) => {
       reject(new TransportFault('refused', sentence(endpoint, error), { cause: error }))
     })
-    server.listen({ host, port: endpoint.port, backlog: 511 }, () => {
+    server.listen({ host, port: endpoint.port, backlog: backlogCountMax }, () => {
       const address = server.address()
       const port = typeof address === 'object' && address !== null ? address.port : endpoint.port
       resolve({
@@ -104,6 +105,15 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
         },
       })
     })
+  })
+}
+
+function limitConnections(server: Server, refused: Takers['refused']): void {
+  const countMax = connectionCountMax(openFileCountMax())
+  server.maxConnections = countMax
+  server.on('drop', (dropped) => {
+    const why = `the listener has ${countMax} connections, and takes no more (at most 100000, and three quarters of ulimit -n)`
+    refused(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, why)
   })
 }
 

@@ -9,8 +9,18 @@ export const connectionBytesMax = 32 * 1024 * 1024
 /** How long a frame may rest half-arrived while others wait for room, in ms; then its stream ends. */
 export const frameStallMsMax = 10_000
 
-/** Connections per listener. */
-export const connectionCountMax = 10_000
+/**
+ * Connections per listener, in a process that may have so many files open. A quarter of these stays for the disks: a log
+ * directory that cannot open a file goes offline.
+ */
+export function connectionCountMax(openFileCountMax: number | undefined): number {
+  return openFileCountMax === undefined
+    ? 10_000
+    : Math.min(100_000, Math.floor(openFileCountMax * 0.75))
+}
+
+/** Connections that the system holds until the node takes them. A caller beyond them tries again after a second and more. */
+export const backlogCountMax = 4096
 
 /** A connection that has not said which protocol it speaks after so many ms is closed. */
 export const handshakeMsMax = 10_000
