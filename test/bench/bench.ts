@@ -24,6 +24,7 @@ import { groups } from './suites/groups.ts'
 import { idle } from './suites/idle.ts'
 import { fanout } from './suites/fanout.ts'
 import { mirror } from './suites/mirror.ts'
+import { large } from './suites/large.ts'
 import { later } from './suites/later.ts'
 import { memory } from './suites/memory.ts'
 import { partitions } from './suites/partitions.ts'
@@ -46,6 +47,8 @@ const { values, positionals } = orExplain(() =>
       pairs: { type: 'string' },
       seconds: { type: 'string' },
       minutes: { type: 'string' },
+      partitions: { type: 'string' },
+      groups: { type: 'string' },
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
@@ -68,6 +71,13 @@ const besideKafka: Readonly<Record<string, Suite>> = {
   streams,
   groups,
   queues,
+  large: large(
+    {
+      partitionCount: numberOf(values.partitions, 5000),
+      groupCount: numberOf(values.groups, 5000),
+    },
+    values.against !== undefined,
+  ),
 }
 
 const suites: Readonly<Record<string, Suite>> = {
@@ -103,12 +113,14 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those beside Kafka
-  beside Kafka       ${Object.keys(besideKafka).join(', ')}: measure both sides, with or without --against
+  beside Kafka       ${Object.keys(besideKafka).join(', ')}: measure both sides, with or without --against; large only with it
   --against kafka    the workloads of ${versusSuites.join(', ')} on Apache Kafka too, by turns
   --case NAME        with --against: only this one (may be repeated): ${cases.map(({ name }) => name).join(', ')}
   --pairs N          with --against: pairs of runs a case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
   --minutes M        length of each part of endurance (default 10)
+  --partitions N     size of large (default 5000)
+  --groups N         groups of large (default 5000)
   --quick            seconds a suite: for trying it out, the figures do not count
   --json             rows as JSON: {name, value, unit, baseline?, ratio?, goal?, floorShare?}
   --markdown         rows as a Markdown table, with machine, date and command

@@ -16,6 +16,8 @@ import { fetchKafka, type Jars, kafkaVersion } from './fetch.ts'
 const heap = '1g'
 const readyLimitMs = 180_000
 const stopPatienceMs = 15_000
+/** Nodes that are to start again get longer: one that is killed has to recover all its logs. */
+const restartPatienceMs = 120_000
 const formatLimitSeconds = 60
 const clusterId = 'MkU3OEVBNTcwNTJENDM2Qg'
 /** The JVM options of Kafka's start scripts. */
@@ -39,16 +41,18 @@ interface Node {
 /** Kafka, running. */
 export class KafkaCluster {
   readonly bootstrap: string
-  readonly pids: readonly number[]
   /** The folder of topic partitions of each node. */
   readonly logDirs: readonly string[]
   readonly close: () => Promise<void>
+  readonly #nodes: readonly Node[]
+  readonly #running: Running
 
   private constructor(nodes: readonly Node[], running: Running) {
     this.bootstrap = nodes.map(({ client }) => `127.0.0.1:${client}`).join(',')
-    this.pids = running.children.flatMap(({ pid }) => pid ?? [])
     this.logDirs = nodes.map(logDir)
     this.close = running.close
+    this.#nodes = nodes
+    this.#running = running
   }
 
   /** Fetches, formats and starts it, and waits until every node serves. */
@@ -65,11 +69,39 @@ export class KafkaCluster {
       for (const node of nodes) await format(jars, node, nodes)
       for (const node of nodes) children.push(launch(jars, node))
       await Promise.all(nodes.map(async (node, index) => untilReady(node, children[index])))
-      return new KafkaCluster(nodes, { children, close })
+      return new KafkaCluster(nodes, { jars, children, close })
     } catch (cause) {
       await close()
       throw cause
     }
+  }
+
+  /** The processes of the nodes that run. */
+  get pids(): readonly number[] {
+    return this.#running.children.filter(isRunning).flatMap(({ pid }) => pid ?? [])
+  }
+
+  /** Ends a node as a crash does. */
+  async kill(id: number): Promise<void> {
+    const child = this.#running.children[id - 1]
+    if (child !== undefined) await stopChild(child)
+  }
+
+  /** Stops all nodes at once, in a controlled way. Their files stay. */
+  async stop(): Promise<void> {
+    const { children } = this.#running
+    await Promise.all(children.map(async (child) => stopChild(child, restartPatienceMs)))
+  }
+
+  /** Starts the nodes that have ended, and waits until they serve. */
+  async resume(): Promise<void> {
+    const { jars, children } = this.#running
+    const starting = this.#nodes.map(async (own, index) => {
+      if (isRunning(children[index])) return
+      children[index] = launch(jars, own)
+      await untilReady(own, children[index])
+    })
+    await Promise.all(starting)
   }
 
   /** Describes the version and the settings of a cluster, for the report. */
@@ -83,8 +115,14 @@ export class KafkaCluster {
 }
 
 interface Running {
-  readonly children: readonly ChildProcess[]
+  readonly jars: Jars
+  /** The newest process of each node. */
+  readonly children: ChildProcess[]
   readonly close: () => Promise<void>
+}
+
+function isRunning(child: ChildProcess | undefined): boolean {
+  return child?.exitCode === null && child.signalCode === null
 }
 
 function node(id: number, dir: string, client = 0, controller = 0): Node {

@@ -1,0 +1,267 @@
+/**
+ * Reaches very many partitions and groups over Kafka's protocol, with the same requests to Kafka and to Sluice.
+ * Each method asks again for whatever was refused or not answered, and resolves when everything has succeeded.
+ */
+import { setTimeout as pause } from 'node:timers/promises'
+import {
+  Connection,
+  createTopicsV7,
+  describeQuorumV2,
+  findCoordinatorV6,
+  metadataV12,
+  offsetCommitV9,
+  offsetFetchV9,
+  produceV11,
+  ResponseError,
+} from '@platformatic/kafka'
+import { mapBounded } from '../../../src/engine/runtime/gate.ts'
+import { topicSettings } from './topics.ts'
+
+/** Every topic of a probe has 100 partitions, with three replicas each. */
+export const topicPartitionCount = 100
+/** A request names 10 topics, and so 1 000 partitions. */
+const topicsAtOnce = 10
+const groupsAtOnce = 500
+/** Connections to a broker over which groups commit: Kafka answers one request of a connection at a time. */
+const committingCount = 25
+const retryMs = 100
+const limitMs = 600_000
+const timeoutMs = 20_000
+const topicExists = 36
+const value = Buffer.alloc(100, 65)
+
+/** A group that has committed offset 1 in the first ten partitions of a topic. */
+export interface ProbedGroup {
+  readonly groupId: string
+  readonly topic: string
+}
+
+const committedIndexes = Array.from({ length: 10 }, (_, index) => index)
+
+export class Probe {
+  readonly #bootstrap: readonly string[]
+  /** By `host:port`; further connections to a broker have a number behind that. */
+  readonly #lines = new Map<string, Promise<Connection>>()
+
+  constructor(bootstrap: string) {
+    this.#bootstrap = bootstrap.split(',')
+  }
+
+  async createTopics(names: readonly string[]): Promise<void> {
+    const settings = Object.entries(topicSettings({ flush: 'interval', replicas: 3 }))
+    const shape = {
+      numPartitions: topicPartitionCount,
+      replicationFactor: 3,
+      assignments: [],
+      configs: settings.map(([name, text]) => ({ name, value: text })),
+    }
+    for (const some of chunks(names, topicsAtOnce))
+      await untilNoneLeft(some, async (left) => {
+        const topics = left.map((name) => ({ name, ...shape }))
+        const answer = await this.#askAny(async (line) =>
+          createTopicsV7.api.async(line, topics, timeoutMs, false),
+        )
+        const made = answer?.topics.filter(({ errorCode }) => [0, topicExists].includes(errorCode))
+        return left.filter((name) => made?.some((topic) => topic.name === name) !== true)
+      })
+  }
+
+  /** Writes one record to each partition, acknowledged by all replicas in sync. */
+  async writeTo(names: readonly string[]): Promise<void> {
+    for (const some of chunks(names, topicsAtOnce)) {
+      const records = some.flatMap((topic) =>
+        Array.from({ length: topicPartitionCount }, (_, partition) => ({
+          topic,
+          partition,
+          value,
+        })),
+      )
+      await untilNoneLeft(records, async (left) => {
+        const { brokers = [], topics = [] } = (await this.#metadata(some)) ?? {}
+        const leaders = new Map<string, string | undefined>()
+        for (const { name, partitions } of topics)
+          for (const { partitionIndex, leaderId } of partitions) {
+            const leader = brokers.find(({ nodeId }) => nodeId === leaderId)
+            leaders.set(`${name ?? ''} ${partitionIndex}`, leader && addressOf(leader))
+          }
+        const keyOf = (record: (typeof left)[number]): string =>
+          `${record.topic} ${record.partition}`
+        const written = new Set<string>()
+        await this.#askEach(
+          left,
+          (record) => leaders.get(keyOf(record)),
+          async (address, own) => {
+            const answer = await this.#ask(address, async (line) =>
+              produceV11.api.async(line, -1, timeoutMs, [...own]),
+            )
+            const responses = typeof answer === 'object' ? answer.responses : []
+            for (const { name, partitionResponses } of responses)
+              for (const { index, errorCode } of partitionResponses)
+                if (errorCode === 0) written.add(`${name} ${index}`)
+          },
+        )
+        return left.filter((record) => !written.has(keyOf(record)))
+      })
+    }
+  }
+
+  /** Waits until each partition has three replicas in sync. */
+  async untilInSync(names: readonly string[]): Promise<void> {
+    for (const some of chunks(names, topicsAtOnce))
+      await untilNoneLeft(some, async (left) => {
+        const { topics = [] } = (await this.#metadata(left)) ?? {}
+        const whole = topics.filter(
+          ({ errorCode, partitions }) =>
+            errorCode === 0 && partitions.every(({ isrNodes }) => isrNodes.length === 3),
+        )
+        return left.filter((name) => !whole.some((topic) => topic.name === name))
+      })
+  }
+
+  /** Commits the offsets of each group, in a request of its own. */
+  async commit(groups: readonly ProbedGroup[]): Promise<void> {
+    const partitions = committedIndexes.map((partitionIndex) => ({
+      partitionIndex,
+      committedOffset: 1n,
+      committedLeaderEpoch: -1,
+    }))
+    await this.#atCoordinators(groups, async (address, own) => {
+      const done = await mapBounded(groupsAtOnce, own, async ({ groupId, topic }, index) => {
+        const answer = await this.#ask(`${address}:${index % committingCount}`, async (line) =>
+          offsetCommitV9.api.async(line, groupId, -1, '', null, [{ name: topic, partitions }]),
+        )
+        const isDone = answer?.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0)
+        return isDone === true ? [groupId] : []
+      })
+      return done.flat()
+    })
+  }
+
+  /** Reads the offsets of each group; throws when one of them is lost. */
+  async readOffsets(groups: readonly ProbedGroup[]): Promise<void> {
+    await this.#atCoordinators(groups, async (address, own) => {
+      const asked = own.map(({ groupId, topic: name }) => ({
+        groupId,
+        memberEpoch: -1,
+        topics: [{ name, partitionIndexes: committedIndexes }],
+      }))
+      const answer = await this.#ask(address, async (line) =>
+        offsetFetchV9.api.async(line, asked, false),
+      )
+      return (answer?.groups ?? []).flatMap(({ groupId, errorCode, topics }) => {
+        const partitions = topics.flatMap((topic) => topic.partitions)
+        if (errorCode !== 0 || partitions.some((each) => each.errorCode !== 0)) return []
+        const found = partitions.filter(({ committedOffset }) => committedOffset === 1n)
+        if (found.length < committedIndexes.length) throw new Error(`${groupId} lost offsets`)
+        return groupId
+      })
+    })
+  }
+
+  /** The id of the node that leads the metadata quorum. */
+  async controllerId(): Promise<number> {
+    const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
+    let leaderId = -1
+    await untilNoneLeft(['the controller'], async (left) => {
+      const answer = await this.#askAny(async (line) => describeQuorumV2.api.async(line, topics))
+      const quorum = answer?.topics[0]?.partitions[0]
+      if (quorum?.errorCode === 0) ({ leaderId } = quorum)
+      return leaderId < 0 ? left : []
+    })
+    return leaderId
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.allSettled(Array.from(this.#lines.values(), async (line) => (await line).close()))
+  }
+
+  /** `ask` returns the ids of the groups for which it has succeeded. */
+  async #atCoordinators(
+    groups: readonly ProbedGroup[],
+    ask: (address: string, own: readonly ProbedGroup[]) => Promise<readonly string[]>,
+  ): Promise<void> {
+    for (const some of chunks(groups, groupsAtOnce))
+      await untilNoneLeft(some, async (left) => {
+        const ids = left.map(({ groupId }) => groupId)
+        const found = await this.#askAny(async (line) => findCoordinatorV6.api.async(line, 0, ids))
+        const known = found?.coordinators.filter(({ errorCode }) => errorCode === 0)
+        const addresses = new Map(known?.map((each) => [each.key, addressOf(each)]))
+        const done = new Set<string>()
+        await this.#askEach(
+          left,
+          ({ groupId }) => addresses.get(groupId),
+          async (address, own) => {
+            for (const groupId of await ask(address, own)) done.add(groupId)
+          },
+        )
+        return left.filter(({ groupId }) => !done.has(groupId))
+      })
+  }
+
+  /** Calls `ask` for all brokers at once, each with its items. Items without a broker are left out. */
+  async #askEach<T>(
+    items: readonly T[],
+    brokerOf: (item: T) => string | undefined,
+    ask: (address: string, own: readonly T[]) => Promise<void>,
+  ): Promise<void> {
+    const addresses = [...new Set(items.flatMap((item) => brokerOf(item) ?? []))]
+    const ownOf = (address: string): readonly T[] =>
+      items.filter((item) => brokerOf(item) === address)
+    await Promise.all(addresses.map(async (address) => ask(address, ownOf(address))))
+  }
+
+  async #metadata(names: readonly string[]): Promise<metadataV12.MetadataResponse | undefined> {
+    return this.#askAny(async (line) => metadataV12.api.async(line, [...names], false))
+  }
+
+  async #askAny<T>(ask: (line: Connection) => Promise<T>): Promise<T | undefined> {
+    for (const address of this.#bootstrap) {
+      const answer = await this.#ask(address, ask)
+      if (answer !== undefined) return answer
+    }
+    return undefined
+  }
+
+  /** The answer, also when it has errors; undefined when the broker gives none. */
+  async #ask<T>(address: string, ask: (line: Connection) => Promise<T>): Promise<T | undefined> {
+    const opening = this.#lines.get(address) ?? connect(address)
+    this.#lines.set(address, opening)
+    try {
+      return await ask(await opening)
+    } catch (cause) {
+      if (cause instanceof ResponseError) return cause['response'] as T // decoder: the library has parsed it
+      if (this.#lines.get(address) === opening) this.#lines.delete(address)
+      await opening.then(async (line) => line.close()).catch(() => undefined)
+      return undefined
+    }
+  }
+}
+
+async function connect(address: string): Promise<Connection> {
+  const [host = '', port] = address.split(':')
+  const line = new Connection('bench')
+  line.on('error', () => undefined) // its requests fail, and are asked again
+  await line.connect(host, Number(port))
+  return line
+}
+
+function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
+  return `${host}:${port}`
+}
+
+/** Calls `attempt` with the items that it returned the last time, until it returns none. */
+async function untilNoneLeft<T>(
+  items: readonly T[],
+  attempt: (left: readonly T[]) => Promise<readonly T[]>,
+): Promise<void> {
+  const limitAtMs = performance.now() + limitMs
+  for (let left = await attempt(items); left.length > 0; left = await attempt(left)) {
+    if (performance.now() > limitAtMs) throw new Error(`no success for ${JSON.stringify(left[0])}`)
+    await pause(retryMs)
+  }
+}
+
+function chunks<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  const count = Math.ceil(items.length / size)
+  return Array.from({ length: count }, (_, at) => items.slice(at * size, (at + 1) * size))
+}

@@ -1,0 +1,147 @@
+/**
+ * Three nodes with very many partitions and groups: how long they take to make them, to get over the death of the
+ * active controller's node and to start again, and what they cost at rest. Every partition has three replicas and
+ * a record, and every group has committed in ten partitions.
+ */
+import { setTimeout as pause } from 'node:timers/promises'
+import { sluice } from '../../processes/command.ts'
+import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
+import { KafkaCluster } from '../kafka/kafka-cluster.ts'
+import { Probe, topicPartitionCount } from '../kafka/probe.ts'
+import { remember } from '../leftovers.ts'
+import { cpuSeconds, residentMiB } from '../proc.ts'
+import { type Row, type Suite } from '../row.ts'
+import { rowOf } from '../turns.ts'
+
+interface Size {
+  readonly partitionCount: number
+  readonly groupCount: number
+}
+
+/** A cluster of three whose nodes, 1 to 3, can be ended and started. */
+interface Nodes {
+  readonly bootstrap: string
+  /** The processes of the nodes that run. */
+  readonly pids: readonly number[]
+  readonly kill: (id: number) => Promise<void>
+  /** Stops all nodes at once, in a controlled way. */
+  readonly stop: () => Promise<void>
+  /** Starts the nodes that do not run. */
+  readonly resume: () => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+type Figure = Pick<Row, 'name' | 'value' | 'unit'>
+
+const upLimitMs = 200_000
+const restSeconds = 3
+const idleSeconds = 10
+/** After a fault, records go to ten topics that are spread evenly: writing to all would take longer than the fault. */
+const sampleCount = 10
+
+/** The suite at one size; with `hasRival` Kafka goes through the same steps afterwards. */
+export function large(wanted: Size, hasRival: boolean): Suite {
+  return async ({ isQuick }) => {
+    const size = isQuick ? { partitionCount: 500, groupCount: 50 } : wanted
+    const ours = await measure(await startSluice(), size)
+    const theirs = hasRival ? await measure(await KafkaCluster.start(3), size) : []
+    return ours.map(({ name: step, value, unit }, index) => {
+      const name = `${size.partitionCount} partitions, ${size.groupCount} groups: ${step}`
+      const rival = theirs[index]?.value
+      if (rival === undefined) return { name, value, unit }
+      return rowOf({ name, unit, goal: 1, isLessBetter: true }, [{ ours: value, theirs: rival }])
+    })
+  }
+}
+
+async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
+  await using _ = { [Symbol.asyncDispose]: nodes.close }
+  await using probe = new Probe(nodes.bootstrap)
+  const topicCount = Math.ceil(size.partitionCount / topicPartitionCount)
+  const topics = Array.from({ length: topicCount }, (__, index) => `topic-${index}`)
+  const sample = topics.filter((__, index) => index % Math.ceil(topicCount / sampleCount) === 0)
+  const groups = Array.from({ length: size.groupCount }, (__, index) => ({
+    groupId: `group-${index}`,
+    topic: `topic-${index % topicCount}`,
+  }))
+  const figures: Figure[] = []
+  const note = (name: string, value: number, unit: string): void => {
+    process.stderr.write(`  ${name}: ${value.toFixed(1)} ${unit}\n`)
+    figures.push({ name, value, unit })
+  }
+  let sinceMs = performance.now()
+  let usedBefore = new Map<number, number>()
+  const begin = (): void => {
+    sinceMs = performance.now()
+    usedBefore = new Map(nodes.pids.map((pid) => [pid, cpuSeconds([pid])]))
+  }
+  const used = (): number =>
+    nodes.pids.reduce((sum, pid) => sum + cpuSeconds([pid]) - (usedBefore.get(pid) ?? 0), 0)
+  const lap = (name: string): void => {
+    note(name, (performance.now() - sinceMs) / 1000, 's')
+    note(`${name}, CPU`, used(), 's')
+    begin()
+  }
+
+  begin()
+  await probe.createTopics(topics)
+  await probe.writeTo(topics)
+  lap('create all, and write a record to each')
+  await probe.commit(groups)
+  lap('each group commits')
+
+  await pause(restSeconds * 1000)
+  begin()
+  await pause(idleSeconds * 1000)
+  note('CPU at rest, all nodes', (100 * used()) / idleSeconds, '%')
+  note('memory, largest node', Math.max(...nodes.pids.map(residentMiB)), 'MiB')
+
+  await probe.untilInSync(topics)
+  const victim = await probe.controllerId()
+  begin()
+  await nodes.kill(victim)
+  await probe.writeTo(sample)
+  lap('kill -9 of the controller, until writes go on')
+  await probe.readOffsets(groups)
+  lap('then until all groups have their offsets')
+  await nodes.resume()
+  await probe.untilInSync(topics)
+  lap('its start, until all replicas are in sync')
+
+  await nodes.stop()
+  note('stop all nodes', (performance.now() - sinceMs) / 1000, 's')
+  begin()
+  await nodes.resume()
+  await probe.writeTo(sample)
+  await probe.readOffsets(groups)
+  await probe.untilInSync(topics)
+  lap('start all, until all replicas are in sync')
+  return figures
+}
+
+async function startSluice(): Promise<Nodes> {
+  const running = await startTemporaryCluster()
+  const { cluster, bootstrap } = running
+  let { status } = running
+  return {
+    bootstrap,
+    get pids() {
+      return status.nodes.flatMap(({ pid }) => pid ?? [])
+    },
+    kill: async (id) => {
+      await cluster.kill(id)
+      status = await cluster.status()
+    },
+    stop: async () => {
+      await cluster.down()
+      status = await cluster.status()
+    },
+    resume: async () => {
+      // By the command, which starts the bundled nodes: `cluster.up` would start them from the sources.
+      const up = await sluice(['cluster', 'up', '--dir', running.dir], { limitMs: upLimitMs })
+      if (up.status !== 0) throw new Error(up.stderr)
+      status = await cluster.status()
+    },
+    close: remember(async () => running[Symbol.asyncDispose]()),
+  }
+}
