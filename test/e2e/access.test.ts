@@ -88,7 +88,15 @@ test('over HTTP a user may do exactly the same, whichever node leads or coordina
   await root.ask('GET /groups/{group}', { name: 'others' })
 
   expect(await ann.ask('GET /topics')).toMatchObject([{ name: 'orders', bytes: null, readers: [] }])
-  expect(await ann.ask('GET /groups')).toMatchObject([{ group: 'readers', topics: [] }])
+  await admin.producer().send('bills', { value: 'waits' })
+  const lagsOf = async (api: WebApi): Promise<readonly unknown[]> => {
+    await api.ask('GET /groups')
+    const { lag } = await api.ask('GET /history', { asked: { group: 'readers', range: 'recent' } })
+    return lag.filter((point) => point !== null && point > 0)
+  }
+  await expect.poll(async () => lagsOf(root), { timeout: 60_000 }).not.toEqual([])
+  expect(await lagsOf(ann)).toEqual([])
+  expect(await ann.ask('GET /groups')).toMatchObject([{ group: 'readers', topics: [], trend: [] }])
   expect((await ann.ask('GET /brokers')).map(({ directories }) => directories)).toEqual([
     null,
     null,

@@ -1,12 +1,15 @@
-/** Asks the leaders of many partitions for an offset each: one request a leader, and one try, so that a dead broker holds up nothing. */
+/** Asks the leaders of many partitions for an offset each: all leaders at once, and one try, so that a dead broker holds up nothing. */
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
-import { type OffsetQuestion } from '../../core/api/list-offsets.ts'
+import { type ListOffsetsResponse, type OffsetQuestion } from '../../core/api/list-offsets.ts'
 import { type Reach } from './reach.ts'
 
 /** How long one broker of many may take, in ms. */
 export const brokerMsMax = 2000
+
+/** Partitions in one request: all of a large broker would be more than a listener takes, and would hold the broker up. */
+const partitionCountMax = 5000
 
 /** A partition with its leader. */
 export interface LedPartition {
@@ -36,15 +39,23 @@ export async function offsetsAt(
     led.push([index, place])
   }
   const asking = Array.from(byLeader, async ([leader, led]) => {
-    const partitions = led.map(([, { topicId, partition }]) => ({ topicId, partition, question }))
-    const call = { api: 'list-offsets', request: { isolation, partitions } } as const
-    const outcome = await reach.askBroker(leader, call, brokerMsMax)
-    for (const [at, [index]] of led.entries()) {
-      const answer = outcome.ok ? outcome.value.partitions[at] : undefined
-      if (!outcome.ok) outcomes[index] = outcome
-      else if (answer?.error !== undefined) outcomes[index] = { ok: false, ...answer.error }
-      else if (answer !== undefined)
-        outcomes[index] = { ok: true, value: answer.offset ?? answer.highWatermark }
+    let outcome: Outcome<ListOffsetsResponse> | undefined
+    for (let from = 0; from < led.length; from += partitionCountMax) {
+      const some = led.slice(from, from + partitionCountMax)
+      const partitions = some.map(([, { topicId, partition }]) => ({
+        topicId,
+        partition,
+        question,
+      }))
+      const call = { api: 'list-offsets', request: { isolation, partitions } } as const
+      if (outcome?.ok !== false) outcome = await reach.askBroker(leader, call, brokerMsMax)
+      for (const [at, [index]] of some.entries()) {
+        const answer = outcome.ok ? outcome.value.partitions[at] : undefined
+        if (!outcome.ok) outcomes[index] = outcome
+        else if (answer?.error !== undefined) outcomes[index] = { ok: false, ...answer.error }
+        else if (answer !== undefined)
+          outcomes[index] = { ok: true, value: answer.offset ?? answer.highWatermark }
+      }
     }
   })
   await Promise.all(asking)

@@ -65,31 +65,36 @@ export class DayHistory {
     return this.#series.has(name) || this.#series.size < seriesCountMax
   }
 
-  read(name: string, range: HistoryRange, nowMs: number): HistoryPoints {
+  /** The sum of some series. */
+  read(names: readonly string[], range: HistoryRange, nowMs: number): HistoryPoints {
     const ring = rings[range]
     const first = Math.floor(nowMs / ring.stepMs) - ring.slotCount + 1
-    const sums = this.#series.get(name)?.sums
-    const isKept = this.isKept(name)
+    const all = this.#found(names)
+    const isKept = all.length > 0 || names.every((name) => this.isKept(name))
     const points = Array.from({ length: ring.slotCount }, (_, at) => {
       const index = indexOf(ring, first + at)
       const ms = this.#steps[index] === first + at ? (this.#coveredMs[index] ?? 0) : 0
-      return ms === 0 || !isKept ? null : Number(((sums?.[index] ?? 0) / ms).toPrecision(5))
+      return ms === 0 || !isKept ? null : Number((sumAt(all, index) / ms).toPrecision(5))
     })
     return { startMs: first * ring.stepMs, stepMs: ring.stepMs, points }
   }
 
-  /** The last quarter of an hour in 30 points, for a sparkline; none for a series that was always 0. */
-  trend(name: string, nowMs: number): readonly number[] {
-    const sums = this.#series.get(name)?.sums
+  /** The last quarter of an hour in 30 points, for a sparkline; none for series that were always 0. */
+  trend(names: readonly string[], nowMs: number): readonly number[] {
+    const all = this.#found(names)
     const ring = rings.recent
     const last = Math.floor(nowMs / ring.stepMs)
     const points: number[] = []
-    for (let step = last - ring.slotCount + 6; sums !== undefined && step <= last; step += 6) {
+    for (let step = last - ring.slotCount + 6; all.length > 0 && step <= last; step += 6) {
       const index = indexOf(ring, step)
       const ms = this.#steps[index] === step ? (this.#coveredMs[index] ?? 0) : 0
-      if (ms > 0) points.push(Math.round((10 * (sums[index] ?? 0)) / ms) / 10)
+      if (ms > 0) points.push(Math.round((10 * sumAt(all, index)) / ms) / 10)
     }
     return points
+  }
+
+  #found(names: readonly string[]): readonly Series[] {
+    return names.flatMap((name) => this.#series.get(name) ?? [])
   }
 
   #seriesOf(name: string): Series | undefined {
@@ -108,6 +113,10 @@ export class DayHistory {
     for (const { sums } of this.#series.values()) sums[index] = 0
     return index
   }
+}
+
+function sumAt(all: readonly Series[], index: number): number {
+  return all.reduce((sum, { sums }) => sum + (sums[index] ?? 0), 0)
 }
 
 /** Steps before the clock began are negative. */

@@ -77,19 +77,24 @@ export const clusterHandlers = {
     else if (topic !== undefined) await topicOf(reach, topic)
     else await requireRight(reach, 'describe', 'cluster')
     const { clock } = reach.shared.started.ports
-    const { history } = reach.shared.part(Surveyor)
+    const surveyor = reach.shared.part(Surveyor)
     const nowMs = clock.nowMs()
-    const [rateName, lagName] = [seriesName('rate', asked), seriesName('lag', asked)]
-    const { startMs, stepMs, points } = history.read(rateName, range, nowMs)
+    const names =
+      group === undefined
+        ? [seriesName('rate', asked)]
+        : surveyor
+            .topicsOf(group)
+            .filter((name) => reach.maySee('topic', name))
+            .map((name) => seriesName('lag', { group, topic: name }))
+    const { history } = surveyor
+    const { startMs, stepMs, points } = history.read(names, range, nowMs)
+    const lagOfAll = topic === undefined ? history.read(['lag'], range, nowMs).points : []
     return {
       startMs: Math.round(startMs + clock.wallMs() - nowMs),
       stepMs,
       rate: group === undefined ? points : [],
-      lag:
-        group !== undefined || topic === undefined
-          ? history.read(lagName, range, nowMs).points
-          : [],
-      isKept: history.isKept(group === undefined ? rateName : lagName),
+      lag: group === undefined ? lagOfAll : points,
+      isKept: names.every((name) => history.isKept(name)),
     }
   },
 

@@ -108,7 +108,7 @@ export class SeenSurvey {
     return {
       ...this.#topicFacts(topic),
       partitions: partitions.length,
-      trend: this.#history.trend(seriesName('rate', { topic: topic.name }), this.#survey.atMs),
+      trend: this.#history.trend([seriesName('rate', { topic: topic.name })], this.#survey.atMs),
       leaderlessCount: partitions.filter(({ leader }) => leader === undefined).length,
       outOfSyncCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
     }
@@ -139,8 +139,9 @@ export class SeenSurvey {
 
   groupRow(group: SurveyedGroup): GroupRow {
     const { groupId, protocolType, members } = group.described
-    const trend = this.#history.trend(seriesName('lag', { group: groupId }), this.#survey.atMs)
     const topics = new Set(group.places.flatMap(({ topicId }) => this.#names.get(topicId) ?? []))
+    const names = [...topics].map((topic) => seriesName('lag', { group: groupId, topic }))
+    const trend = this.#history.trend(names, this.#survey.atMs)
     return {
       ...this.#groupFacts(group),
       protocolType,

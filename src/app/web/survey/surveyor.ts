@@ -1,10 +1,11 @@
 /**
- * Takes the surveys of one broker, one at a time and as the node itself: once a minute for the history, and more often while somebody
- * looks. All callers share them, so many open pages cost what one does; `seen-survey.ts` gives each only what it may see.
+ * Takes the surveys of one broker, one at a time and as the node itself: for the history at the pace of `survey-pace.ts`, and
+ * whenever somebody looks. All callers share them, so many open pages cost what one does; `seen-survey.ts` gives each only what it may see.
  */
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { ownNode } from '../../../core/api/request-context.ts'
 import { DayHistory } from '../../../core/web/day-history.ts'
+import { surveyPauseMs, surveyPauseMsMin } from '../../../core/web/survey-pace.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
 import { backgroundOf } from '../../../engine/runtime/background.ts'
 import { Lifecycle } from '../../../engine/runtime/lifecycle.ts'
@@ -13,20 +14,24 @@ import { type NodeReach, Reach } from '../reach.ts'
 import { takeSurvey } from './survey.ts'
 import { type Survey } from './surveyed.ts'
 
-const intervalMs = 60_000
 /** A survey is new enough for so long, and for five times as long as it took: a large cluster spends a fifth of its time on them at most. */
 const freshMsMin = 1500
 const restShare = 5
 /** A caller waits so long for a new survey before it gets the last one. */
 const patienceMs = 400
+/** A survey of this age is shown to nobody. */
+const staleMs = 2 * surveyPauseMsMin
 
-/** The name of a series of the history; `rate` and `lag` alone are those of the cluster. */
+/**
+ * The name of a series of the history; `rate` and `lag` alone are those of the cluster. A group has a series in each of its
+ * topics, so that a caller is shown the sum of those that it may see.
+ */
 export function seriesName(
   what: 'rate' | 'lag',
   of: { readonly topic?: string; readonly group?: string },
 ): string {
-  if (of.group !== undefined) return `${what} g ${of.group}`
-  return of.topic === undefined ? what : `${what} t ${of.topic}`
+  if (of.topic === undefined) return what
+  return of.group === undefined ? `${what} ${of.topic}` : `${what} ${of.topic} ${of.group}`
 }
 
 export class Surveyor {
@@ -40,6 +45,7 @@ export class Surveyor {
   #running: Promise<Survey> | undefined
   /** Surveys that began before this time do not show a change that was made through this node. */
   #changedAtMs = -Infinity
+  #askedAtMs = -Infinity
 
   constructor(shared: NodeReach) {
     const { clock, telemetry } = shared.started.ports
@@ -47,17 +53,21 @@ export class Surveyor {
     this.#clock = clock
     this.#lifecycle = new Lifecycle(telemetry)
     this.#lifecycle.spawn('survey', async (signal) => {
+      const startedAtMs = clock.nowMs() - surveyPauseMsMin
       while (!signal.aborted) {
-        await this.#takeQuietly()
-        await sleep(backgroundOf(clock), intervalMs, signal)
+        const pausedMs = clock.nowMs() - (this.#last?.atMs ?? startedAtMs)
+        if (pausedMs >= this.#pauseMs()) await this.#takeQuietly()
+        await sleep(backgroundOf(clock), surveyPauseMsMin, signal)
       }
     })
   }
 
-  /** A survey of the last seconds; of the last minute while a new one is slow. Rejects with `SluiceError` while the node is not ready. */
+  /** A survey of the last seconds; an older one while a new one is slow. Rejects with `SluiceError` while the node is not ready. */
   async recent(): Promise<Survey> {
     const last = this.#last
-    if (last === undefined || last.atMs < this.#changedAtMs) {
+    this.#askedAtMs = this.#clock.nowMs()
+    const oldestAtMs = Math.max(this.#changedAtMs, this.#askedAtMs - staleMs)
+    if (last === undefined || last.atMs < oldestAtMs) {
       const survey = await this.#take()
       return survey.atMs < this.#changedAtMs ? this.#take() : survey
     }
@@ -71,6 +81,13 @@ export class Surveyor {
     return Promise.race([this.#take(), sleep(this.#clock, patienceMs).then(() => last)])
   }
 
+  /** The topics in which the last survey has found a group. */
+  topicsOf(group: string): readonly string[] {
+    const places = this.#last?.groups.get(group)?.places ?? []
+    const ids = new Set(places.map(({ topicId }) => topicId))
+    return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
+  }
+
   /** Something was changed: the next caller waits for a survey that shows it. */
   changed(): void {
     this.#changedAtMs = this.#clock.nowMs()
@@ -78,6 +95,18 @@ export class Surveyor {
 
   async close(): Promise<void> {
     await this.#lifecycle.close()
+  }
+
+  #pauseMs(): number {
+    const { brokers, topics } = this.#shared.started.node.parts().metadata.current()
+    let itemCount = this.#last?.groups.size ?? 0
+    for (const { partitions } of topics.values()) itemCount += partitions.length
+    return surveyPauseMs({
+      brokerCount: brokers.size,
+      itemCount,
+      tookMs: this.#tookMs,
+      unwatchedMs: this.#clock.nowMs() - this.#askedAtMs,
+    })
   }
 
   #takeSoon(): void {
@@ -137,10 +166,12 @@ function valuesOf({ topics, groups }: Survey): ReadonlyMap<string, number> {
     add(seriesName('rate', { topic }), rate)
     if (!isInternalTopic(topic)) add('rate', rate)
   }
-  for (const [group, { places }] of groups) {
-    const lag = places.reduce((sum, place) => sum + (place.lag ?? 0), 0)
-    add(seriesName('lag', { group }), lag)
-    add('lag', lag)
-  }
+  for (const [group, { places }] of groups)
+    for (const { topicId, lag = 0 } of places) {
+      const topic = topics.get(topicId)?.name
+      if (topic === undefined || lag === 0) continue
+      add(seriesName('lag', { group, topic }), lag)
+      add('lag', lag)
+    }
   return values
 }
