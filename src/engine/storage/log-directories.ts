@@ -182,10 +182,7 @@ export class LogDirectories {
    * here before: the new one gets a greater number, so that it counts when both are found by the next start.
    */
   async createLog(home: LogDirectory, what: CreateLog): Promise<PartitionLog> {
-    const name = nameOf(what)
-    const copies = this.#opened
-      .flatMap((directory) => directory.copies())
-      .filter(({ state }) => nameOf(state) === name)
+    const copies = this.#opened.flatMap((directory) => directory.copyOf(what) ?? [])
     const copy = Math.max(-1, ...copies.map(({ state }) => state.row.copy)) + 1
     return home.createLog({ ...what, copy })
   }
@@ -248,8 +245,7 @@ export class LogDirectories {
   /** Drops what is left of a log in the directories that it moved out of. */
   async dropLeft(log: PartitionLog): Promise<void> {
     const home = this.withId(log.home().directoryId)
-    const { copy = 0 } =
-      home?.copies().find(({ state }) => nameOf(state) === nameOf(log))?.state.row ?? {}
+    const { copy = 0 } = home?.copyOf(log)?.state.row ?? {}
     for (const directory of this.#opened) await directory.dropCopy(log, copy - 1)
   }
 
@@ -286,8 +282,7 @@ export class LogDirectories {
 
   #openedOf(log: PartitionLog): OpenLog {
     const home = this.withId(log.home().directoryId)
-    const found = home?.copies().find(({ state }) => nameOf(state) === nameOf(log))
-    return present(found, 'a log in its directory')
+    return present(home?.copyOf(log), 'a log in its directory')
   }
 }
 

@@ -174,6 +174,11 @@ export class LogDirectory {
     return this.#life.all()
   }
 
+  /** The one of `copies` that is of this partition. */
+  copyOf({ topicId, partition }: Pick<LogRow, 'topicId' | 'partition'>): OpenLog | undefined {
+    return this.#life.find(topicId, partition)
+  }
+
   /** The copy of a log that is arriving here from another directory. */
   arriving(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
     const found = this.#life.find(topicId, partition)
