@@ -362,7 +362,9 @@ export class GroupCoordinator {
     const byPartition = new Map<PartitionIndex | undefined, string[]>()
     for (const groupId of groupIds) {
       const partition = this.#partitionOf(groupId)
-      byPartition.set(partition, [...(byPartition.get(partition) ?? []), groupId])
+      const ids = byPartition.get(partition) ?? []
+      ids.push(groupId)
+      byPartition.set(partition, ids)
     }
     return byPartition
   }

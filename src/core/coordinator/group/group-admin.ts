@@ -135,7 +135,7 @@ export function decideDeleteGroups(
       const message = `Group ${groupId} has members: stop them first.`
       return { groupId, error: { code: 'NON_EMPTY_GROUP', message } as const }
     }
-    if (!view.groups.ids().has(groupId)) return { groupId, error: notFound(groupId) }
+    if (!view.groups.has(groupId)) return { groupId, error: notFound(groupId) }
     for (const { topic, partition } of view.groups.offsets(groupId)) {
       records.push({ type: 'offset', groupId, topic, partition })
     }

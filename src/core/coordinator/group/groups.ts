@@ -50,6 +50,11 @@ export class Groups implements Machine<GroupRecord> {
     return this.#groups.get(groupId)
   }
 
+  /** Whether `ids` has this one. */
+  has(groupId: string): boolean {
+    return this.#groups.has(groupId) || this.#offsets.has(groupId)
+  }
+
   /** Ids of all groups, and of all others that have offsets. */
   ids(): ReadonlySet<string> {
     return new Set([...this.#groups.keys(), ...this.#offsets.keys()])

@@ -307,7 +307,7 @@ export function decideDeleteOffsets(
   view: GroupsView,
   { groupId, partitions: items }: DeleteOffsetsRequest,
 ): GroupDecision<DeleteOffsetsResponse> {
-  if (!view.groups.ids().has(groupId)) {
+  if (!view.groups.has(groupId)) {
     return refuse('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
   }
   const read = topicsRead(view, groupId)

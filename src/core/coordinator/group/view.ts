@@ -27,7 +27,7 @@ export type GroupDecision<T> = Decision<GroupRecord, T>
 
 /** Whether there is such a group. A deleted one may still be served, until somebody joins or it is dropped. */
 export function hasGroup(view: GroupsView, groupId: string): boolean {
-  return view.groups.ids().has(groupId) || hasMembers(view, groupId)
+  return view.groups.has(groupId) || hasMembers(view, groupId)
 }
 
 /** True when somebody is in the group, or about to be. */
