@@ -298,6 +298,11 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#length)
   }
 
+  /** A copy of the bytes written so far. Up to 64 bytes that costs less than `finish`, whose view needs memory outside V8's heap. */
+  copy(): Uint8Array {
+    return this.#bytes.slice(0, this.#length)
+  }
+
   #grow(length: number): number {
     const from = this.#length
     const needed = from + length

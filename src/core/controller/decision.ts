@@ -23,14 +23,24 @@ export class Draft {
   readonly #viewer: ConfigViewer
   readonly #records: MetadataRecord[] = []
   #image: MetadataImage
+  /** How many of the records are in the image. */
+  #appliedCount = 0
 
   constructor(view: ClusterView) {
     this.#image = view.image
     this.#viewer = view.viewer
   }
 
-  /** The image with all records so far. */
+  /**
+   * The image with all records so far. Each call after an `add` copies the partition lists of the changed topics,
+   * so a loop over partitions takes one view before it begins.
+   */
   view(): ClusterView {
+    if (this.#appliedCount < this.#records.length) {
+      const at = { offset: this.#image.offset, epoch: this.#image.epoch }
+      this.#image = applyRecords(this.#image, this.#records.slice(this.#appliedCount), at).image
+      this.#appliedCount = this.#records.length
+    }
     return { image: this.#image, viewer: this.#viewer }
   }
 
@@ -41,9 +51,6 @@ export class Draft {
 
   /** Adds records to the decision. */
   add(records: readonly MetadataRecord[]): void {
-    if (records.length === 0) return
-    const at = { offset: this.#image.offset, epoch: this.#image.epoch }
-    this.#image = applyRecords(this.#image, records, at).image
     for (const record of records) this.#records.push(record)
   }
 }

@@ -24,10 +24,10 @@ export type DecodedRecord =
 
 export function encodeRecord(record: MetadataRecord): Uint8Array {
   const { number, version, write } = present(byName.get(record.type), record.type)
-  const writer = new ByteWriter(128)
+  const writer = new ByteWriter(64)
   writer.uint8(frameVersion).uint16(number).uint8(version)
   write(writer, record)
-  return writer.finish()
+  return writer.copy()
 }
 
 export function decodeRecord(bytes: Uint8Array): DecodedRecord {

@@ -367,7 +367,7 @@ export class Node {
     const quorum = await faultsAsFailures(path, async () => Quorum.open(joining))
     this.#quorum = quorum
     this.#background.spawn('metadata-loader', async (signal) =>
-      loadMetadata(quorum.committed, this.#images, signal),
+      loadMetadata(quorum.committed, this.#images, signal, clock),
     )
     const metadata = this.#images
     const keeper = new SnapshotKeeper({

@@ -17,15 +17,24 @@ import {
   nextOffset,
 } from '../../core/record/batch-header.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
+import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
+import { sleep } from '../runtime/sleep.ts'
 import { type CommittedReader } from './committed-log.ts'
 import { type MetadataPublisher } from './metadata-publisher.ts'
 
-/** Runs until `signal` aborts; rejects with `StorageFault('corrupt')` at a record it cannot apply. */
+/** After a read of this size the node's other work gets a turn: reads from memory would follow each other without one. */
+const pauseAfterBytes = 64 * 1024
+
+/**
+ * Runs until `signal` aborts; rejects with `StorageFault('corrupt')` at a record it cannot apply. Without a clock it
+ * never pauses.
+ */
 export async function loadMetadata(
   source: Pick<CommittedReader, 'next' | 'takeSnapshot'>,
   publisher: MetadataPublisher,
   signal: AbortSignal,
+  clock?: Clock,
 ): Promise<void> {
   while (!signal.aborted) {
     const before = publisher.current()
@@ -46,6 +55,7 @@ export async function loadMetadata(
     }
     const bytes = slices.reduce((sum, slice) => sum + slice.length, 0)
     if (image.offset > before.offset) publisher.publish(image, delta, bytes)
+    if (clock !== undefined && bytes >= pauseAfterBytes) await sleep(clock, 0, signal)
   }
 }
 
@@ -77,8 +87,10 @@ function runsIn(slices: readonly Uint8Array[], after: Offset): readonly RecordRu
       const place = { offset: baseOffset(bytes, at), epoch }
       const last = runs.at(-1)
       const isNext = last?.epoch === epoch && last.offset + last.records.length === place.offset
-      if (last !== undefined && isNext) last.records.push(...decodeAll(bytes, at, place))
-      else runs.push({ ...place, records: [...decodeAll(bytes, at, place)] })
+      const run: RecordRun = last !== undefined && isNext ? last : { ...place, records: [] }
+      if (run !== last) runs.push(run)
+      // One by one: the batch that fences a broker may have more records than fit as arguments of a call.
+      for (const record of decodeAll(bytes, at, place)) run.records.push(record)
     })
   }
   return runs

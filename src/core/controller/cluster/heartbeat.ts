@@ -62,8 +62,9 @@ function noteMovedReplicas(
   broker: BrokerRegistration,
   { movedReplicas }: BrokerHeartbeatRequest,
 ): void {
+  const { image } = draft.view()
   for (const { topicId, partition, directoryId } of movedReplicas) {
-    const registration = draft.view().image.topics.get(topicId)?.partitions[partition]
+    const registration = image.topics.get(topicId)?.partitions[partition]
     const at = registration?.replicas.indexOf(broker.id) ?? -1
     if (registration === undefined || at < 0 || registration.directories[at] === directoryId)
       continue

@@ -6,7 +6,7 @@ import { type UncleanReplica } from '../../metadata/image/image.ts'
 export interface Ballot {
   readonly replicas: readonly NodeId[]
   /** The present leader; absent when it may not stay or there is none. */
-  readonly leader?: NodeId
+  readonly leader?: NodeId | undefined
   /** The members of the ISR and of the ELR that stay after the change under way. */
   readonly isr: readonly NodeId[]
   readonly elr: readonly NodeId[]

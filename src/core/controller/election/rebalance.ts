@@ -75,12 +75,13 @@ export function decideRebalance(
   facts: Pick<SoftFacts, 'isSettled'>,
 ): Decision<{ readonly movedCount: number; readonly waitingCount: number }> {
   const away = awayFromPreferred(view.image)
+  if (away.length === 0) return decided([], { movedCount: 0, waitingCount: 0 })
   const counts = preferredCounts(view.image)
+  const awayCounts = new Map<NodeId, number>()
+  for (const id of away.map(preferredOf)) awayCounts.set(id, (awayCounts.get(id) ?? 0) + 1)
   const shareMax = view.viewer.settings['leader.imbalance.per.broker.percentage'] / 100
-  const isImbalanced = (id: NodeId): boolean => {
-    const awayCount = away.filter((place) => registrationAt(place).replicas[0] === id).length
-    return awayCount / (counts.get(id) ?? 1) > shareMax
-  }
+  const isImbalanced = (id: NodeId): boolean =>
+    (awayCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > shareMax
   const imbalanced = new Set([...counts.keys()].filter(isImbalanced))
   const due = away.filter((place) => imbalanced.has(preferredOf(place)))
   const settled = due.filter((place) => facts.isSettled(preferredOf(place)))

@@ -10,6 +10,7 @@ import {
   type PartitionAlteration,
 } from '../../api/alter-partition.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
+import { changedPartition } from '../../metadata/delta/apply.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { staleBroker } from '../cluster/heartbeat.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
@@ -27,14 +28,24 @@ export function decideAlterPartition(
   const refusal = staleBroker(view.image.brokers.get(request.brokerId), request)
   if (refusal !== undefined) return refusal
   const draft = new Draft(view)
-  const partitions = request.partitions.map((alteration) =>
-    alter(draft, request.brokerId, alteration),
-  )
+  const seen = new Set<string>()
+  const partitions = request.partitions.map((alteration) => {
+    // Only a partition that is named twice depends on earlier records of this decision.
+    const key = `${alteration.topicId}/${alteration.partition}`
+    const known = seen.has(key) ? draft.view() : view
+    seen.add(key)
+    return alter(known, draft, request.brokerId, alteration)
+  })
   return decided(draft.records(), { partitions })
 }
 
-function alter(draft: Draft, from: NodeId, alteration: PartitionAlteration): AlteredIsr {
-  const topic = draft.view().image.topics.get(alteration.topicId)
+function alter(
+  view: ClusterView,
+  draft: Draft,
+  from: NodeId,
+  alteration: PartitionAlteration,
+): AlteredIsr {
+  const topic = view.image.topics.get(alteration.topicId)
   const before = topic?.partitions[alteration.partition]
   if (topic === undefined || before === undefined) {
     const code = topic === undefined ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION'
@@ -48,13 +59,13 @@ function alter(draft: Draft, from: NodeId, alteration: PartitionAlteration): Alt
     }
   }
   const place = { topic, partition: alteration.partition }
-  const refusal = refusalOf(draft, { place, before, alteration, from })
+  const refusal = refusalOf(view, { place, before, alteration, from })
   if (refusal !== undefined) {
     const { code, message } = refusal
     return answerOf(place, before, { error: { code, message } })
   }
   const change = planChange(
-    draft.view(),
+    view,
     place,
     alteration.resigns
       ? { leaderResigns: alteration.hasAll === true ? 'full' : 'unclean' }
@@ -63,9 +74,9 @@ function alter(draft: Draft, from: NodeId, alteration: PartitionAlteration): Alt
           ...(alteration.lacking !== undefined && { unclean: alteration.lacking }),
         },
   )
-  if (change !== undefined) draft.add([change])
-  const after = draft.view().image.topics.get(topic.id)?.partitions[alteration.partition]
-  return answerOf(place, after ?? before, {})
+  if (change === undefined) return answerOf(place, before, {})
+  draft.add([change])
+  return answerOf(place, changedPartition(before, change), {})
 }
 
 function answerOf(
@@ -91,8 +102,8 @@ interface AskedAlteration {
   readonly from: NodeId
 }
 
-function refusalOf(draft: Draft, asked: AskedAlteration): Refusal | undefined {
-  return staleLeader(asked) ?? unfitIsr(draft, asked)
+function refusalOf(view: ClusterView, asked: AskedAlteration): Refusal | undefined {
+  return staleLeader(asked) ?? unfitIsr(view, asked)
 }
 
 function staleLeader({ place, before, alteration, from }: AskedAlteration): Refusal | undefined {
@@ -123,7 +134,7 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Refu
 }
 
 function unfitIsr(
-  draft: Draft,
+  { image }: ClusterView,
   { place, before, alteration, from }: AskedAlteration,
 ): Refusal | undefined {
   if (alteration.resigns) return undefined
@@ -139,7 +150,6 @@ function unfitIsr(
       `[${ids.join(', ')}] is no ISR for ${what}: its leader and replicas only, each once.`,
     )
   }
-  const { image } = draft.view()
   const unfit = alteration.newIsr.find(
     ({ brokerId, brokerEpoch }) =>
       !isEligible(image, before, brokerId) || image.brokers.get(brokerId)?.epoch !== brokerEpoch,

@@ -47,7 +47,11 @@ export function planChange(
   intent: ChangeIntent,
 ): PartitionChangeRecord | undefined {
   const before = registrationAt(place)
-  const asked = { place, partition: { ...before, ...intent.assignment } }
+  const { assignment } = intent
+  const asked = {
+    place,
+    partition: assignment === undefined ? before : { ...before, ...assignment },
+  }
   const resigned = intent.leaderResigns === undefined ? undefined : before.leader
   if (resigned !== undefined && isEligible(view.image, before, resigned)) {
     const left = intent.leaderResigns === 'full' ? { leaving: resigned } : { unclean: resigned }
@@ -110,7 +114,7 @@ function membersOf(
   )
   const elected = elect({
     replicas,
-    ...(partition.leader !== undefined && { leader: partition.leader }),
+    leader: partition.leader,
     isr,
     elr,
     lastKnownElr: lost,
@@ -138,14 +142,21 @@ function allowsUnclean(view: ClusterView, place: PartitionPlace): boolean {
   return topicConfig(view.image, view.viewer, place.topic.name)['unclean.leader.election.enable']
 }
 
+/** The unclean logs of a registration by partition. After a power loss there are as many as the broker has replicas. */
+const uncleanByPlace = new WeakMap<readonly UncleanReplica[], ReadonlyMap<string, UncleanReplica>>()
+
 function uncleanLogOf(
   view: ClusterView,
   place: PartitionPlace,
   replica: NodeId,
 ): UncleanReplica | undefined {
-  return view.image.brokers
-    .get(replica)
-    ?.uncleanLogs.find((log) => log.topicId === place.topic.id && log.partition === place.partition)
+  const logs = view.image.brokers.get(replica)?.uncleanLogs ?? []
+  if (logs.length === 0) return undefined
+  const byPlace =
+    uncleanByPlace.get(logs) ??
+    new Map(logs.toReversed().map((log) => [`${log.topicId}/${log.partition}`, log]))
+  uncleanByPlace.set(logs, byPlace)
+  return byPlace.get(`${place.topic.id}/${place.partition}`)
 }
 
 function emptyChange(

@@ -72,6 +72,8 @@ class Draft {
   #image: MetadataImage
   // Partitions of changed topics. They are copied once, however many records change them.
   readonly #partitions = new Map<TopicId, PartitionRegistration[]>()
+  // Partitions whose ISRs name a broker with unclean logs. Its list is gone through once, at the end.
+  readonly #trusted = new Map<NodeId, Map<TopicId, Set<number>>>()
   readonly #topicIdsRemoved = new Set<TopicId>()
   readonly #brokersChanged = new Set<NodeId>()
   readonly #configsChanged = new Set<string>()
@@ -84,6 +86,7 @@ class Draft {
   apply(record: MetadataRecord, at: Offset): void {
     switch (record.type) {
       case 'register-broker':
+        this.#trusted.delete(record.brokerId)
         this.#setBroker(registrationOf(record, at))
         return
       case 'broker-registration-change':
@@ -148,6 +151,7 @@ class Draft {
   }
 
   finish(end: LogPosition): { readonly image: MetadataImage; readonly delta: MetadataDelta } {
+    this.#shortenUncleanLogs()
     let { topics } = this.#image
     for (const [id, partitions] of this.#partitions) {
       topics = topics.set(id, { ...present(topics.get(id), `topic ${id}`), partitions })
@@ -269,10 +273,21 @@ class Draft {
   #trustAgain(id: NodeId, record: PartitionChangeRecord): void {
     const broker = this.#image.brokers.get(id)
     if (broker === undefined || broker.uncleanLogs.length === 0) return
-    const uncleanLogs = broker.uncleanLogs.filter(
-      (log) => log.topicId !== record.topicId || log.partition !== record.partition,
-    )
-    if (uncleanLogs.length < broker.uncleanLogs.length) this.#setBroker({ ...broker, uncleanLogs })
+    const topics = this.#trusted.get(id) ?? new Map<TopicId, Set<number>>()
+    const partitions = topics.get(record.topicId) ?? new Set<number>()
+    this.#trusted.set(id, topics.set(record.topicId, partitions.add(record.partition)))
+  }
+
+  #shortenUncleanLogs(): void {
+    for (const [id, topics] of this.#trusted) {
+      const broker = this.#image.brokers.get(id)
+      if (broker === undefined) continue
+      const uncleanLogs = broker.uncleanLogs.filter(
+        (log) => topics.get(log.topicId)?.has(log.partition) !== true,
+      )
+      if (uncleanLogs.length < broker.uncleanLogs.length)
+        this.#setBroker({ ...broker, uncleanLogs })
+    }
   }
 
   #draftOf(id: TopicId): PartitionRegistration[] {
@@ -339,14 +354,16 @@ function registrationOf(record: RegisterBrokerRecord, at: Offset): BrokerRegistr
   }
 }
 
-function changedPartition(
+type Writable<T> = { -readonly [K in keyof T]: T[K] }
+
+/** A partition after a record that changes it. It has no spread: a broker's death changes all partitions at once. */
+export function changedPartition(
   partition: PartitionRegistration,
   record: PartitionChangeRecord,
 ): PartitionRegistration {
-  const { leader: before, ...rest } = partition
-  const leader = record.leader === undefined ? before : record.leader
-  return {
-    ...rest,
+  const leader = record.leader ?? partition.leader
+  const { leaderEpoch } = partition
+  const changed: Writable<PartitionRegistration> = {
     replicas: record.replicas ?? partition.replicas,
     directories: record.directories ?? partition.directories,
     isr: record.isr ?? partition.isr,
@@ -354,11 +371,12 @@ function changedPartition(
     lastKnownElr: record.lastKnownElr ?? partition.lastKnownElr,
     addingReplicas: record.addingReplicas ?? partition.addingReplicas,
     removingReplicas: record.removingReplicas ?? partition.removingReplicas,
-    ...(leader !== undefined && leader !== 'none' && { leader }),
-    leaderEpoch: record.leader === undefined ? rest.leaderEpoch : epochOf(rest.leaderEpoch + 1),
+    leaderEpoch: record.leader === undefined ? leaderEpoch : epochOf(leaderEpoch + 1),
     partitionEpoch: partitionEpoch(partition.partitionEpoch + 1),
     uncleanElectionCount: partition.uncleanElectionCount + (record.isUnclean === true ? 1 : 0),
   }
+  if (leader !== undefined && leader !== 'none') changed.leader = leader
+  return changed
 }
 
 function assertSound(partition: PartitionRegistration): void {

@@ -12,7 +12,13 @@
  * damaged bytes never look like a defect of Sluice.
  */
 import { assert, Defect, present } from '../../../base/assert.ts'
-import { type ByteReader, type ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
+import {
+  type ByteReader,
+  type ByteWriter,
+  equalBytes,
+  MalformedBytesError,
+} from '../../../base/bytes.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
 import { uuidFromBytes, uuidToBytes } from '../../../base/uuid.ts'
 import {
   type Fields,
@@ -210,10 +216,34 @@ const flagLayout: Layout = {
 }
 
 const uuidBytes = 16
+/**
+ * Ids that were written or read lately. A few ids fill most records, and with these the partitions of an image share
+ * the texts of their directories.
+ */
+const recentBytes = new RecentMap<string, Uint8Array>(256)
+const recentTexts = new RecentMap<number, string>(256)
+
+function bytesOfId(text: string): Uint8Array {
+  const known = recentBytes.get(text)
+  if (known !== undefined) return known
+  const bytes = uuidToBytes(text)
+  recentBytes.set(text, bytes)
+  return bytes
+}
+
+function textOfId(bytes: Uint8Array): string {
+  const hash = bytes.reduce((sum, byte) => (sum * 31 + byte) & 0xffffff, 0)
+  const known = recentTexts.get(hash)
+  if (known !== undefined && equalBytes(bytesOfId(known), bytes)) return known
+  const text = uuidFromBytes(bytes)
+  recentTexts.set(hash, text)
+  return text
+}
+
 const uuidLayout: Layout = {
   bytesMin: uuidBytes,
-  write: (writer, value) => writer.bytes(uuidToBytes(value as string)),
-  read: (reader) => uuidFromBytes(reader.bytes(uuidBytes)),
+  write: (writer, value) => writer.bytes(bytesOfId(value as string)),
+  read: (reader) => textOfId(reader.bytes(uuidBytes)),
 }
 
 const bytesLayout: Layout = {
@@ -265,6 +295,10 @@ function listLayout(item: Layout): Layout {
       writer.varint(items.length)
       for (const each of items) item.write(writer, each)
     },
-    read: (reader) => Array.from({ length: reader.count(item.bytesMin) }, () => item.read(reader)),
+    read: (reader) => {
+      const items = new Array<unknown>(reader.count(item.bytesMin))
+      for (let at = 0; at < items.length; at++) items[at] = item.read(reader)
+      return items
+    },
   }
 }

@@ -41,6 +41,28 @@ function codeOf(clerk: Clerk, changes: Partial<PartitionAlteration>, from = 1): 
   return outcome.ok ? (outcome.value.partitions[0]?.error?.code ?? 'ok') : outcome.code
 }
 
+test('a partition that a request names twice is changed once', () => {
+  const clerk = withTopic()
+  const { leaderEpoch, partitionEpoch: before } = clerk.partition('t', 0)
+  const memberOf = (id: number): PartitionAlteration['newIsr'][number] => ({
+    brokerId: nodeId(id),
+    brokerEpoch: brokerEpoch(clerk.image().brokers.get(nodeId(id))?.epoch ?? 0),
+  })
+  const partitions = [2, 3].map((other) => ({
+    topicId: clerk.image().topicIds.get('t') ?? topicId(idOf('none')),
+    partition: partitionIndex(0),
+    leaderEpoch,
+    partitionEpoch: before,
+    newIsr: [1, other].map(memberOf),
+    resigns: false,
+  }))
+  const after = { isr: [1, 2], partitionEpoch: before + 1 }
+  expect(clerk.ask('alter-partition', { ...memberOf(1), partitions })).toMatchObject({
+    value: { partitions: [after, { ...after, error: { code: 'INVALID_UPDATE_VERSION' } }] },
+  })
+  expect(clerk.partition('t', 0)).toMatchObject(after)
+})
+
 test('only the leader of the present epochs changes the ISR', () => {
   const clerk = withTopic()
   expect(codeOf(clerk, {})).toBe('ok')

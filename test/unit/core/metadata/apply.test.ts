@@ -120,6 +120,12 @@ test('a log is no longer unclean once its replica is in the ISR again', () => {
   expect(back.brokers.get(nodeId(1))?.uncleanLogs).toEqual([])
 })
 
+test('a place in an ISR does not vouch for a registration later in the same batch', () => {
+  const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
+  const image = after(start, registration, { ...place, isr: [nodeId(1)] }, registration)
+  expect(image.brokers.get(nodeId(1))?.uncleanLogs).toHaveLength(1)
+})
+
 test('a removed topic takes its configs along, and its name is free again', () => {
   const config: MetadataRecord = { type: 'config', resource: 'topic/one', key: 'k', value: 'v' }
   const image = after(start, config, { type: 'remove-topic', topicId: one })

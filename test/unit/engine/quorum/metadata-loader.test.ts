@@ -1,0 +1,24 @@
+/** The loader makes images of the committed log. */
+import { expect, test } from 'vitest'
+import { epoch, offset } from '../../../../src/base/id.ts'
+import { encodeRecord } from '../../../../src/core/metadata/record-codec.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { loadMetadata } from '../../../../src/engine/quorum/metadata-loader.ts'
+import { MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
+
+test('a batch may have more records than a call has arguments, as when a large broker is fenced', async () => {
+  const record = { value: encodeRecord({ type: 'no-op' }), timestampMs: 0 }
+  const batchOf = (from: number, length: number): Uint8Array =>
+    encodeBatch({
+      records: Array.from({ length }, () => record),
+      baseOffset: offset(from),
+      leaderEpoch: epoch(1),
+    })
+  const [publisher, stop] = [new MetadataPublisher(), new AbortController()]
+  const next = async (): Promise<readonly Uint8Array[]> => {
+    stop.abort()
+    return Promise.resolve([batchOf(0, 1), batchOf(1, 150_000)])
+  }
+  await loadMetadata({ next, takeSnapshot: () => undefined }, publisher, stop.signal)
+  expect(publisher.current().offset).toBe(150_001)
+})
