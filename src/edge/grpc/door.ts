@@ -17,7 +17,12 @@ import type { ConnectionShare } from '../listener/holdings.ts'
 import { type CallFrame, readCall } from './codec/frame.ts'
 import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
-import { connectionIdleMsMax, connectionPingMs, receiveBytesMax } from './limits.ts'
+import {
+  connectionIdleMsMax,
+  connectionPingMs,
+  receiveBytesMax,
+  registrationBytesMax,
+} from './limits.ts'
 import { registerLogin } from './login/login-handler.ts'
 import { loginService } from './login/login-messages.ts'
 import { ServerLogins } from './login/server-logins.ts'
@@ -57,8 +62,11 @@ export class GrpcDoor {
   constructor(options: GrpcDoorOptions) {
     const { holdings, flowControl } = options
     const { listen, clock } = options.service
-    // Records come only where produce is served; nothing else is larger than an ordinary frame.
-    const messageBytesMax = listen.apis.includes('produce') ? options.messageBytesMax : 0
+    // Only records and the registrations of brokers are larger than an ordinary frame.
+    const otherBytesMax = listen.apis.includes('register-broker') ? registrationBytesMax : 0
+    const messageBytesMax = listen.apis.includes('produce')
+      ? options.messageBytesMax
+      : otherBytesMax
     const frameBytesMax = receiveBytesMax(messageBytesMax)
     const server = new Server({
       'grpc.max_receive_message_length': frameBytesMax,

@@ -10,6 +10,9 @@ export function receiveBytesMax(messageBytesMax: number): number {
   return Math.max(messageBytesMax, mib) + 64 * kib
 }
 
+/** A broker registers with about 40 bytes for each unclean log, and after a power loss that may be every one of 400 000. */
+export const registrationBytesMax = 16 * mib
+
 /** Requests in the hands of the handler, per stream; over it the stream is not read. */
 export const streamRequestCountMax = 256
 
