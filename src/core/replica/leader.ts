@@ -233,7 +233,7 @@ export class Leader {
 
   /** The change of the ISR to ask the controller for now; undefined when there is none, or one is pending. */
   decideIsr(inputs: IsrInputs): IsrProposal | undefined {
-    if (this.#proposal !== undefined) return undefined
+    if (this.#proposal !== undefined || this.#isAtRest()) return undefined
     const lacking = this.#lacking()
     const planned = planIsr({
       localId: this.#localId,
@@ -296,6 +296,16 @@ export class Leader {
         follower?.isDamaged === true || (follower?.durableOffset ?? Infinity) < this.#highWatermark
       )
     })
+  }
+
+  /** Whether every replica is in the ISR, sound, and has the whole log. Most partitions of a large broker are so. */
+  #isAtRest(): boolean {
+    const { isr, replicas } = this.#registration
+    if (isr.length < replicas.length) return false
+    const end = this.#log.endOffset()
+    for (const { durableOffset = -1, isSuspect, isDamaged } of this.#followers.values())
+      if (durableOffset < end || isSuspect || isDamaged) return false
+    return true
   }
 
   #counted(): readonly NodeId[] {

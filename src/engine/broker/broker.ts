@@ -17,6 +17,7 @@ import { keepUp } from '../partitions/log-upkeep.ts'
 import { machineLog } from '../partitions/machine-log.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { sleep } from '../runtime/sleep.ts'
+import { sweep } from '../runtime/sweep.ts'
 import { Coordinator } from '../term/coordinator.ts'
 import { type MachinePlan } from '../term/seat.ts'
 import { BrokerLifecycle, type RegistrationRefused } from './broker-lifecycle.ts'
@@ -243,12 +244,13 @@ export class Broker {
   async #checkLag(signal: AbortSignal): Promise<void> {
     const { ports, settings } = this.#options
     const { partitions, isr, storage } = this.#parts
+    const look = (hosted: HostedPartition): void => {
+      isr.consider(hosted)
+      storage.considerDamage(hosted)
+    }
     while (!signal.aborted) {
       await sleep(ports.clock, settings['replica.lag.time.max.ms'] / 4, signal)
-      for (const hosted of partitions.all()) {
-        isr.consider(hosted)
-        storage.considerDamage(hosted)
-      }
+      await sweep(partitions.all(), look, { clock: ports.clock, signal })
     }
   }
 

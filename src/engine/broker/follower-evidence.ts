@@ -24,6 +24,8 @@ export interface FollowerEvidenceParts {
 
 const silenceMs = 300
 const lookIntervalMs = 150
+/** A look at many partitions is followed by a longer pause: 1 s after 20 000. */
+const lookCountPerMs = 20
 const probeCount = 2
 const probeGapMs = 100
 const probeTimeoutMs = 100
@@ -34,9 +36,14 @@ export async function watchFollowers(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = parts.ports
-  while (!signal.aborted) {
-    await sleep(clock, lookIntervalMs, signal)
-    for (const [id, partitions] of silentFollowers(parts)) {
+  for (let pauseMs = lookIntervalMs; !signal.aborted;) {
+    await sleep(clock, pauseMs, signal)
+    // A broker that is fenced is in no ISR, and may be silent for days: no partition is looked at for it.
+    const active = parts.peers.ids().filter((id) => parts.peers.facts(id)?.isActive === true)
+    const suspects = new Set(active.filter((id) => isSilent(parts, id)))
+    const hosted = suspects.size === 0 ? [] : [...parts.partitions.all()]
+    pauseMs = Math.max(lookIntervalMs, hosted.length / lookCountPerMs)
+    for (const [id, partitions] of silentFollowers(hosted, suspects, clock.nowMs())) {
       const isGone = (await isRefused(parts, id, signal)) && isSilent(parts, id)
       if (isGone) suspect(parts, id, partitions)
     }
@@ -57,19 +64,21 @@ function suspect(
 
 /** Silent followers that are not suspected yet, with the partitions led here in whose ISRs they are. */
 function silentFollowers(
-  parts: FollowerEvidenceParts,
+  all: readonly HostedPartition[],
+  suspects: ReadonlySet<NodeId>,
+  nowMs: number,
 ): ReadonlyMap<NodeId, readonly HostedPartition[]> {
   const silent = new Map<NodeId, HostedPartition[]>()
-  const suspects = new Set(parts.peers.ids().filter((id) => isSilent(parts, id)))
-  if (suspects.size === 0) return silent
-  for (const hosted of parts.partitions.all()) {
+  for (const hosted of all) {
     const leader = hosted.state.leader()
     if (leader === undefined) continue
     for (const id of leader.registration().isr) {
       const follower = leader.follower(id)
       if (!suspects.has(id) || follower === undefined || follower.isSuspect) continue
-      if (parts.ports.clock.nowMs() - follower.fetchedAtMs < silenceMs) continue
-      silent.set(id, [...(silent.get(id) ?? []), hosted])
+      if (nowMs - follower.fetchedAtMs < silenceMs) continue
+      const partitions = silent.get(id) ?? []
+      partitions.push(hosted)
+      silent.set(id, partitions)
     }
   }
   return silent

@@ -46,6 +46,8 @@ const finalCodes: ReadonlySet<ErrorCode> = new Set([
 
 const requestTimeoutMs = 2000
 const countMaxPerRequest = 1000
+/** A request for more partitions is one line of the log: a broker that comes back changes the ISRs of all. */
+const loggedCountMax = 20
 
 /** The proposals of one broker. */
 export class IsrChanges {
@@ -119,6 +121,7 @@ export class IsrChanges {
       alterations.push({ ...alteration, partitionEpoch: now.partitionEpoch })
     }
     for (const [key, hosted] of this.#asking) {
+      if (alterations.length >= countMaxPerRequest) break
       const proposal = hosted.state.leader()?.proposal()
       if (proposal === undefined || hosted.isDropped()) {
         this.#asking.delete(key)
@@ -140,11 +143,15 @@ export class IsrChanges {
       const options = { timeoutMs: requestTimeoutMs, signal }
       const outcome = await link.request('alter-partition', request, options)
       if (!outcome.ok) return false
+      // Of a resignation and a proposal for one partition, the resignation comes first and counts.
+      const byKey = new Map(alterations.toReversed().map((asked) => [partitionKey(asked), asked]))
+      const isMany = alterations.length > loggedCountMax
+      if (isMany) this.#parts.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
       let isSettled = true
       for (const answer of outcome.value.partitions) {
-        if (!this.#answered(partitionKey(answer), alterations, answer.error?.code)) {
-          isSettled = false
-        }
+        const [key, code] = [partitionKey(answer), answer.error?.code]
+        this.#log(byKey.get(key), code, isMany)
+        if (!this.#answered(key, byKey.get(key), code)) isSettled = false
       }
       return isSettled
     } catch (cause) {
@@ -156,11 +163,9 @@ export class IsrChanges {
   /** Takes the controller's answer for one partition; true when it has not to be asked again. */
   #answered(
     key: string,
-    alterations: readonly PartitionAlteration[],
+    asked: PartitionAlteration | undefined,
     code: ErrorCode | undefined,
   ): boolean {
-    const asked = alterations.find((alteration) => partitionKey(alteration) === key)
-    this.#log(asked, code)
     if (asked?.resigns === true) {
       if (code === undefined) this.#resigning.delete(key)
       return code === undefined
@@ -183,11 +188,11 @@ export class IsrChanges {
     return true
   }
 
-  #log(asked: PartitionAlteration | undefined, code: ErrorCode | undefined): void {
+  #log(asked: PartitionAlteration | undefined, code: ErrorCode | undefined, isMany: boolean): void {
     if (asked === undefined) return
     const { topicId, partition, resigns, newIsr } = asked
     const isr = newIsr.map(({ brokerId }) => brokerId)
-    const level = code === undefined ? 'info' : 'debug'
+    const level = code === undefined && !isMany ? 'info' : 'debug'
     this.#parts.telemetry.log(level, 'isr-asked', { topicId, partition, isr, resigns, code })
   }
 }

@@ -3,12 +3,14 @@
  * partition leader, follower or idle, and passes on changes of topics and brokers.
  *
  * Invariants:
- * - Images are replayed in order, each as a whole, without waiting for the disk: a partition whose log has to
- *   be made joins when the log is there, with the image of that moment.
+ * - Images are replayed in order, without waiting for the disk: a partition whose log has to be made joins when
+ *   the log is there, with the image of that moment. An image that changes thousands is replayed in slices, so that
+ *   heartbeats and the quorum go on; it counts as applied after the last one.
  * - A log is dropped only because an image says that its topic is deleted or its replica is elsewhere, never
  *   because an image that may be old does not name it.
  * - A replica that was elsewhere may be here again in a later image. So only an image with the registration of this very
  *   process drops a log for that: a process that starts replays old images first.
+ * - An image costs as much as it changes: partitions that are the same objects as in the image before are passed over.
  * - While a log is being dropped nobody opens it; if it is wanted again by then, a new one is made after it.
  */
 import {
@@ -35,7 +37,7 @@ import {
 } from '../../core/metadata/image/image.ts'
 import { mayHaveLeft, settledReplicas } from '../../core/metadata/image/move.ts'
 import { restoreKey } from '../../core/config/remote-settings.ts'
-import { isCompacted } from '../../core/config/topic-settings.ts'
+import { isCompacted, type TopicConfig } from '../../core/config/topic-settings.ts'
 import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -43,6 +45,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { Bell } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
+import { Turns } from '../runtime/turns.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -70,6 +73,8 @@ export interface ReplicasParts {
 }
 
 const movedCountMax = 1000
+const sliceMsMax = 20
+const noConfigs = {}
 
 export class Replicas {
   readonly #parts: ReplicasParts
@@ -78,10 +83,13 @@ export class Replicas {
   readonly #dropping = new Set<string>()
   /** Rings after each image that was replayed here. */
   readonly applied = new Bell()
-  /** The image that was replayed last. Logs that open later join with it. */
+  /** The image that was replayed last, or is being replayed. Logs that open later join with it. */
   #image: MetadataImage = emptyImage
-  /** Whether the image before that one was a present one. */
-  #wasPresent = false
+  #appliedOffset = emptyImage.offset
+  /** Settings in force, by the configs that the image has of a topic. Its partitions share them, as do all topics without any. */
+  #configs = new WeakMap<object, TopicConfig>()
+  /** Replicas whose directory is not the one that the image names. */
+  readonly #misplaced = new Set<HostedPartition>()
 
   constructor(parts: ReplicasParts) {
     this.#parts = parts
@@ -90,7 +98,7 @@ export class Replicas {
 
   /** The offset up to which the metadata log is applied here. */
   appliedOffset(): Offset {
-    return this.#image.offset
+    return this.#appliedOffset
   }
 
   /** Follows the images until `signal` aborts. */
@@ -98,7 +106,14 @@ export class Replicas {
     for (;;) {
       const publication = await this.#parts.metadata.next(this.#image.offset, signal)
       if (publication === undefined) return
-      this.#replay(publication.image, publication.delta)
+      const turns = new Turns(this.#parts.ports.clock, sliceMsMax)
+      for (const _ of this.#replay(publication.image, publication.delta)) {
+        if (!turns.isPauseDueAfterStep()) continue
+        this.#parts.announcer.flush()
+        await turns.pause()
+        if (signal.aborted) return
+      }
+      this.#appliedOffset = publication.image.offset
       this.#parts.announcer.flush()
       this.applied.ring()
     }
@@ -106,13 +121,11 @@ export class Replicas {
 
   /** Replicas whose directory is not the one that the newest image names. */
   moved(): readonly MovedReplica[] {
-    const moved: MovedReplica[] = []
-    for (const { topicId, partition, log } of this.#partitions.all()) {
-      const { directoryId } = log.home()
-      const isKnown = this.#directoryOf(this.#image, { topicId, partition }) === directoryId
-      if (!isKnown && moved.length < movedCountMax) moved.push({ topicId, partition, directoryId })
-    }
-    return moved
+    return [...this.#misplaced].slice(0, movedCountMax).map(({ topicId, partition, log }) => ({
+      topicId,
+      partition,
+      directoryId: log.home().directoryId,
+    }))
   }
 
   /** True when the metadata holds this broker's replica in the ISR, or wants no replica here any more. */
@@ -155,83 +168,109 @@ export class Replicas {
     if (fileCount > 0) this.#parts.ports.telemetry.log('warn', 'stray-files-removed', { fileCount })
   }
 
-  #replay(image: MetadataImage, delta: MetadataDelta | 'reload'): void {
-    this.#wasPresent = this.#isPresent(this.#image)
+  /** Yields after each partition. */
+  *#replay(image: MetadataImage, delta: MetadataDelta | 'reload'): Generator<undefined> {
+    const before = this.#image
     this.#image = image
-    const topicIds =
-      delta === 'reload' ? new Set(image.topics.keys()) : this.#touchedTopics(image, delta)
-    for (const topicId of topicIds) {
+    const isAll = delta === 'reload' || this.#concernsAll(before, delta)
+    if (isAll) this.#configs = new WeakMap()
+    const whole = new Set(isAll ? image.topics.keys() : configuredTopics(image, delta))
+    for (const topicId of new Set([...whole, ...(isAll ? [] : delta.topicIdsChanged)])) {
       const topic = image.topics.get(topicId)
-      if (topic !== undefined) this.#replayTopic(image, topic)
+      const known = whole.has(topicId) ? undefined : before.topics.get(topicId)
+      if (topic !== undefined) yield* this.#replayTopic(image, topic, known)
     }
-    for (const hosted of this.#partitions.all()) {
-      const isGone =
-        delta === 'reload'
-          ? !image.topics.has(hosted.topicId)
-          : delta.topicIdsRemoved.has(hosted.topicId)
-      if (isGone) this.#drop(hosted)
-      else if (topicIds.has(hosted.topicId) && !this.#isReplica(image, hosted)) this.#leave(hosted)
-    }
-    const brokerIds = delta === 'reload' ? [...image.brokers.keys()] : [...delta.brokersChanged]
-    if (brokerIds.length > 0) this.#replayBrokers(image, brokerIds)
+    for (const topicId of delta === 'reload' ? before.topics.keys() : delta.topicIdsRemoved)
+      if (!image.topics.has(topicId)) yield* this.#dropTopic(before.topics.get(topicId))
+    // A broker's list of unclean logs shrinks with each ISR that it joins, which is no news for other partitions.
+    const brokerIds = [
+      ...(delta === 'reload' ? image.brokers.keys() : delta.brokersChanged),
+    ].filter((id) => image.brokers.get(id)?.changeOffset !== before.brokers.get(id)?.changeOffset)
+    if (brokerIds.length > 0) yield* this.#replayBrokers(image, brokerIds)
   }
 
-  /** Topics of which this broker's replicas may need a new role or config. */
-  #touchedTopics(image: MetadataImage, delta: MetadataDelta): ReadonlySet<TopicId> {
+  /** Whether every replica may need a new role or config: this broker has registered, or its configs have changed. */
+  #concernsAll(before: MetadataImage, delta: MetadataDelta): boolean {
     const { nodeId } = this.#parts.identity
-    const concernsAll =
-      delta.brokersChanged.has(nodeId) ||
+    return (
+      this.#image.brokers.get(nodeId)?.epoch !== before.brokers.get(nodeId)?.epoch ||
       delta.configsChanged.has(clusterResource) ||
       delta.configsChanged.has(brokerResource(nodeId))
-    if (concernsAll) return new Set(image.topics.keys())
-    const touched = new Set(delta.topicIdsChanged)
-    for (const resource of delta.configsChanged) {
-      const slash = resource.indexOf('/')
-      const topicId = image.topicIds.get(resource.slice(slash + 1))
-      if (resource.startsWith('topic/') && topicId !== undefined) touched.add(topicId)
-    }
-    return touched
+    )
   }
 
-  /** A directory stopped taking writes, or takes them again. */
+  /** A directory stopped taking writes, or takes them again; or a log has moved to another one. */
   directoriesChanged(): void {
     for (const hosted of this.#partitions.all()) {
       this.#parts.links.refresh(hosted)
+      this.#notePlace(hosted)
       if (hosted.isPolicyDue())
         this.#parts.background.spawn('configure-log', async () => hosted.applyPolicy())
     }
   }
 
-  #replayTopic(image: MetadataImage, topic: TopicImage): void {
+  /** Replays the partitions that differ from those of `known`; without it, all. */
+  *#replayTopic(
+    image: MetadataImage,
+    topic: TopicImage,
+    known: TopicImage | undefined,
+  ): Generator<undefined> {
     const { nodeId } = this.#parts.identity
-    topic.partitions.forEach((registration, index) => {
-      if (!registration.replicas.includes(nodeId)) return
+    for (const [index, registration] of topic.partitions.entries()) {
+      if (registration === known?.partitions[index]) continue
       const id = { topicId: topic.id, partition: partitionIndex(index) }
       const hosted = this.#partitions.find(id)
-      if (hosted === undefined) this.#open(topic.name, id)
+      if (!registration.replicas.includes(nodeId)) {
+        if (hosted !== undefined) this.#leave(hosted)
+      } else if (hosted === undefined) this.#open(topic.name, id)
       else this.#replayPartition(image, topic, hosted)
-    })
+      yield
+    }
+  }
+
+  *#dropTopic(topic: TopicImage | undefined): Generator<undefined> {
+    if (topic === undefined) return
+    for (const index of topic.partitions.keys()) {
+      const hosted = this.#partitions.find({ topicId: topic.id, partition: partitionIndex(index) })
+      if (hosted !== undefined) this.#drop(hosted)
+      yield
+    }
+  }
+
+  #configOf(topicName: string): TopicConfig {
+    const own = this.#image.configs.get(topicResource(topicName)) ?? noConfigs
+    const config = this.#configs.get(own) ?? topicConfig(this.#image, this.#parts.viewer, topicName)
+    this.#configs.set(own, config)
+    return config
+  }
+
+  #notePlace(hosted: HostedPartition): void {
+    if (this.#directoryOf(this.#image, hosted) === hosted.log.home().directoryId)
+      this.#misplaced.delete(hosted)
+    else this.#misplaced.add(hosted)
   }
 
   #replayPartition(image: MetadataImage, topic: TopicImage, hosted: HostedPartition): void {
     const registration = topic.partitions[hosted.partition]
     if (registration === undefined) return
-    const { viewer, ports, announcer, links, background } = this.#parts
-    const config = topicConfig(image, viewer, topic.name)
+    const { ports, announcer, links, background } = this.#parts
+    const config = this.#configOf(topic.name)
     // The topic may be compacted only since the replica left.
     const isCleaned = isCompacted(hosted.config()) || isCompacted(config)
     if (this.#isLeftOver(hosted, registration, isCleaned)) {
       this.#drop(hosted)
       return
     }
+    this.#notePlace(hosted)
     hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
+    hosted.knowsPresent = this.#isPresent(image)
     const replicaCount = settledReplicas(registration).length
     const changed = hosted.replay({
       registration,
       minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),
-      isPresent: this.#isPresent(image),
+      isPresent: hosted.knowsPresent,
       nowMs: ports.clock.nowMs(),
     })
     links.assign(hosted)
@@ -239,7 +278,7 @@ export class Replicas {
     if (changed) this.#logRole(hosted)
   }
 
-  #replayBrokers(image: MetadataImage, brokerIds: readonly NodeId[]): void {
+  *#replayBrokers(image: MetadataImage, brokerIds: readonly NodeId[]): Generator<undefined> {
     const nowMs = this.#parts.ports.clock.nowMs()
     for (const hosted of this.#partitions.all()) {
       const leader = hosted.state.leader()
@@ -249,6 +288,7 @@ export class Replicas {
         if (broker !== undefined) leader.brokerRegistered(id, broker.epoch, nowMs)
       }
       this.#parts.isr.consider(hosted)
+      yield
     }
     for (const id of brokerIds) this.#parts.links.leaderMoved(id)
   }
@@ -285,9 +325,9 @@ export class Replicas {
     id: PartitionId,
     signal: AbortSignal,
   ): Promise<PartitionLog | undefined> {
-    const { directories, viewer, ports } = this.#parts
+    const { directories, ports } = this.#parts
     while (!signal.aborted && this.#isReplica(this.#image, id)) {
-      const config = topicConfig(this.#image, viewer, topicName)
+      const config = this.#configOf(topicName)
       const home = directories.withId(this.#directoryOf(this.#image, id))
       if (home === undefined || home.state() === 'offline') return undefined
       try {
@@ -309,8 +349,8 @@ export class Replicas {
     const image = this.#image
     const topic = image.topics.get(log.topicId)
     if (topic === undefined) return
-    const { viewer, identity } = this.#parts
-    const config = topicConfig(image, viewer, topicName)
+    const { identity } = this.#parts
+    const config = this.#configOf(topicName)
     const { clock } = this.#parts.ports
     const hosted = new HostedPartition({
       localId: identity.nodeId,
@@ -344,6 +384,7 @@ export class Replicas {
   /** Hosts a partition no more. Its log stays on the disk. */
   #release(hosted: HostedPartition): void {
     this.#partitions.remove(hosted)
+    this.#misplaced.delete(hosted)
     hosted.drop()
     this.#parts.links.remove(hosted)
     this.#parts.announcer.moved(hosted)
@@ -379,12 +420,12 @@ export class Replicas {
    * others since then, or its directory has failed, and the image names another one.
    */
   #isLeftOver(
-    { log, state }: HostedPartition,
+    { log, state, knowsPresent }: HostedPartition,
     registration: PartitionRegistration,
     isCleaned: boolean,
   ): boolean {
     if (!this.#isPresent(this.#image)) return false
-    const before = this.#wasPresent ? state.registration() : undefined
+    const before = knowsPresent ? state.registration() : undefined
     if (!mayHaveLeft(this.#parts.identity.nodeId, before, registration)) return false
     return log.home().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
   }
@@ -417,4 +458,12 @@ export class Replicas {
       leaderEpoch: registration?.leaderEpoch,
     })
   }
+}
+
+/** The topics whose own configs have changed. */
+function configuredTopics(image: MetadataImage, delta: MetadataDelta): readonly TopicId[] {
+  const prefix = topicResource('')
+  return [...delta.configsChanged]
+    .filter((resource) => resource.startsWith(prefix))
+    .flatMap((resource) => image.topicIds.get(resource.slice(prefix.length)) ?? [])
 }

@@ -85,26 +85,32 @@ export class Compactions {
   /** Compacts all that is due in a directory now. A log that fails or gets no further waits for the next round. */
   async #compactAll(home: LogHome, signal: AbortSignal): Promise<void> {
     const failed = new Set<HostedPartition>()
-    for (let due; (due = this.#dirtiest(home, failed)) !== undefined;) {
-      if (signal.aborted) return
-      const { hosted } = due
-      const compaction = this.#compact(due, home, signal)
-      hosted.compaction = compaction
-      if (!(await compaction)) failed.add(hosted)
-      hosted.compaction = undefined
-    }
+    for (let due; (due = this.#dirtiestFirst(home, failed)).length > 0;)
+      for (const { hosted } of due) {
+        if (signal.aborted) return
+        // The log may have changed while those before it were compacted.
+        const now = this.#dueOf(hosted, home)
+        if (now === undefined) continue
+        const compaction = this.#compact(now, home, signal)
+        hosted.compaction = compaction
+        if (!(await compaction)) failed.add(hosted)
+        hosted.compaction = undefined
+      }
   }
 
-  #dirtiest(home: LogHome, failed: ReadonlySet<HostedPartition>): DueCompaction | undefined {
-    let dirtiest: DueCompaction | undefined
+  #dirtiestFirst(home: LogHome, failed: ReadonlySet<HostedPartition>): readonly DueCompaction[] {
+    const all: DueCompaction[] = []
     for (const hosted of this.#parts.hosted()) {
-      if (hosted.log.home() !== home || failed.has(hosted)) continue
-      const plan = this.#planOf(hosted)
-      if (plan === undefined || this.#damaged.get(hosted) === plan.upTo) continue
-      if (dirtiest === undefined || plan.dirtyRatio > dirtiest.plan.dirtyRatio)
-        dirtiest = { hosted, plan }
+      const due = failed.has(hosted) ? undefined : this.#dueOf(hosted, home)
+      if (due !== undefined) all.push(due)
     }
-    return dirtiest
+    return all.sort((left, right) => right.plan.dirtyRatio - left.plan.dirtyRatio)
+  }
+
+  #dueOf(hosted: HostedPartition, home: LogHome): DueCompaction | undefined {
+    const plan = this.#planOf(hosted)
+    if (plan === undefined || hosted.log.home() !== home) return undefined
+    return this.#damaged.get(hosted) === plan.upTo ? undefined : { hosted, plan }
   }
 
   #planOf(hosted: HostedPartition): CompactionPlan | undefined {

@@ -70,6 +70,8 @@ export class HostedPartition {
   uncleanElectionsMet = 0
   /** True while it takes only the records of a backup. */
   isRestoring = false
+  /** True when the image that it was given last had the registration of this process. */
+  knowsPresent = false
   /** Its compaction, while one is under way: a move waits for it, since it may drop tombstones that the copy needs. */
   compaction: Promise<unknown> | undefined
   /**

@@ -6,6 +6,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Bell } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { sweep } from '../runtime/sweep.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 export interface ProducerUpkeepParts {
@@ -51,13 +52,14 @@ export class ProducerUpkeep {
       // A directory that was opened again may hold records whose writes were taken for failed.
       const timeout = { clock: this.#parts.ports.clock, ms: snapshotEveryMs }
       await this.#parts.directoryChanged.wait({ signal, timeout })
-      for (const hosted of this.#parts.hosted()) {
+      const look = (hosted: HostedPartition): void => {
         if (turn % expireEvery === 0) hosted.producers.expire(this.#parts.expirationMs())
         // Asking forgets the ended transactions that are committed: no reader asks a follower.
         hosted.lastStableOffset()
         hosted.producers.saveIfWorth()
         this.load(hosted)
       }
+      await sweep(this.#parts.hosted(), look, { clock: timeout.clock, signal })
     }
   }
 }
