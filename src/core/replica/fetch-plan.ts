@@ -5,7 +5,7 @@
  *
  * Invariants:
  * - A follower sends the position of every partition that the last answer named, changed or not, so
- *   that a partition is never waited for on both sides.
+ *   that a partition is never waited for on both sides. What one request cannot hold goes with the next.
  * - A leader keeps a partition among its candidates until it found no news in it, and serves them in
  *   turns, so that a busy partition cannot starve the others of a full answer.
  */
@@ -30,6 +30,9 @@ export interface PlannedFetch {
   readonly positions: readonly ReplicaPosition[]
   readonly forgotten: readonly PartitionId[]
 }
+
+/** A request names 4000 partitions of each kind at most, about 250 KB: a listener takes no frame of much more than 1 MiB. */
+const partitionCountMax = 4000
 
 /** The follower's end: which positions the leader must be told. */
 export class FollowerSession {
@@ -77,20 +80,31 @@ export class FollowerSession {
   plan(positionOf: (id: PartitionId) => ReplicaPosition | undefined): PlannedFetch {
     const positions = []
     for (const key of this.#due) {
+      if (positions.length === partitionCountMax) break
+      this.#due.delete(key)
       const id = this.#members.get(key)
       const position = id === undefined ? undefined : positionOf(id)
       if (position !== undefined) positions.push(position)
     }
-    const planned = {
-      sessionEpoch: this.#sessionEpoch,
-      sequence: this.#sequence,
-      positions,
-      forgotten: [...this.#forgotten.values()],
+    const forgotten = []
+    for (const [key, id] of this.#forgotten) {
+      if (forgotten.length === partitionCountMax) break
+      this.#forgotten.delete(key)
+      forgotten.push(id)
     }
-    this.#due.clear()
-    this.#forgotten.clear()
+    return { ...this.planEmpty(), positions, forgotten }
+  }
+
+  /** The next request, naming no partition. */
+  planEmpty(): PlannedFetch {
+    const sequence = this.#sequence
     this.#sequence += 1
-    return planned
+    return { sessionEpoch: this.#sessionEpoch, sequence, positions: [], forgotten: [] }
+  }
+
+  /** True when the last request could not hold all that the leader must be told. */
+  hasMore(): boolean {
+    return this.#due.size > 0 || this.#forgotten.size > 0
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * A follower's long-lived fetch stream to one leader. One request is in flight; the next follows when the
  * records of its answer are written, so that each request tells what this disk really has. When a partition
- * joins or leaves, the parked request is cancelled.
+ * joins, the leader is asked to answer the parked request. When a log changes under it, that request is cancelled.
  */
 import { offset, type NodeId, type Offset } from '../../base/id.ts'
 import {
@@ -72,6 +72,8 @@ export class ReplicaStream {
   readonly #changed = new Bell()
   readonly #moveOver: (hosted: HostedPartition) => void
   #waiting: AbortController | undefined
+  /** Has the leader answer the request in flight; absent when that was asked for, or none is in flight. */
+  #hurry: (() => void) | undefined
   #open: { readonly key: string; readonly channel: Channel } | undefined
 
   /** `moveOver` is called for a partition that now belongs on the other stream to this leader. */
@@ -98,8 +100,11 @@ export class ReplicaStream {
     const isSent = this.#sent.get(hosted.key)?.leaderEpoch === hosted.followedEpoch()
     if (this.has(hosted) && isSent) return
     this.#members.set(hosted.key, hosted)
+    // The answer in flight does not count for it.
+    this.#sent.delete(hosted.key)
     this.#session.add(hosted)
-    this.#interrupt()
+    this.#hurry?.()
+    this.#changed.ring()
   }
 
   /** The log changed other than by this stream's fetch, or its directory did: tells the leader at once. */
@@ -160,7 +165,8 @@ export class ReplicaStream {
   }
 
   #interrupt(): void {
-    this.#waiting?.abort()
+    // With a reason of its own, or each call would make an exception with a stack trace.
+    this.#waiting?.abort('interrupted')
     this.#changed.ring()
   }
 
@@ -174,6 +180,11 @@ export class ReplicaStream {
     }
     signal.addEventListener('abort', stop, { once: true })
     this.#waiting = waiting
+    this.#hurry = () => {
+      this.#hurry = undefined
+      const empty = { ...request, ...this.#session.planEmpty(), waitMsMax: 0, bytesMax: 0 }
+      this.#parts.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, waiting))
+    }
     try {
       const timeoutMs = this.#parts.waitMsMax + answerGraceMs
       const outcome = await channel.request('replica-fetch', request, {
@@ -181,6 +192,7 @@ export class ReplicaStream {
         signal: waiting.signal,
       })
       this.#waiting = undefined
+      this.#hurry = undefined
       if (!outcome.ok) {
         this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
         return 'badly'
@@ -194,8 +206,27 @@ export class ReplicaStream {
       return 'badly'
     } finally {
       this.#waiting = undefined
+      this.#hurry = undefined
       signal.removeEventListener('abort', stop)
     }
+  }
+
+  /**
+   * Ends the parked fetch by a request that can bring no news: the leader answers a stream's older request when a newer
+   * one comes. After a cancelled fetch the session starts anew with all positions, which each new topic would cost.
+   */
+  async #endFetch(
+    channel: Channel,
+    empty: ReplicaFetchRequest,
+    parked: AbortController,
+  ): Promise<void> {
+    try {
+      const options = { timeoutMs: answerGraceMs, signal: this.#parts.background.signal }
+      if ((await channel.request('replica-fetch', empty, options)).ok) return
+    } catch (cause) {
+      if (!(cause instanceof TransportFault)) throw cause
+    }
+    parked.abort()
   }
 
   #channel(): Channel | undefined {
@@ -228,7 +259,7 @@ export class ReplicaStream {
       replicaId: this.#parts.localId,
       brokerEpoch,
       sessionId: sessionIds[this.#name.kind],
-      waitMsMax: this.#parts.waitMsMax,
+      waitMsMax: this.#session.hasMore() ? 0 : this.#parts.waitMsMax,
       bytesMax: this.#parts.bytesMax,
       copyAfterMs: this.#parts.throttle.fetchAfterMs(),
       ...planned,

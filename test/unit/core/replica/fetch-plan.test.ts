@@ -6,6 +6,7 @@ import {
   LeaderSession,
   partitionKey,
   type PartitionId,
+  type PlannedFetch,
 } from '../../../../src/core/replica/fetch-plan.ts'
 import { positionOf } from './stage.ts'
 
@@ -112,4 +113,20 @@ test('a forgotten partition is looked at no more', () => {
   session.accept(request(0, [0, 1]))
   session.accept({ ...request(1, []), forgotten: [place(0)] })
   expect(keysOf(session)).toEqual([partitionKey(place(1))])
+})
+
+test('more partitions than a request holds go with the next ones, and none is left out', () => {
+  const session = new FollowerSession()
+  const indexes = Array.from({ length: 9000 }, (_, index) => index)
+  const planAll = (): readonly PlannedFetch[] => {
+    const plans = []
+    while (session.hasMore()) plans.push(session.plan(({ partition }) => positionOf({ partition })))
+    return plans
+  }
+  for (const index of indexes) session.add(place(index))
+  const added = planAll()
+  expect(added.map(({ positions }) => positions.length)).toEqual([4000, 4000, 1000])
+  expect(added.flatMap(({ positions }) => positions.map((one) => one.partition))).toEqual(indexes)
+  for (const index of indexes) session.remove(place(index))
+  expect(planAll().map(({ forgotten }) => forgotten.length)).toEqual([4000, 4000, 1000])
 })
