@@ -42,6 +42,7 @@ export class LedGroup {
   readonly #saves = new Coalescer(async () => this.#saveAll())
   readonly #writingLetters = new Set<LedShare>()
   #isSaveSpawned = false
+  #saving: Promise<unknown> | undefined
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
 
   /** `left` is called whenever a state has ended. */
@@ -94,6 +95,11 @@ export class LedGroup {
   /** Resolves when all changes so far are saved, or that has failed: `LedShare.whyUnsaved` tells. */
   async save(): Promise<void> {
     await this.#saves.run()
+  }
+
+  /** Resolves when the keeper has answered the save that is on its way, if there is one. The next begins a turn later. */
+  async afterSave(): Promise<void> {
+    await this.#saving
   }
 
   /** Undefined for a partition that is led here and not claimed yet. */
@@ -199,7 +205,9 @@ export class LedGroup {
     if (due.length === 0) return
     const saves = due.map((share) => ({ share, save: share.toSave() }))
     const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
-    const outcome = await askKeeper(this.#parts, 'save-share-state', () => request)
+    const saving = askKeeper(this.#parts, 'save-share-state', () => request)
+    this.#saving = saving
+    const outcome = await saving
     for (const [index, { share, save }] of saves.entries()) {
       if (outcome.ok) share.noteSaved(save, outcome.value.partitions[index]?.error)
       else share.noteSaved(save, { code: outcome.code, message: outcome.message })

@@ -4,10 +4,15 @@
  */
 import { type Offset, offset } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
-import { type Isolation, type PartitionFetched } from '../../../core/api/fetch.ts'
+import {
+  type Isolation,
+  type PartitionFetch,
+  type PartitionFetched,
+} from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
 import { type GroupConfig, releaseWaitMs } from '../../../core/config/group-settings.ts'
+import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
 import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
@@ -51,6 +56,8 @@ export class LedShare {
   readonly groupId: string
   /** Grows with each ring, for those who were busy then. */
   ringCount = 0
+  /** When records were handed out last. */
+  servedAtMs = 0
   readonly #parts: BrokerParts
   readonly #claimed: Omit<Claimed, 'state'>
   /** Members take turns: two who read at once would both read the same records. */
@@ -133,9 +140,9 @@ export class LedShare {
 
   /** To be called after each change of `state` from outside. */
   touched(): void {
-    if (this.#isOver) return
+    if (!this.isLed()) return
     this.#tellExhausted()
-    this.#ring()
+    if (this.hasRecords('uncommitted')) this.#ring()
     this.#arm()
     this.#claimed.tend(this)
   }
@@ -166,6 +173,7 @@ export class LedShare {
         given.add(read.records, from, this.rules())
         this.#noteSize(read.records, given.position - from)
       }
+      if (given.acquired.length > 0) this.servedAtMs = this.#parts.ports.clock.nowMs()
       if (this.state.version !== versionBefore) this.touched()
       return { given, ...(error && { error }) }
     })
@@ -178,12 +186,16 @@ export class LedShare {
   ): Promise<Pick<PartitionFetched, 'records' | 'error'> | undefined> {
     const { from, bytesMax, isolation } = query
     const { topicId, partition, topicName: topic } = this.hosted
-    // A member cannot ask again for damaged records, as a consumer does: so the broker checks what its disk gives.
-    const partitions = [
-      { topicId, partition, fetchOffset: from, bytesMax, isSuspect: true as const },
-    ]
-    const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
-    const outcome = await fetch(this.#parts, request, context)
+    const ask = async (suspicion: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
+      const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...suspicion }]
+      const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
+      return fetch(this.#parts, request, context)
+    }
+    let outcome = await ask({})
+    // A member cannot ask again for damaged records, as a consumer does, so the broker does that for it. Only then: a
+    // suspect read takes a whole extent from the disk each time, which is up to 1 MiB for one record.
+    if (outcome.ok && outcome.value.partitions[0]?.records.some(isDamaged) === true)
+      outcome = await ask({ isSuspect: true })
     if (!outcome.ok) return { records: [], error: outcome }
     const [read] = outcome.value.partitions
     if (read?.error === undefined) return read?.records.length === 0 ? undefined : read
@@ -277,4 +289,10 @@ export class LedShare {
       this.#parts.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
     }
   }
+}
+
+function isDamaged(batches: Uint8Array): boolean {
+  for (let at = 0; at < batches.length; at += batchBytes(batches, at))
+    if (verifyBatch(batches, at) !== undefined) return true
+  return false
 }

@@ -61,8 +61,6 @@ export class ShareLeader {
   readonly #groups = new Map<string, LedGroup>()
   readonly #lines = new WeakMap<AbortSignal, number>()
   #lineCount = 0
-  /** Each request begins with another of its partitions, so that a full one keeps no other waiting. */
-  #turn = 0
 
   constructor(parts: BrokerParts) {
     this.#parts = parts
@@ -103,7 +101,8 @@ export class ShareLeader {
       share.state.leave(holder.memberId, share.rules())
       share.touched()
     }
-    if (request.recordCountMax > 0 && request.isLeaving !== true) await this.#take(visits, call)
+    if (request.recordCountMax > 0 && request.isLeaving !== true)
+      await this.#take(group, visits, call)
     const isUnsaved = ({ share, version }: Visit): boolean =>
       share?.whyUnsaved(version) !== undefined
     if (left.length > 0 || visits.some(isUnsaved)) await group.save()
@@ -112,6 +111,7 @@ export class ShareLeader {
 
   /** Hands out records, and waits for some while there are none. */
   async #take(
+    group: LedGroup,
     visits: readonly Visit[],
     { request, context, holder, isolation }: ShareCall,
   ): Promise<void> {
@@ -125,13 +125,17 @@ export class ShareLeader {
       leftCount: request.recordCountMax,
       leftBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
     }
-    const first = this.#turn++ % Math.max(1, visits.length)
-    const wanted = [...visits.slice(first), ...visits.slice(0, first)].filter(
-      ({ asked }) => asked.wantsNothing !== true,
-    )
+    // The partition that has waited longest comes first, so that a full one keeps no other waiting.
+    const wanted = visits
+      .filter(({ asked }) => asked.wantsNothing !== true)
+      .sort((one, other) => (one.share?.servedAtMs ?? 0) - (other.share?.servedAtMs ?? 0))
     const shares = wanted.flatMap(({ share }) => share ?? [])
     const ringCount = (): number => shares.reduce((sum, share) => sum + share.ringCount, 0)
+    const hasRecords = (): boolean => shares.some((share) => share.hasRecords(isolation))
     for (;;) {
+      // A hand-out can only go with the next save. Until then acknowledgements free more places, and one answer gets them
+      // all: handed out as each comes, the places of a partition crumble into ever smaller answers.
+      if (hasRecords()) await group.afterSave()
       const seenCount = ringCount()
       for (const visit of wanted)
         if (hasRoom(room) && visit.share?.hasRecords(isolation) === true)
@@ -143,7 +147,7 @@ export class ShareLeader {
       const leftMs = untilMs - clock.nowMs()
       if (hasNews || leftMs <= 0 || context.signal?.aborted === true) return
       if (this.#parts.background.isClosing) return
-      const isStuck = shares.some((share) => share.hasRecords(isolation))
+      const isStuck = hasRecords()
       const ms = !isStuck ? leftMs : ringCount() === seenCount ? Math.min(leftMs, readAgainMs) : 0
       const wait = { ...(context.signal && { signal: context.signal }), timeout: { clock, ms } }
       await Bell.any(

@@ -174,6 +174,19 @@ test('records that were deleted while they were open are passed over, and are no
   expect((await fetch('ann')).got).toEqual(['3-3/1'])
 })
 
+test('a record that has rotted on the disk is not handed out', async () => {
+  await using cluster = await startCluster(1, { settings: { 'log.tail.cache.bytes': 100_000 } })
+  await using client = cluster.client()
+  const values = Array.from({ length: 20 }, () => 'x'.repeat(100_000))
+  const fetch = await prepare(cluster, client, { values })
+  await cluster.advance(1500)
+  const { disk } = present(cluster.parts().cluster.nodes[0], 'a node').machine
+  for (const path of disk.filePaths())
+    if (path.includes('/data/') && path.endsWith('.segment')) disk.flipBit(path, 5000)
+  expect((await fetch('ann')).got).toEqual([])
+  await cluster.waitUntil(async () => (await fetch('ann')).error?.code === 'CORRUPT_MESSAGE')
+})
+
 test('a leader that was replaced and does not know it hands out nothing, and counts survive the change', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
