@@ -20,6 +20,7 @@ import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Job, openDelivery } from './job.ts'
+import { type Verdict } from './job-work.ts'
 import { SharedPartition } from './shared-partition.ts'
 
 /** A topic that the worker reads, and where a new group begins in it. */
@@ -50,6 +51,11 @@ const bytesMax = 1_048_576
 /** Time for the leader to claim and save, beyond its wait for records. */
 const answerMs = 9000
 const leaveMs = 2000
+/**
+ * A worker with room for one record asks every leader for one, begins the first that comes and hands the others back. So
+ * partitions that were passed over are asked this much earlier the next time: else the nearest leader would always win.
+ */
+const headStartMs = 100
 
 export class ShareFetcher<K, V> {
   /** Rings when a request has ended. */
@@ -64,6 +70,7 @@ export class ShareFetcher<K, V> {
   readonly #telling = new Set<NodeId>()
   #next: { readonly atMs: number; readonly timer: Timer } | undefined
   #missingSinceMs: number | undefined
+  #headStartUntilMs = 0
 
   constructor(parts: ShareFetcherParts<K, V>) {
     this.#parts = parts
@@ -78,11 +85,14 @@ export class ShareFetcher<K, V> {
   }
 
   /** Says what became of a record, which the worker does not hold from now on. */
-  settle(job: Job<K, V>, word: Pick<Acknowledgement, 'type' | 'waitMs'>): void {
+  settle(job: Job<K, V>, { type, waitMs }: Verdict): void {
     const partition = this.#partitions.get(job.source.key)
     const { offset } = job.record
-    if (partition?.held.get(offset) === job) partition.held.delete(offset)
-    partition?.say({ first: offset, last: offset, deliveryCount: job.deliveryCount, ...word })
+    if (partition === undefined) return
+    if (partition.held.get(offset) === job) partition.held.delete(offset)
+    if (type === 'return') partition.isPassedOver = true
+    const word = { first: offset, last: offset, deliveryCount: job.deliveryCount, type }
+    partition.say(waitMs === undefined ? word : { ...word, waitMs })
     this.lookSoon()
   }
 
@@ -126,18 +136,38 @@ export class ShareFetcher<K, V> {
     const nowMs = this.#parts.cluster.ports.clock.nowMs()
     const byLeader = this.#byLeader()
     const recordCountMax = Math.ceil(this.#parts.wantedCount() / byLeader.size)
+    const unasked = new Map<NodeId, readonly SharedPartition<K, V>[]>()
     for (const [leader, all] of byLeader) {
       for (const { retryAtMs } of all) if (retryAtMs > nowMs) this.lookSoon(retryAtMs - nowMs)
       const ready = all.filter(({ retryAtMs }) => retryAtMs <= nowMs)
       const toTell = ready.filter(({ hasWords, isTelling }) => hasWords && !isTelling)
       if (toTell.length > 0 && !this.#telling.has(leader))
         this.#tellings.spawn('tell', async (signal) => this.#tell(leader, toTell, signal))
-      if (ready.length === 0 || recordCountMax <= 0 || this.#fetching.has(leader)) continue
+      if (ready.length > 0 && !this.#fetching.has(leader)) unasked.set(leader, ready)
+    }
+    if (recordCountMax > 0) this.#fetchFrom(unasked, { recordCountMax, nowMs })
+    this.changed.ring()
+  }
+
+  /** Asks leaders for records: first, and without a wait, for those of partitions that were passed over. */
+  #fetchFrom(
+    leaders: ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]>,
+    { recordCountMax, nowMs }: { readonly recordCountMax: number; readonly nowMs: number },
+  ): void {
+    const ask = (leader: NodeId, asked: readonly SharedPartition<K, V>[], ms: number): void => {
       this.#fetches.spawn('fetch', async (signal) =>
-        this.#fetch(leader, ready, { recordCountMax, signal }),
+        this.#fetch(leader, asked, { recordCountMax, waitMsMax: ms, signal }),
       )
     }
-    this.changed.ring()
+    for (const [leader, ready] of leaders) {
+      const passedOver = ready.filter(({ isPassedOver }) => isPassedOver)
+      if (passedOver.length === 0) continue
+      for (const partition of passedOver) partition.isPassedOver = false
+      this.#headStartUntilMs = nowMs + headStartMs
+      ask(leader, passedOver, 0)
+    }
+    if (nowMs < this.#headStartUntilMs) this.lookSoon(this.#headStartUntilMs - nowMs)
+    else for (const [leader, ready] of leaders) ask(leader, ready, waitMsMax)
   }
 
   /** The partitions of the topics as the client knows them now. Those of a deleted topic are forgotten. */
@@ -189,11 +219,14 @@ export class ShareFetcher<K, V> {
   async #fetch(
     leader: NodeId,
     asked: readonly SharedPartition<K, V>[],
-    { recordCountMax, signal }: { readonly recordCountMax: number; readonly signal: AbortSignal },
+    {
+      signal,
+      ...room
+    }: Pick<FetchWish, 'recordCountMax' | 'waitMsMax'> & { readonly signal: AbortSignal },
   ): Promise<void> {
     this.#fetching.add(leader)
     try {
-      const wish = { partitions: asked.map((one) => entryOf(one, [])), recordCountMax, waitMsMax }
+      const wish = { partitions: asked.map((one) => entryOf(one, [])), ...room }
       const outcome = await this.#ask(leader, wish, { timeoutMs: waitMsMax + answerMs, signal })
       if (signal.aborted) return
       const answers = byKey(outcome)

@@ -12,6 +12,8 @@ export class SharedPartition<K, V> {
   readonly held = new Map<Offset, Job<K, V>>()
   /** A request with its words is on its way. One at a time, so that they arrive in order. */
   isTelling = false
+  /** The worker has handed a record of it back unbegun, and not asked for it since. */
+  isPassedOver = false
   /** After a failure the partition is left out of requests until then. */
   retryAtMs = 0
   /** When the failures in a row began. */
