@@ -36,11 +36,13 @@ export interface QueueRunParts<K, V> {
 const tickMs = 500
 /** A record that no handler has begun for so long goes back: another worker may be idle. */
 const unbegunMsMax = 1000
-/** The worker takes ahead what it has lately done in about so long, so that handlers do not wait for the network. */
-const aheadMs = 200
-/** Time without a record to work on counts so much less: else a worker with a slow network would never take ahead. */
-const idleWeight = 0.1
-const aheadCountMax = 4096
+/**
+ * The worker takes ahead what it has lately done in about so long a time of work, so that handlers do not wait for the
+ * network. More would keep places of the partitions from other workers.
+ */
+const aheadMs = 100
+/** Enough for all places of a few partitions. Each answer costs the brokers a replicated write, however small it is. */
+const aheadCountMax = 16_384
 /** So long the last words may take at the end. */
 const flushMs = 10_000
 
@@ -59,7 +61,7 @@ export class QueueRun<K, V> {
   #laneCount = 0
   /** The record that is to be tried by itself. Meanwhile all others are handed back. */
   #alone: Job<K, V> | undefined
-  /** Records done lately: each counts less the longer ago that was. */
+  /** Records done lately: each counts less the longer the worker has worked since. */
   readonly #recent = { count: 0, atMs: 0 }
   #resting: Promise<void> | undefined
   #failure: SluiceError | undefined
@@ -138,7 +140,7 @@ export class QueueRun<K, V> {
   #wantedCount(): number {
     if (this.#alone !== undefined || this.#parts.ending.signal.aborted) return 0
     this.#age()
-    const aheadCount = Math.min(aheadCountMax, Math.floor(this.#recent.count))
+    const aheadCount = Math.floor(this.#recent.count)
     const heldCount = this.#running.size + this.#waiting.length - this.#head
     const count = this.#parts.concurrency + aheadCount - heldCount
     // A busy worker asks for many at a time.
@@ -149,8 +151,9 @@ export class QueueRun<K, V> {
   #age(): void {
     const nowMs = this.#clock.nowMs()
     const recent = this.#recent
-    const weight = this.#laneCount === 0 ? idleWeight : 1
-    recent.count *= Math.exp((weight * (recent.atMs - nowMs)) / aheadMs)
+    // Time without a record does not count: else a worker with a slow network would never take ahead.
+    const workedMs = this.#laneCount === 0 ? 0 : nowMs - recent.atMs
+    recent.count = Math.min(aheadCountMax, recent.count * Math.exp(-workedMs / aheadMs))
     recent.atMs = nowMs
   }
 
@@ -202,8 +205,6 @@ export class QueueRun<K, V> {
       // Those that rested together begin one after the other: each looks whether the one before it took long.
       while (this.#resting !== undefined || this.#turns.isPauseDue())
         await (this.#resting ??= this.#rest())
-      // After a handler that blocked the event loop, the locks of those that waited may have ended unnoticed.
-      this.#handBackUntil(this.#clock.nowMs() - unbegunMsMax)
       const job = this.#parts.ending.signal.aborted ? undefined : this.#waiting[this.#head]
       if (job === undefined) return
       this.#head += 1
@@ -223,6 +224,8 @@ export class QueueRun<K, V> {
 
   async #rest(): Promise<void> {
     await sleep(this.#clock, 0)
+    // After a handler that blocked the event loop, the locks of those that waited may have ended unnoticed.
+    this.#handBackUntil(this.#clock.nowMs() - unbegunMsMax)
     this.#turns.restart()
     this.#resting = undefined
   }
