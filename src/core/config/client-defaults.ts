@@ -54,6 +54,7 @@ export const queueDefaults = {
   isolation: 'committed',
   lockMs: 15_000,
   stopTimeoutMs: 30_000,
+  stuckAfterMs: 600_000,
 } as const
 
 export const streamsDefaults = {

@@ -20,7 +20,7 @@ import {
 } from '../group/record-work.ts'
 import { type FailureAction, type HandledRecord } from '../group/run-options.ts'
 import { type TopicHandle } from '../topic-handle.ts'
-import { type Job } from './job.ts'
+import { type Job, JobContext } from './job.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type Original, originalOf, retryOf } from './retry-topic.ts'
 
@@ -93,50 +93,47 @@ export class JobWork<K, V> {
     return triedCount + job.deliveryCount === this.#loneAttempt
   }
 
-  /** Rejects when the record finally failed and that ends the run. */
+  /**
+   * Rejects when the record finally failed and that ends the run. Errors that pass by themselves are waited out here, under
+   * the same lock and as the same attempt.
+   */
   async deal(job: Job<K, V>): Promise<Verdict> {
-    const failure = await this.#try(job)
-    if (failure === undefined) return accept
-    // A handler that was told to stop has not failed.
-    if (failure === 'ended' || job.isAborted()) return handBack
-    const original = this.#originalOf(job, job.again())
-    const { error, attemptCount, blame } = failure
-    const mayPass = blame === 'record' && attemptCount > 0 && attemptCount < this.#attempts
-    if (mayPass && this.#isWorthRetry(error)) return this.#retry(original, attemptCount)
-    await this.#giveUp(original.record, failure)
-    return { type: 'reject' }
-  }
-
-  /** Errors that pass by themselves are waited out here, under the same lock and as the same attempt. */
-  async #try(job: Job<K, V>): Promise<RecordFailure | 'ended' | undefined> {
     const { cluster, handler, ending } = this.#parts
     const { clock, entropy } = cluster.ports
     let waiting: { readonly pauses: Backoff; readonly sinceMs: number } | undefined
     for (let read = job.record; ; read = job.again()) {
       const { id, record, triedCount } = this.#originalOf(job, read)
       const attempt = triedCount + job.deliveryCount
-      if (attempt > this.#loneAttempt) return deadly(attempt - 1)
+      if (attempt > this.#loneAttempt) return this.#failed(job, deadly(attempt - 1))
       const decoded = decode(record)
-      if ('error' in decoded) return { ...decoded, attemptCount: 0, blame: 'record' }
+      if ('error' in decoded)
+        return this.#failed(job, { ...decoded, attemptCount: 0, blame: 'record' })
       try {
-        const context = {
-          attempt,
-          get signal(): AbortSignal {
-            return job.signal
-          },
-        }
-        await handler(Object.assign(decoded, { id }), context)
-        return undefined
+        const { topic, partition, offset, timestampMs, key, value, headers } = decoded
+        const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
+        await handler(queued, new JobContext(job, attempt))
+        return accept
       } catch (error) {
         const blame = blameFor(error)
         if (blame !== 'cluster' || !this.#isWorthRetry(error))
-          return { error, attemptCount: attempt, blame }
+          return this.#failed(job, { error, attemptCount: attempt, blame })
         waiting ??= { pauses: new Backoff(defaultBackoff, entropy), sinceMs: clock.nowMs() }
         this.#failures.waits(record, error, waiting.sinceMs)
         await sleep(clock, waiting.pauses.nextMs(), ending)
-        if (ending.aborted || job.isAborted()) return 'ended'
+        if (ending.aborted || job.isAborted()) return handBack
       }
     }
+  }
+
+  async #failed(job: Job<K, V>, failure: RecordFailure): Promise<Verdict> {
+    // A handler that was told to stop has not failed.
+    if (job.isAborted()) return handBack
+    const original = this.#originalOf(job, job.again())
+    const { error, attemptCount, blame } = failure
+    const mayPass = blame === 'record' && attemptCount > 0 && attemptCount < this.#attempts
+    if (mayPass && this.#isWorthRetry(error)) return this.#retry(original, attemptCount)
+    await this.#giveUp(original.record, failure)
+    return { type: 'reject' }
   }
 
   #isWorthRetry(error: unknown): boolean {
@@ -189,12 +186,14 @@ export class JobWork<K, V> {
   }
 }
 
+/** The broker counts deliveries and not how they ended, so the reason names both ways to get beyond the last try. */
 function deadly(attemptCount: number): RecordFailure {
-  const message = `its worker died or fell silent, also when it had no other record (${attemptCount} deliveries)`
+  const message = `${attemptCount} deliveries are more than retry.attempts allows: its worker died or fell silent, also when it had no other record, or attempts was lowered`
   return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, blame: 'record' }
 }
 
-function positionOf(
+/** For example `jobs-0 at offset 17`. */
+export function positionOf(
   record: Partial<Pick<HandledRecord<never, never>, 'topic' | 'partition' | 'offset'>>,
 ): string {
   return `${record.topic ?? ''}-${record.partition ?? 0} at offset ${record.offset ?? 0}`

@@ -30,6 +30,8 @@ export class Job<K, V> {
   takenAtMs = 0
   /** Its lock has ended, and another worker may have it. */
   isLost = false
+  /** A warning has said that its handler does not end. */
+  isToldStuck = false
   /** The batch of the record, in memory that no handler sees. */
   readonly #spare: OpenedBatch
   /** Made when the handler looks at its signal: most never do. */
@@ -69,6 +71,26 @@ export class Job<K, V> {
     return (
       new BatchIterator(this.source, [copyOfBatch(this.#spare)], only).nextRecord() ?? this.record
     )
+  }
+}
+
+/** The second argument of a handler. */
+export class JobContext<K, V> {
+  /** `signal` is a field, so it survives `{ ...context }`. All share one getter: one in each literal is slower to make. */
+  static readonly #signal = {
+    enumerable: true,
+    get(this: JobContext<unknown, unknown>): AbortSignal {
+      return this.#job.signal
+    },
+  }
+  declare readonly signal: AbortSignal
+  readonly attempt: number
+  readonly #job: Job<K, V>
+
+  constructor(job: Job<K, V>, attempt: number) {
+    this.attempt = attempt
+    this.#job = job
+    Object.defineProperty(this, 'signal', JobContext.#signal)
   }
 }
 

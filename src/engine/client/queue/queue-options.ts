@@ -20,6 +20,8 @@ export interface QueueOptions {
   readonly lockMs?: number
   /** How long handlers may go on when `run` is to end, in ms; then their signal aborts. Default 30 000. */
   readonly stopTimeoutMs?: number
+  /** A handler that has run for so long, in ms, is named in a warning. It goes on, and keeps its record. Default 600 000. */
+  readonly stuckAfterMs?: number
 }
 
 /** A record as the handler of a queue gets it. */

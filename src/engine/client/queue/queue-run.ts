@@ -16,7 +16,7 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { handlerSliceMs } from '../waiting.ts'
 import { type Job } from './job.ts'
-import { handBack, type JobWork } from './job-work.ts'
+import { handBack, type JobWork, positionOf } from './job-work.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
@@ -43,6 +43,8 @@ const unbegunMsMax = 1000
 const aheadMs = 100
 /** Enough for all places of a few partitions. Each answer costs the brokers a replicated write, however small it is. */
 const aheadCountMax = 16_384
+/** A handler that goes on for so long after its signal was aborted is named in a warning. */
+const abortedMsMax = 2000
 /** So long the last words may take at the end. */
 const flushMs = 10_000
 
@@ -104,6 +106,10 @@ export class QueueRun<K, V> {
     const isIdle = (): boolean => this.#laneCount === 0
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
     for (const job of this.#running) job.abort()
+    if (!(await this.#idle.until(isIdle, { timeout: { clock, ms: abortedMsMax } }))) {
+      const why = `Their signal was aborted after stopTimeoutMs (${options.stopTimeoutMs}), and run ends when they do.`
+      this.#tellStuck([...this.#running], why)
+    }
     await this.#idle.until(isIdle)
     // Not earlier: the records of an answer that is dropped stay locked until the worker leaves.
     await fetcher.stopFetching()
@@ -134,7 +140,18 @@ export class QueueRun<K, V> {
       const nowMs = this.#clock.nowMs()
       this.#handBackUntil(nowMs - unbegunMsMax)
       this.#fetcher.renew(nowMs - pauseMs)
+      const stuck = [...this.#running].filter(
+        ({ isToldStuck, takenAtMs }) => !isToldStuck && nowMs - takenAtMs >= options.stuckAfterMs,
+      )
+      const why = `They have run for stuckAfterMs (${options.stuckAfterMs}), and keep their records from other workers.`
+      this.#tellStuck(stuck, why)
     }
+  }
+
+  #tellStuck(jobs: readonly Job<K, V>[], why: string): void {
+    for (const job of jobs) job.isToldStuck = true
+    if (jobs.length > 0)
+      this.#warn('queue-handlers-stuck', `Handlers have not ended: ${recordsText(jobs)}. ${why}`)
   }
 
   #wantedCount(): number {
@@ -264,10 +281,8 @@ export class QueueRun<K, V> {
       job.isLost = true
       job.abort()
     }
-    const [first] = jobs
-    if (first === undefined) return
-    const { topic, partition, offset } = first.record
-    const what = `${jobs.length} records, first ${topic}-${partition} at offset ${offset}, may go to other workers: their locks ended.`
+    if (jobs.length === 0) return
+    const what = `${recordsText(jobs)}, may go to other workers: their locks ended.`
     const why = `The event loop was blocked, or the broker was not reached, for more than lockMs (${this.#parts.options.lockMs}).`
     this.#warn('queue-locks-lost', `${what} ${why}`)
   }
@@ -276,4 +291,10 @@ export class QueueRun<K, V> {
     const { cluster, options } = this.#parts
     cluster.ports.telemetry.log('warn', event, { group: options.group, reason })
   }
+}
+
+/** For example `3 records, first jobs-0 at offset 17`. */
+function recordsText<K, V>(jobs: readonly Job<K, V>[]): string {
+  const count = jobs.length === 1 ? '1 record,' : `${jobs.length} records, first`
+  return `${count} ${positionOf(jobs[0]?.record ?? {})}`
 }

@@ -1,0 +1,104 @@
+/** Workers of a queue whose handlers are slow, never end, or fail in ways of their own. */
+import { expect, test } from 'vitest'
+import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
+import { Bell } from '../../../../../src/engine/runtime/bell.ts'
+import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { fill, group, jobs, numbers } from './jobs.ts'
+
+const quietly = { logger: warningsTo(() => undefined) }
+
+test('a slow worker serves all partitions in turn, whichever leader answers first', async () => {
+  await using cluster = await startCluster(3)
+  await using client = cluster.client()
+  await fill(client, numbers(200), 6)
+  await using worker = clientBehind(cluster, async (api, ask, request) => {
+    const [first] = api === 'share-fetch' ? (request as ShareFetchRequest).partitions : []
+    await cluster.advance(10 * ((first?.partition ?? 0) % 3))
+    return ask()
+  })
+  const partitions: number[] = []
+  const queue = worker.queue(jobs, group)
+  await queue.run(async ({ partition }) => {
+    await (partitions.push(partition) === 6 ? queue.close() : cluster.advance(2000))
+  })
+  expect(partitions.sort()).toEqual([0, 1, 2, 3, 4, 5])
+})
+
+test('a handler that does not end is named once, and again when it keeps its run from ending', async () => {
+  await using cluster = await startCluster(1)
+  const warnings: unknown[] = []
+  await using client = cluster.client({ logger: warningsTo((...line) => warnings.push(line)) })
+  await fill(client, ['quick', 'endless'])
+  const end = new Bell()
+  const queue = client.queue(jobs, { ...group, stuckAfterMs: 2000, stopTimeoutMs: 100 })
+  const running = queue.run(async ({ value }) => (value === 'quick' ? undefined : end.wait()))
+  await cluster.advance(5000)
+  const closing = queue.close()
+  await cluster.advance(3000)
+  end.ring()
+  await Promise.all([running, closing])
+  expect(warnings.map((line) => JSON.stringify(line))).toEqual([
+    expect.stringMatching(/jobs-0 at offset 1\. .*stuckAfterMs \(2000\)/),
+    expect.stringMatching(/jobs-0 at offset 1\. .*stopTimeoutMs \(100\)/),
+  ])
+})
+
+test('a record that has had more tries than a new program allows is told to be that', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client(quietly)
+  await fill(client, ['bad'])
+  const before = client.queue(jobs, group)
+  await before.run(
+    async (_, { attempt }) => {
+      if (attempt === 6) await before.close()
+      throw new Error('no good')
+    },
+    { retry: { attempts: 10, backoff: { initialMs: 0, maxMs: 0 } } },
+  )
+  const onFailure = (): 'stop' => 'stop'
+  const after = client.queue(jobs, group).run(() => 0, { retry: { attempts: 2 }, onFailure })
+  await expect(after).rejects.toThrow(/6 deliveries are more than .* attempts was lowered/)
+})
+
+const oops = (): never => {
+  throw new Error('oops')
+}
+
+test.each([
+  ['onFailure', { retry: { attempts: 1 }, onFailure: oops }],
+  ['retry.when', { retry: { when: oops } }],
+])('when %s throws the run ends with that, and the record loses no try', async (_, options) => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await fill(client, ['one'])
+  const queue = client.queue(jobs, group)
+  const failing = queue.run(() => {
+    throw new Error('no good')
+  }, options)
+  await expect(failing).rejects.toThrow('oops')
+  const attempts: number[] = []
+  await queue.run(async (_record, { attempt }) => {
+    attempts.push(attempt)
+    await queue.close()
+  })
+  expect(attempts).toEqual([1])
+})
+
+test('idle workers try a failed record when its wait is over, and write one dead letter together', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client(quietly)
+  await fill(client, ['bad'])
+  const times: number[] = []
+  const fail = (): never => {
+    times.push(cluster.nowMs())
+    throw new Error('no good')
+  }
+  const retry = { attempts: 4, backoff: { initialMs: 200, maxMs: 200 } }
+  const queue = client.queue(jobs, group)
+  const runs = numbers(3).map(async () => queue.run(fail, { retry, deadLetter: 'dead' }))
+  await cluster.advance(3000)
+  await Promise.all([queue.close(), ...runs])
+  expect(times).toHaveLength(4)
+  expect((times[3] ?? 0) - (times[0] ?? 0)).toBeLessThan(3 * 300)
+  expect(await client.admin.deadLetters.list('dead')).toMatchObject({ count: 1 })
+})
