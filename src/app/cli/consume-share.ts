@@ -28,7 +28,9 @@ export async function consumeAsWorker(
       await write(record)
       if (++count >= countMax) await queue.close()
     }
-    await queue.run(print, { signal, retry: { attempts: 1 }, onFailure: () => 'stop' })
+    // A record is printed however often other workers have tried it.
+    const retry = { attempts: Number.MAX_SAFE_INTEGER, when: () => false }
+    await queue.run(print, { signal, retry, onFailure: () => 'stop' })
     if (shell.signal.aborted) process.exitCode = shell.endedStatus
   })
 }
