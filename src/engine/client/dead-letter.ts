@@ -29,7 +29,11 @@ export function reasonOf(error: unknown): string {
 /** Handlers may throw anything, also what has no text. */
 function textOf(error: unknown): string {
   try {
-    return String(error instanceof Error ? error.message : error)
+    // Node fails a connection to a name with several addresses by an AggregateError that has no message.
+    if (error instanceof AggregateError && error.message === '')
+      return error.errors.map(textOf).join('; ')
+    const hasMessage = typeof error === 'object' && error !== null && 'message' in error
+    return String(hasMessage && error.message !== '' ? error.message : error)
   } catch {
     return 'something that has no text was thrown'
   }
