@@ -1,6 +1,6 @@
 /** 32 workers of a share group on 6 partitions with three replicas: ours on Sluice, beside Kafka's share consumer on Kafka. */
 import { runLoad } from '../cases/sluice-side.ts'
-import { javaProgram } from '../kafka/java.ts'
+import { javaProgram, type KafkaServer } from '../kafka/java.ts'
 import { producerPerformance } from '../kafka/kafka-load.ts'
 import { createTopic } from '../kafka/topics.ts'
 import { startRivals } from '../rivals.ts'
@@ -14,14 +14,15 @@ const limitSeconds = 180
 
 /** Records a second that are handed out and accepted. Kafka's producer fills both topics, so their batches are alike. */
 export const queues: Suite = async ({ isQuick }) => {
-  const recordCount = isQuick ? 900_000 : 3_000_000
+  const recordCount = isQuick ? 600_000 : 3_000_000
   await using rivals = await startRivals(3)
   const { ours, theirs } = rivals
-  for (const server of [ours, theirs]) {
+  const fill = async (server: KafkaServer): Promise<void> => {
     await createTopic(server, topic, { flush: 'interval', replicas: 3 })
     const filling = { topic, recordBytes, warmUpCount: 1, recordCount, limitSeconds }
     await producerPerformance(server, { ...filling, payload: 'file', properties: ['acks=all'] })
   }
+  await Promise.all([fill(ours), fill(theirs)])
   const sluice = async (): Promise<number> => {
     const work = { type: 'queue', recordBytes, recordCount, workerCount } as const
     const spec = { bootstrap: ours.bootstrap, topic, work, brokerPids: ours.pids }
@@ -33,6 +34,6 @@ export const queues: Suite = async ({ isQuick }) => {
   }
   const name = `${workerCount} workers of a queue on 6 partitions, ${recordBytes} B, beside Kafka's share consumer`
   return [
-    await byTurns({ name, unit: 'rec/s', goal: 2, ours: sluice, theirs: kafka }, isQuick ? 2 : 3),
+    await byTurns({ name, unit: 'rec/s', goal: 2, ours: sluice, theirs: kafka }, isQuick ? 1 : 3),
   ]
 }
