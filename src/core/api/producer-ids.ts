@@ -25,6 +25,12 @@ export type ProducerIdentity = Value<typeof producerIdentity>
 /** Epochs of one id; behind the greatest, a producer gets a new id. */
 export const producerEpochMax = 32_767
 
+/**
+ * A transactional id gets a producer id from here on: this number plus one that the controller handed out, so 1000000000007
+ * for 7. Every leader can then tell from a batch alone that its producer id needs the right to a transactional id.
+ */
+export const transactionalProducerIdMin = 1e12
+
 export const initProducerId = {
   request: shape({
     /** The producer will write in transactions: whoever had this id before is shut out. */

@@ -83,7 +83,7 @@ export class Broker {
       background,
       coordinator: coordinate(parts, transactionPlan),
       image: () => metadata.current(),
-      newProducerId: async (context) => parts.producerIds.take(context),
+      newProducerId: async (context) => parts.producerIds.takeForTransactions(context),
       makeOffsetsTopic: async (groupId, context) =>
         findCoordinator(parts, { type: 'group', keys: [groupId] }, context),
       markers: new Markers({

@@ -3,7 +3,10 @@
  * next one is asked for. If the answer is lost, nobody ever uses that block, so asking again is always safe.
  * The rest of a block is lost with the process.
  */
-import { type AllocateProducerIdsRequest } from '../../core/api/producer-ids.ts'
+import {
+  type AllocateProducerIdsRequest,
+  transactionalProducerIdMin,
+} from '../../core/api/producer-ids.ts'
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -49,6 +52,12 @@ export class ProducerIds {
       const timeout = { clock, ms: Math.min(retryMs, leftMs) }
       await controllerMoved.wait({ timeout, ...(context.signal && { signal: context.signal }) })
     }
+  }
+
+  /** A producer id that nobody has, and under which only transactions are written. */
+  async takeForTransactions(context: RequestContext): Promise<Outcome<number>> {
+    const taken = await this.take(context)
+    return taken.ok ? { ok: true, value: transactionalProducerIdMin + taken.value } : taken
   }
 
   /** Asks for a block. All callers wait for the same request. */

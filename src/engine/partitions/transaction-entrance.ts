@@ -11,6 +11,7 @@
 import { partitionIndex } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
 import { type TopicWithPartitions, type TransactionOf } from '../../core/api/transactions.ts'
 import {
   isTransactional,
@@ -69,6 +70,15 @@ export class TransactionEntrance {
     const [id, epoch] = [producerId(records, 0), producerEpoch(records, 0)]
     if (this.#turns.has(turnKey(hosted, id))) return true
     return !hosted.producers.hasTransaction(id, epoch) || !this.#isOwner(transactionalId, id)
+  }
+
+  /**
+   * Whether a producer id belongs to a transactional id. Coordinators of earlier versions gave out small ids: such an
+   * id is recognised only by its open transaction, or once its coordinator has confirmed it to this broker.
+   */
+  isOfTransactions(hosted: HostedPartition, id: number): boolean {
+    if (id >= transactionalProducerIdMin) return true
+    return hosted.producers.hasTransaction(id) || this.#owners?.get(id) !== undefined
   }
 
   /** Whether a producer's transaction is about to begin in a partition. */

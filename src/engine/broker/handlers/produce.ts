@@ -44,6 +44,12 @@ interface Appended {
   readonly logAppendTimeMs: number | undefined
 }
 
+interface RecordsToAppend {
+  readonly hosted: HostedPartition
+  readonly leader: Leader
+  readonly records: Uint8Array
+}
+
 interface ProduceRun {
   readonly parts: BrokerParts
   readonly acks: Acks
@@ -217,7 +223,7 @@ function appendEntry(
   if (!sound.ok) return refusal(sound.code, `${nameOf(hosted)}: ${sound.message}`)
   if (hosted.log.endOffset() + sound.recordCount > Number.MAX_SAFE_INTEGER)
     return refusal('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
-  const known = judgeProducer(hosted, leader, entry.records)
+  const known = judgeProducer(parts, { hosted, leader, records: entry.records })
   if (known !== 'new') return known
   if (acks === 'all' && !leader.hasEnoughInSync()) {
     const isrCount = leader.registration().isr.length
@@ -234,9 +240,8 @@ function appendEntry(
  * they cannot be appended now.
  */
 function judgeProducer(
-  hosted: HostedPartition,
-  leader: Leader,
-  records: Uint8Array,
+  { entrance }: BrokerParts,
+  { hosted, leader, records }: RecordsToAppend,
 ): Appended | ItemError | 'new' {
   const claim = claimOf(records)
   if (claim === 'none') return 'new'
@@ -244,9 +249,10 @@ function judgeProducer(
     const message = `${nameOf(hosted)}: the batches of a producer do not follow on each other`
     return refusal('INVALID_RECORD', message)
   }
-  // Such records need no transactional id, and would use up the numbers of the transaction's own.
-  if (!isTransactional(records, 0) && hosted.producers.hasTransaction(claim.producerId)) {
-    const message = `${nameOf(hosted)}: producer ${claim.producerId} has an open transaction, and these records are outside of it`
+  // Such records need no transactional id. They would use up sequence numbers of the producer's present or
+  // next transaction, whose own records would then be taken for repeats.
+  if (!isTransactional(records, 0) && entrance.isOfTransactions(hosted, claim.producerId)) {
+    const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional id, and these records are outside of a transaction: send them with a producer that has none`
     return refusal('INVALID_TXN_STATE', message)
   }
   const verdict = hosted.producers.check(claim)
@@ -263,11 +269,7 @@ function judgeProducer(
   }
 }
 
-function append(
-  parts: BrokerParts,
-  what: { readonly hosted: HostedPartition; readonly leader: Leader; readonly records: Uint8Array },
-): Appended {
-  const { hosted, leader, records } = what
+function append(parts: BrokerParts, { hosted, leader, records }: RecordsToAppend): Appended {
   const isBrokerTime = hosted.config()['message.timestamp.type'] === 'LogAppendTime'
   const logAppendTimeMs = isBrokerTime ? parts.ports.clock.wallMs() : undefined
   if (logAppendTimeMs !== undefined) stampAppendTime(records, logAppendTimeMs)

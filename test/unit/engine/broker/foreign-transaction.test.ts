@@ -95,6 +95,25 @@ test('under access control the right to one transactional id lets no record into
   )
 })
 
+test('plain records never use up the sequence numbers of a transaction that is still to come', async () => {
+  await onBrokers(1, async (stage) => {
+    const topicId = await stage.topic('t', [1])
+    let producer = await begin(stage)
+    // Before the producer's first transaction in the partition, and between two.
+    for (const baseOffset of [0, 2]) {
+      const plain = await stage.produce(1, topicId, { bytes: batchOf(producer, 0, false) })
+      expect(plain).toHaveProperty('error.code', 'INVALID_TXN_STATE')
+      const partitions = [{ topicId, partition: partitionIndex(0), records: batchOf(producer, 0) }]
+      const own = await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions })
+      expect(own).toMatchObject({ value: { partitions: [{ baseOffset }] } })
+      const of = { transactionalId, producerId: producer.id, producerEpoch: producer.epoch }
+      await stage.ask(1, 'end-transaction', { ...of, isCommit: true, raisesEpoch: true })
+      await stage.until(() => stage.replica(1, 't')?.lastStableOffset() === baseOffset + 2)
+      producer = { ...producer, epoch: producer.epoch + 1 }
+    }
+  })
+})
+
 test('records of a transaction do not hide behind others', async () => {
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
