@@ -62,6 +62,8 @@ export class Connection {
   readonly #client: Client
   readonly #target: CallTarget
   readonly #streams = new Map<ApiName, Pick<CallerStream<ApiName>, 'close'>>()
+  /** Operations for which the peer has no stream. */
+  readonly #lackedStreams = new Set<ApiName>()
   readonly #calls = new Set<ClientUnaryCall>()
   #hello: { readonly metadata: Metadata; readonly frame: WireMessage } | undefined
   #peer: HelloAnswer | undefined
@@ -159,10 +161,24 @@ export class Connection {
       throw new TransportFault('cancelled', 'The request was given up.')
     }
     const mapping: Mapping<A> = mappings[api]
-    if (mapping.kind === 'unary') return this.#unary(mapping, request, options)
+    if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
+    if (mapping.streamMethod === undefined || this.#lackedStreams.has(api))
+      return this.#unary(mapping, request, options)
+    const staying = keepAlive(this.#options.clock) // as for a call of its own
+    try {
+      const outcome = await this.#streamOf(api).request(request, options)
+      if (!this.#lackedStreams.has(api)) return outcome
+    } finally {
+      staying?.cancel()
+    }
+    if (this.#fault !== undefined) throw this.#fault
+    return this.#send(api, request, options)
+  }
+
+  #streamOf<A extends ApiName>(api: A): CallerStream<A> {
     // Under each api the map holds the stream of that api; TypeScript has no type for such a map.
     const stream = this.#streams.get(api) as CallerStream<A> | undefined
-    return (stream ?? this.#open(api, mapping)).request(request, options)
+    return stream ?? this.#open(api, mappings[api])
   }
 
   /** Ends the connection; everything in flight rejects with `fault`. */
@@ -176,7 +192,7 @@ export class Connection {
   }
 
   #open<A extends ApiName>(api: A, mapping: Mapping<A>): CallerStream<A> {
-    const path = `/${mapping.service}/${mapping.method}`
+    const path = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
     const read = (bytes: Buffer): ReturnType<typeof readAnswer<A>> => readAnswer(mapping, bytes)
     const metadata = this.#withSession(new Metadata())
     const call = this.#client.makeBidiStreamRequest(path, asBuffer, read, metadata)
@@ -185,6 +201,7 @@ export class Connection {
         this.#heard(answer)
       },
       ended: (fault, code) => {
+        if (code === status.UNIMPLEMENTED) this.#lackedStreams.add(api)
         if (code === undefined || breaksConnection(code)) this.close(fault)
         else if (this.#streams.get(api) === stream) this.#streams.delete(api)
       },

@@ -169,7 +169,7 @@ function register<A extends ApiName>(parts: GrpcDoorParts, api: A): void {
       (bytes: Buffer) => readUnaryRequest(mapping, bytes),
       'unary',
     )
-    return
+    if (mapping.streamMethod === undefined) return
   }
   const handler: UntypedHandleCall = (
     call: ServerDuplexStream<CallFrame<A>, WireMessage>,
@@ -180,5 +180,12 @@ function register<A extends ApiName>(parts: GrpcDoorParts, api: A): void {
     const stream = new ServerStream({ api, mapping, call, service, ended })
     streams.add(stream)
   }
-  server.register(path, handler, asBuffer, (bytes: Buffer) => readCall(mapping, bytes), 'bidi')
+  const streamPath = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
+  server.register(
+    streamPath,
+    handler,
+    asBuffer,
+    (bytes: Buffer) => readCall(mapping, bytes),
+    'bidi',
+  )
 }

@@ -26,6 +26,8 @@ interface Method {
   readonly method: string
   /** Whether requests share one stream, or are calls of their own. */
   readonly kind: 'stream' | 'unary'
+  /** A stream for the same requests as a unary method. Callers prefer it; nodes of earlier versions lack it. */
+  readonly streamMethod?: string
 }
 
 /**

@@ -50,6 +50,13 @@ const own: Partial<Mappings> = {
   'save-share-state': mapShapes('save-share-state', { kind: 'stream' }),
   'quorum-fetch': mapShapes('quorum-fetch', { method: 'Fetch', kind: 'stream' }),
   'broker-heartbeat': mapShapes('broker-heartbeat', { method: 'Heartbeat', kind: 'stream' }),
+  'add-partitions-to-transaction': mapShapes('add-partitions-to-transaction', {
+    streamMethod: 'StreamAddPartitionsToTransaction',
+  }),
+  'end-transaction': mapShapes('end-transaction', { streamMethod: 'StreamEndTransaction' }),
+  'write-transaction-markers': mapShapes('write-transaction-markers', {
+    streamMethod: 'StreamWriteTransactionMarkers',
+  }),
   metadata: mapShapes('metadata', { method: 'DescribeMetadata' }),
 }
 
