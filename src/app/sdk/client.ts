@@ -14,6 +14,7 @@ import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../edge/system/system-entropy.ts'
 import { workerThreads } from '../../edge/system/worker-threads.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
+import { noteReceived } from '../../edge/system/young-garbage.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { ClusterClient, type ClientOptions } from '../../engine/client/client.ts'
@@ -178,6 +179,7 @@ function hostPorts(
       telemetry,
       callerTls: () => tls,
       callerLogin: () => login,
+      onAnswer: noteReceived,
     }),
     compressor: nativeCompressor(),
     stores: lazyStores,

@@ -48,6 +48,7 @@ export interface GrpcConnectionOptions {
   readonly connect: ConnectOptions
   readonly clock: Clock
   readonly frames: OutgoingFrames
+  readonly onAnswer?: ((bytes: number) => void) | undefined
   /** Absent: the connection is plain. */
   readonly tls?: CallerTls | undefined
   /** Logs in before the first request; absent: the caller is nobody. */
@@ -193,7 +194,10 @@ export class Connection {
 
   #open<A extends ApiName>(api: A, mapping: Mapping<A>): CallerStream<A> {
     const path = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
-    const read = (bytes: Buffer): ReturnType<typeof readAnswer<A>> => readAnswer(mapping, bytes)
+    const read = (bytes: Buffer): ReturnType<typeof readAnswer<A>> => {
+      this.#options.onAnswer?.(bytes.length)
+      return readAnswer(mapping, bytes)
+    }
     const metadata = this.#withSession(new Metadata())
     const call = this.#client.makeBidiStreamRequest(path, asBuffer, read, metadata)
     const owner: StreamOwner = {

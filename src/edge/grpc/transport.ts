@@ -31,6 +31,8 @@ export interface GrpcTransportOptions {
   readonly callerLogin?: (listener: string | undefined) => CallerLogin | undefined
   /** How to call a listener of this name, of a node; undefined, or absent: without encryption. */
   readonly callerTls?: (listener: string | undefined) => CallerTls | undefined
+  /** Hears the length of each answer that comes on a stream. */
+  readonly onAnswer?: (bytes: number) => void
 }
 
 const distrustPauseMs = 600_000
@@ -133,6 +135,7 @@ class GrpcChannel implements Channel {
       connect: this.#options,
       clock,
       frames,
+      onAnswer: this.#surroundings.onAnswer,
       tls: callerTls?.(this.#options.listener),
       login: callerLogin?.(this.#options.listener),
       broken: (fault) => {
