@@ -74,7 +74,7 @@ export interface SubscribeOptions {
 
 /** How batches are cut. */
 export interface BatchOptions extends SubscribeOptions {
-  /** Most records of a batch. Default: what is there. */
+  /** Most records of a batch. Default: what is there. Compressed records are inflated up to `bufferBytesMax` at a time. */
   readonly recordCountMax?: number
   /** How long to wait for `recordCountMax` records of a partition before fewer are handed over, in ms. Default 0. */
   readonly waitMsMax?: number

@@ -43,6 +43,7 @@ export class Reading {
   /** Lets the event loop go on while the program works on records that were fetched before. */
   readonly turns: Turns
   readonly #cluster: ClusterView
+  readonly #bufferBytesMax: number
   readonly #isOver: () => boolean
   readonly #confirmed: ((signal: AbortSignal | undefined) => Promise<unknown>) | undefined
   /** Hears what becomes of a partition's records; undefined unless a group reads. */
@@ -65,6 +66,7 @@ export class Reading {
     },
   ) {
     this.#cluster = cluster
+    this.#bufferBytesMax = options.bufferBytesMax
     this.#isOver = host.isOver
     this.#confirmed = host.confirmed
     this.ownerOf = host.ownerOf ?? (() => undefined)
@@ -176,11 +178,11 @@ export class Reading {
       if (reader === undefined) return undefined
       await this.#fill(reader, cut)
       const { generation, position } = reader
-      const batches = reader.ahead(countMax)
-      const last = batches.at(-1)
       const given = handles.get(reader.topic)
-      if (position === undefined || last === undefined || given === undefined) continue
-      const parts = await this.#openAll(batches)
+      if (position === undefined || given === undefined) continue
+      const parts = await this.#openSome(reader.ahead(countMax))
+      const last = parts.at(-1)?.stored
+      if (last === undefined) continue
       const topic = hasSchemas(given) ? await this.schemas.topicFor(given, parts) : given
       if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
       const owner = this.ownerOf(reader)
@@ -215,12 +217,19 @@ export class Reading {
     )
   }
 
-  async #openAll(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
+  /** Opens batches until they fill the consumer's memory: 1 MiB of compressed ones may inflate to gigabytes. */
+  async #openSome(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
     if (batches.every((batch) => batch.compression === 'none')) {
       return batches.map((stored) => ({ stored, plain: undefined }))
     }
     const parts: OpenedBatch[] = []
-    for (const batch of batches) parts.push(await this.open(batch))
+    let inflatedBytes = 0
+    for (const batch of batches) {
+      const part = await this.open(batch)
+      parts.push(part)
+      inflatedBytes += part.plain?.length ?? 0
+      if (inflatedBytes >= this.#bufferBytesMax) break
+    }
     return parts
   }
 }

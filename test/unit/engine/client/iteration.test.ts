@@ -214,6 +214,18 @@ test('a partition that is paused hands over no batch, also one that is being inf
   expect(await Promise.race([next, cluster.advance(5000)])).toBeUndefined()
 })
 
+test('a batch of compressed records is inflated only as far as the memory of its consumer goes', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('t', { partitions: 1 })
+  const producer = client.producer({ compression: 'gzip' })
+  for (let count = 0; count < 10; count++) await producer.send('t', { value: new Uint8Array(4000) })
+  const consumer = client.consumer({ from: 'beginning', bufferBytesMax: 10_000 })
+  const counts: number[] = []
+  for await (const batch of consumer.batches('t', { until: 'end' })) counts.push([...batch].length)
+  expect(counts).toEqual([3, 3, 3, 1])
+})
+
 test('until the end, each way to read ends by itself, whatever comes last and later', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
