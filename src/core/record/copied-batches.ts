@@ -9,6 +9,7 @@ import {
   baseOffset,
   baseSequence,
   batchBytes,
+  hasPossiblePlace,
   isControl,
   nextOffset,
   producerEpoch,
@@ -16,6 +17,7 @@ import {
   recordCount,
   unknownCodec,
   verifyBatch,
+  wholeBatchBytes,
 } from './batch-header.ts'
 import { isProducerReset } from './producer-reset.ts'
 import { markerKind } from './transaction-marker.ts'
@@ -71,6 +73,15 @@ export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches
     at += batchBytes(bytes, at)
   }
   return { ok: true, batches: bytes.subarray(from, at), stretches }
+}
+
+/** Where a log that ends at `endOffset` will end if `checkCopied` passes all of these batches. Only their headers are read. */
+export function claimedEnd(bytes: Uint8Array, endOffset: Offset): Offset {
+  let end = endOffset
+  for (let at = 0; ; at += batchBytes(bytes, at)) {
+    if (wholeBatchBytes(bytes, at) === undefined || !hasPossiblePlace(bytes, at)) return end
+    if (nextOffset(bytes, at) > end) end = nextOffset(bytes, at)
+  }
 }
 
 /** Where the first record is missing among sound batches that go on at `endOffset`: between two, or in the one that begins there. */

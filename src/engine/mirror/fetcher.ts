@@ -1,6 +1,7 @@
 /**
  * Fetches the copies that this broker leads from one broker of the source, as a consumer of uncommitted records does, and appends
- * the same batches at the same offsets. The next fetch is on its way while the followers take the last answer.
+ * the same batches at the same offsets. The next fetch is on its way while the followers take the last answer; for copies that are
+ * behind, even before that answer is checked.
  *
  * Invariants:
  * - A batch is appended only if it came over the connection, and from the source's leader epoch, under which the copy's history
@@ -10,8 +11,8 @@
 import { type Budget } from '../../base/budget.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
-import { withStretches } from '../../core/mirror/history.ts'
-import { checkCopied, type CopiedBatches } from '../../core/record/copied-batches.ts'
+import { nextOffsetOf, withStretches } from '../../core/mirror/history.ts'
+import { checkCopied, claimedEnd, type CopiedBatches } from '../../core/record/copied-batches.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
 import { noTopicId } from '../../core/wire/apis/step.ts'
 import { type Read } from '../../core/wire/schema.ts'
@@ -37,8 +38,16 @@ export interface FetcherParts extends MirrorParts {
 type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions'][number]
 
 interface AskedCopy extends PlacedCopy {
+  /** Where the log must end for the answer to be appended. */
   readonly endOffset: Offset
   readonly askedAtMs: number
+}
+
+interface Answer {
+  readonly asked: readonly AskedCopy[]
+  readonly partitions: ReadonlyMap<string, Fetched>
+  readonly bytes: number
+  readonly throttleMs: number
 }
 
 interface Arrived {
@@ -58,6 +67,7 @@ const shortWaitMs = 10
 const silenceMsMax = 15_000
 /** From this version on a fetch names topics by their ids. */
 const idsVersion = 13
+const nothing = new Uint8Array(0)
 
 export class Fetcher {
   readonly #parts: FetcherParts
@@ -83,10 +93,7 @@ export class Fetcher {
     const { ports, budget } = this.#parts
     const { clock } = ports
     while (!signal.aborted) {
-      const due = this.#copies.flatMap((led) => {
-        const isDue = led.isCopying() && !led.isResting() && led.hindrance() === undefined
-        return isDue && led.place !== undefined ? [{ ...led.place, led }] : []
-      })
+      const due = this.#due()
       const waitMs = budget.waitMs(clock.nowMs())
       if (waitMs > 0) await sleep(clock, Math.min(waitMs, waitMsMax), signal)
       else if (!due.some(hasRoom) || this.#waitingBytes >= waitingBytesMax) {
@@ -94,6 +101,13 @@ export class Fetcher {
         await this.#changed.wait({ signal, ...timeout })
       } else await this.#tryRound(due, signal)
     }
+  }
+
+  #due(): readonly PlacedCopy[] {
+    return this.#copies.flatMap((led) => {
+      const isDue = led.isCopying() && !led.isResting() && led.hindrance() === undefined
+      return isDue && led.place !== undefined ? [{ ...led.place, led }] : []
+    })
   }
 
   async #tryRound(due: readonly PlacedCopy[], signal: AbortSignal): Promise<void> {
@@ -114,43 +128,78 @@ export class Fetcher {
       this.#parts.doubt()
     const ready = due.filter((copy) => isCompared(copy) && hasRoom(copy) && copy.led.isCopying())
     if (ready.length === 0) return
-    // An answer fills up from the front: each partition gets its turn there.
-    const first = this.#roundCount++ % ready.length
-    const askedAtMs = this.#parts.ports.clock.wallMs()
-    const asked = [...ready.slice(first), ...ready.slice(0, first)].map((copy) => ({
-      ...copy,
-      endOffset: copy.led.hosted.log.endOffset(),
-      askedAtMs,
-    }))
-    const answer = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
     const mayAppend = (copy: AskedCopy): boolean =>
       !signal.aborted &&
       isCompared(copy) &&
       copy.led.isCopying() &&
       copy.led.hindrance() === undefined &&
       copy.led.hosted.log.endOffset() === copy.endOffset
-    await this.#take(asked, answer.partitions, mayAppend)
+    const asked = this.#inTurn(ready, this.#roundCount++, ({ led }) => led.hosted.log.endOffset())
+    const answer = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
+    const { throttleMs } = await this.#takeRow(answer, mayAppend)
     const { clock } = this.#parts.ports
-    if (answer.throttleMs > 0) await sleep(clock, Math.min(answer.throttleMs, silenceMsMax), signal)
+    if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, silenceMsMax), signal)
+  }
+
+  /**
+   * Takes an answer, and more of them while the copies are behind; returns the last. The source reads the next answer while this
+   * one is checked and appended. If a log then ends elsewhere than the headers claimed, `mayAppend` drops what comes for it.
+   */
+  async #takeRow(first: Answer, mayAppend: (copy: AskedCopy) => boolean): Promise<Answer> {
+    for (let answer = first; ;) {
+      const following = answer.asked.every(mayAppend) ? this.#planAhead(answer) : undefined
+      const coming = following && orFault(this.#fetch(following, shortWaitMs))
+      if (coming !== undefined) await sleep(this.#parts.ports.clock, 0) // the request leaves first
+      const [next] = await Promise.all([coming, this.#take(answer, mayAppend)])
+      if (next === undefined) return answer
+      if (next instanceof TransportFault) throw next
+      answer = next
+    }
+  }
+
+  /** The fetch that follows an answer which is not taken yet; undefined when `run` has to decide on the next one. */
+  #planAhead({ asked, partitions, bytes, throttleMs }: Answer): readonly AskedCopy[] | undefined {
+    const isLimited = throttleMs > 0 || this.#parts.bytesPerSecond() < Infinity
+    const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !asked.every(hasRoom)
+    if (isLimited || isFull || bytes === 0) return undefined
+    const due = new Set(this.#due().map(({ led }) => led))
+    if (due.size !== asked.length || !asked.every(({ led }) => due.has(led))) return undefined
+    const fetchedOf = (copy: PlacedCopy): Fetched | undefined => partitions.get(nameOf(copy))
+    const following = this.#inTurn(asked, 1, (copy) =>
+      claimedEnd(fetchedOf(copy)?.records ?? nothing, copy.endOffset),
+    )
+    const isBehind = following.some(
+      (copy) => copy.endOffset < (fetchedOf(copy)?.highWatermark ?? 0),
+    )
+    return isBehind ? following : undefined
+  }
+
+  /** The copies of one fetch. An answer fills up from the front, so each partition gets its turn there. */
+  #inTurn<C extends PlacedCopy>(
+    copies: readonly C[],
+    turnCount: number,
+    endOf: (copy: C) => Offset,
+  ): AskedCopy[] {
+    const askedAtMs = this.#parts.ports.clock.wallMs()
+    const first = turnCount % copies.length
+    const turned = [...copies.slice(first), ...copies.slice(0, first)]
+    return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), askedAtMs }))
   }
 
   #connection(): string {
     return `${addressText(this.#link.address)}/${this.#link.connectCount}`
   }
 
-  async #fetch(
-    asked: readonly AskedCopy[],
-    maxWaitMs: number,
-  ): Promise<{ readonly partitions: ReadonlyMap<string, Fetched>; readonly throttleMs: number }> {
+  async #fetch(asked: readonly AskedCopy[], maxWaitMs: number): Promise<Answer> {
     const { budget, bytesPerSecond, ports } = this.#parts
     const maxBytes = Math.ceil(Math.min(answerBytesMax, bytesPerSecond() / 4))
     const topics = byTopic(asked).map(([topic, copies]) => ({
       topic,
       topicId: copies[0]?.topicId ?? noTopicId,
-      partitions: copies.map(({ partition, leaderEpoch, led }) => ({
+      partitions: copies.map(({ partition, leaderEpoch, led, endOffset }) => ({
         partition,
         currentLeaderEpoch: leaderEpoch,
-        fetchOffset: led.nextOffset(),
+        fetchOffset: nextOffsetOf(led.noted(), endOffset),
         partitionMaxBytes: Math.min(partitionBytesMax, maxBytes),
       })),
     }))
@@ -164,20 +213,21 @@ export class Fetcher {
       throw new TransportFault('rejected', refusedSentence(answer.errorCode))
     const names = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
     const partitions = new Map<string, Fetched>()
+    let bytes = 0
     for (const { topic: named, topicId, partitions: answers } of answer.responses) {
       const topic = named === '' ? (names.get(topicId) ?? '') : named
       for (const fetched of answers) {
-        budget.spend(fetched.records?.length ?? 0, ports.clock.nowMs())
+        bytes += fetched.records?.length ?? 0
         partitions.set(nameOf({ topic, partition: fetched.partitionIndex }), fetched)
       }
     }
-    return { partitions, throttleMs: answer.throttleTimeMs }
+    budget.spend(bytes, ports.clock.nowMs())
+    return { asked, partitions, bytes, throttleMs: answer.throttleTimeMs }
   }
 
   /** Appends what needs no note at once, and the rest when the notes are stored. */
   async #take(
-    all: readonly AskedCopy[],
-    answers: ReadonlyMap<string, Fetched>,
+    { asked: all, partitions: answers }: Answer,
     mayAppend: (copy: AskedCopy) => boolean,
   ): Promise<void> {
     const notes: Note[] = []
@@ -210,7 +260,7 @@ export class Fetcher {
       this.#parts.doubt()
       return undefined
     }
-    const checked = checkCopied(fetched.records ?? new Uint8Array(0), endOffset)
+    const checked = checkCopied(fetched.records ?? nothing, endOffset)
     if (checked.ok) {
       led.goOn()
       const source = { endOffset: fetched.highWatermark, atMs: askedAtMs }

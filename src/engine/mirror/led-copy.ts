@@ -24,7 +24,7 @@ export class LedCopy {
   place: SourcePartition | undefined
   /** The source's history was found to agree, under this leader of it and over this connection. */
   compared: { readonly sourceEpoch: number; readonly connection: string } | undefined
-  /** Nothing is fetched until this much is committed: so two answers at most wait for the followers. */
+  /** Nothing is fetched until this much is committed: so three answers at most wait for the followers. */
   commitsFirst = offset(0)
   /** The batches that end the copy are in the log. */
   isTakenOver = false

@@ -42,6 +42,17 @@ test.each([
   },
 )
 
+test('an answer that was asked for ahead is dropped when the one before it is damaged, so that no gap is left', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.kafka.partitionBytesMax = 200
+    stage.kafka.chances.flip = 0.3
+    stage.fill(stage.log(), 40)
+    await stage.start()
+    await stage.reaches('caught-up')
+    expect(await stage.read()).toEqual(Array.from({ length: 40 }, (_, at) => `${at}:${at}`))
+  })
+})
+
 test('a partition whose records are all gone goes on at the source’s end, and so does its group', async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 9)
