@@ -9,10 +9,8 @@ import { type KafkaLine, type KafkaLines, type LineTarget } from '../../engine/p
 import { encrypt } from '../tls/caller.ts'
 import { Certificates } from '../tls/certificates.ts'
 import { CertificateProblem } from '../tls/store.ts'
-import { Frames } from './frames.ts'
+import { ArrivingAnswer } from './arriving-answer.ts'
 
-/** Above what a fetch asks for plus the largest batch that a topic may take. */
-const frameBytesMax = 256 * 1024 * 1024
 const tokenTimeoutMs = 10_000
 
 export function kafkaLines(clock: Clock): KafkaLines {
@@ -27,7 +25,9 @@ interface Waiting {
 class SocketLine implements KafkaLine {
   readonly #target: LineTarget
   readonly #clock: Clock
-  readonly #frames = new Frames(() => frameBytesMax)
+  readonly #arriving = new ArrivingAnswer((answer) => {
+    this.#answer(answer)
+  })
   readonly #raw: Socket
   readonly #ready: Promise<Socket | undefined>
   #waiting: Waiting | undefined
@@ -38,7 +38,16 @@ class SocketLine implements KafkaLine {
   constructor(target: LineTarget, clock: Clock) {
     this.#target = target
     this.#clock = clock
-    this.#raw = connect({ host: target.host, port: target.port, noDelay: true })
+    const { host, port, tls } = target
+    // A plain socket reads into the answer itself: no copy, and reads are not cut to 64 KiB.
+    const onread = {
+      buffer: () => this.#arriving.room(),
+      callback: (bytes: number) => {
+        this.#take(bytes)
+        return true
+      },
+    }
+    this.#raw = connect({ host, port, noDelay: true, ...(tls === undefined && { onread }) })
     this.#ready = this.#open()
   }
 
@@ -113,20 +122,24 @@ class SocketLine implements KafkaLine {
     return socket
   }
 
-  #take(piece: Buffer): void {
+  /** Takes a piece that was decrypted, or the number of bytes that the socket has put in place. */
+  #take(arrived: Buffer | number): void {
     this.#heardAtMs = this.#clock.nowMs()
     try {
-      this.#frames.push(piece, (frame) => {
-        const waiting = this.#waiting
-        this.#waiting = undefined
-        this.#hasHeard = true
-        if (waiting === undefined) this.#fail('rejected', 'answers what nobody asked')
-        else waiting.resolve(frame)
-      })
+      if (typeof arrived === 'number') this.#arriving.fill(arrived)
+      else this.#arriving.push(arrived)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       this.#fail('rejected', `does not speak Kafka’s protocol${this.#tlsHint()}`)
     }
+  }
+
+  #answer(answer: Uint8Array): void {
+    const waiting = this.#waiting
+    this.#waiting = undefined
+    this.#hasHeard = true
+    if (waiting === undefined) this.#fail('rejected', 'answers what nobody asked')
+    else waiting.resolve(answer)
   }
 
   #broken(cause: unknown): void {

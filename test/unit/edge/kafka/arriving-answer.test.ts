@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest'
+import { MalformedBytesError } from '../../../../src/base/bytes.ts'
+import { ArrivingAnswer } from '../../../../src/edge/kafka/arriving-answer.ts'
+
+test('answers are whole and keep their bytes, wherever the pieces are cut', () => {
+  const bytes = Uint8Array.of(0, 0, 0, 4, 1, 2, 3, 4, 0, 0, 0, 1, 5, 0, 0, 0, 2, 6)
+  for (let size = 1; size <= bytes.length; size++) {
+    const answers: Uint8Array[] = []
+    const arriving = new ArrivingAnswer((answer) => answers.push(answer))
+    for (let at = 0; at < bytes.length; at += size) arriving.push(bytes.subarray(at, at + size))
+    expect(answers.map((answer) => [...answer])).toEqual([[1, 2, 3, 4], [5]])
+    expect(arriving.room()).toHaveLength(1)
+  }
+})
+
+test.each(['HTTP', '\0\0\0\0', '\xff\0\0\0'])('%j is not the length of an answer', (text) => {
+  const arriving = new ArrivingAnswer(() => undefined)
+  expect(() => {
+    arriving.push(Buffer.from(text, 'latin1'))
+  }).toThrow(MalformedBytesError)
+})
