@@ -44,15 +44,11 @@ interface BrokerLane<T> {
   frameCount: number
 }
 
-/**
- * When a busy producer has this share of a request for one partition, its records without a key go to the
- * next partition. A request with a batch for each of many partitions costs far more than one with a run for
- * each of a few.
- */
+/** When a transaction has this share of a request for one partition, its records without a key go to the next partition. */
 const stickyShare = 1 / 8
 /**
- * A request that is so full takes no more: to look for a batch that still fits would be to look at every
- * partition.
+ * A request that is so full takes no more: to look for a batch that still fits would be to look at every partition. A busy producer
+ * gives one partition this much of its records without a key, so that requests are full however many brokers there are.
  */
 const fullShare = 7 / 8
 /** A producer begins this many transactions in a row in the same partition. */
@@ -70,12 +66,15 @@ export class TopicQueues<T> {
   #partitionCount = 0
   #sticky: PartitionQueue<T> | undefined
   #stickyBatch: PendingBatch<T> | undefined
+  /** `#sticky` has filled a batch before it was sent: the next partition is likely to get a long run, too. */
+  #isRunLong = false
   #next = 0
   /** Bytes that the transaction may still write to `#sticky`; undefined outside of transactions. */
   #stayBytes: number | undefined
   /** Bytes that the last transaction wrote to a partition in a row: the next is likely to write as many. */
   #stayedBytes = 0
   readonly #runBytesMax: number
+  readonly #fullBytes: number
   readonly #isBusy: () => boolean
 
   constructor(
@@ -84,6 +83,7 @@ export class TopicQueues<T> {
   ) {
     this.name = name
     this.#runBytesMax = how.frameBytesMax * stickyShare
+    this.#fullBytes = how.frameBytesMax * fullShare
     this.#isBusy = how.isBusy
   }
 
@@ -121,10 +121,12 @@ export class TopicQueues<T> {
       const { writer } = open
       if (writer.fits(bytesMax)) return sticky
       const runBytes = sticky.sealedBytes + writer.length + bytesMax
-      if (runBytes <= this.#runBytesMax && this.#isBusy()) return sticky
+      this.#isRunLong = true
+      if (runBytes <= this.#fullBytes && this.#isBusy()) return sticky
     }
     const chosen = this.#leastWaiting()
-    if (isWaiting && this.#isBusy()) chosen.expect(this.#runBytesMax)
+    if (this.#isRunLong && this.#isBusy()) chosen.expect(this.#fullBytes)
+    this.#isRunLong = false
     this.#sticky = chosen
     return chosen
   }
@@ -313,7 +315,9 @@ export class Accumulator<T> {
         continue
       }
       const lingersUntilMs = (queue.oldestAtMs ?? nowMs) + this.#options.lingerMs
-      const sealsOpen = sendsAll || lingersUntilMs <= nowMs
+      // The last batch of a long run goes along: left behind, it would need a request of its own.
+      const isLong = queue.sealedBytes >= this.#options.frameBytesMax / 2
+      const sealsOpen = sendsAll || isLong || lingersUntilMs <= nowMs
       if (!sealsOpen) this.#wakeBy(lingersUntilMs)
       if (!sealsOpen && !sendsSealed) continue
       const run = queue.take(this.#options.frameBytesMax - bytes, {
@@ -406,10 +410,7 @@ export class Accumulator<T> {
     return true
   }
 
-  /**
-   * To be called when a request may still read the run's bytes after the run is settled: its chunks are not
-   * used again.
-   */
+  /** To be called when a request may still read the run's bytes after the run is settled: its chunks are not used again. */
   taint(run: Run<T>): void {
     for (const batch of run.batches) batch.chunk.isTainted = true
   }

@@ -87,6 +87,7 @@ test('a busy lane sends what is sealed once a good frame of it is there', () => 
   const frame = drained(target, 1)
   expect(partitionsOf(frame)).toEqual([1])
   expect(frame.bytes).toBeGreaterThan(5000)
+  expect(frame.runs[0]?.batches).toHaveLength(8) // a long run takes its open batch along
 })
 
 test('a transaction keeps its records without a key together, and sixteen in a row begin in one partition', () => {
@@ -183,17 +184,20 @@ test('a producer with most of its memory free spreads them batch by batch', () =
   expect(runs.every(({ bytes }) => bytes.length <= 1000)).toBe(true)
 })
 
-test('of a busy producer they fill an eighth of a request before they go elsewhere, of others what is sent at once', () => {
-  const options = { framesInFlightMax: 1, frameBytesMax: 80_000 }
-  const target = accumulator({ ...options, bufferBytesMax: 131_072 })
+test('of a busy producer they fill a request with one run before they go elsewhere, however many brokers there are', () => {
+  const target = accumulator({ frameBytesMax: 80_000, bufferBytesMax: 2_000_000 })
+  target.setTopic('t', [undefined, ...[1, 2, 3, 4, 5, 6, 7, 8].map(nodeId)])
+  put(target, 0, new Uint8Array(300_000)) // it has no leader, and keeps the producer busy
+  for (let index = 0; index < 1000; index++) put(target, undefined, new Uint8Array(400))
+  const frames = target.brokers().flatMap((id) => target.drain(id, 0, true) ?? [])
+  expect(frames.map(({ runs }) => runs.length)).toEqual([1, 1, 1, 1, 1, 1, 1])
+  // The first run begins in a small chunk, and the last one has the rest.
+  for (const { bytes } of frames.slice(1, -1)) expect(bytes).toBeGreaterThan(69_000)
+})
+
+test('records without a key that are sent at once go to one partition after the other', () => {
+  const target = accumulator()
   target.setTopic('t', leaders(100))
-  for (let index = 0; index < 100; index++) put(target, undefined, new Uint8Array(400))
-  const frame = drained(target)
-  const lengths = frame.runs.map(({ bytes }) => bytes.length)
-  expect(lengths).toHaveLength(5)
-  expect(Math.max(...lengths)).toBeLessThanOrEqual(10_000)
-  expect(Math.min(...lengths.slice(0, 4))).toBeGreaterThan(8000)
-  target.finishFrame(frame)
   const partitions = [1, 2, 3].map(() => {
     put(target, undefined, new Uint8Array(400))
     const next = drained(target)
