@@ -77,6 +77,22 @@ export class ChunkPool {
     }
   }
 
+  /**
+   * The largest chunk between the two sizes that there is room for. A run ends with its chunk: were the last 512 KiB given out
+   * in 32 chunks of the smallest size, they would travel in 32 requests, and come back to be given out so again.
+   */
+  takeUpTo({
+    needed,
+    wanted,
+  }: {
+    readonly needed: number
+    readonly wanted: number
+  }): Chunk | undefined {
+    let bytes = wanted
+    while (bytes > needed && !this.hasRoom(bytes)) bytes /= 2
+    return this.take(Math.max(needed, bytes))
+  }
+
   #takePooled(size: number): Uint8Array | undefined {
     const pooled = this.#free.get(size)?.pop()
     if (pooled !== undefined) this.#pooledBytes -= size

@@ -419,7 +419,7 @@ export class PartitionQueue<T> {
       this.#nextChunkBytes = Math.min(chunkBytesMax, this.#nextChunkBytes * 2)
     }
     const wanted = Math.min(this.#nextChunkBytes, this.#pool.fairBytes)
-    const next = this.#pool.take(Math.max(needed, wanted)) ?? this.#pool.take(needed)
+    const next = this.#pool.takeUpTo({ needed, wanted })
     if (next === undefined) return undefined
     if (chunk === undefined) this.#pool.noteHolder(1)
     else this.#retire(chunk)

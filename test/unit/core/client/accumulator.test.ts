@@ -195,6 +195,22 @@ test('of a busy producer they fill a request with one run before they go elsewhe
   for (const { bytes } of frames.slice(1, -1)) expect(bytes).toBeGreaterThan(69_000)
 })
 
+test('the last free memory is taken in a few large chunks, so that it travels in few requests', () => {
+  const target = accumulator({ frameBytesMax: 2 ** 20, bufferBytesMax: 2 ** 21 })
+  const topic = target.setTopic('t', [leader, undefined, undefined])
+  put(target, 1, new Uint8Array(1_500_000))
+  topic.queues[0]?.expect(2 ** 20)
+  put(target, 2, new Uint8Array(100_000))
+  while (put(target, 0, new Uint8Array(900)) !== 'full');
+  let frameCount = 0
+  for (; target.brokers().length > 0; frameCount++) {
+    const frame = drained(target, 0, true)
+    target.finishFrame(frame)
+    for (const run of frame.runs) target.settle(run, 'taken')
+  }
+  expect(frameCount).toBeLessThanOrEqual(5)
+})
+
 test('records without a key that are sent at once go to one partition after the other', () => {
   const target = accumulator()
   target.setTopic('t', leaders(100))
