@@ -62,15 +62,7 @@ export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly
     ...checkTopics(source, target),
     checkRoom(source, target),
     ...checkPeople(source, target),
-    ...Object.entries(brokerFeatures).flatMap(([key, harmless]) => {
-      const value = source.brokerConfigs[key] ?? ''
-      return harmless.test(value)
-        ? []
-        : bad(
-            'feature',
-            `The source's brokers have ${key}=${value}, and Sluice has no such thing: see to it that nobody depends on it.`,
-          )
-    }),
+    ...checkFeatures(source),
     ok(
       'clients',
       'Kafka tells nobody which versions its clients have: try each program against a copy before the switch.',
@@ -177,6 +169,25 @@ function checkRoom(
       `Partitions have up to ${most} replicas at the source, and ${brokerCount} brokers run here: add brokers first.`,
     )
   return ok('room', `The topics take ${sizes}.`)
+}
+
+function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
+  if (Object.keys(brokerConfigs).length === 0)
+    return [
+      bad(
+        'feature',
+        'The source does not tell the settings of its brokers, so plug-ins and quotas are not checked: the login needs the right DescribeConfigs on the cluster.',
+      ),
+    ]
+  return Object.entries(brokerFeatures).flatMap(([key, harmless]) => {
+    const value = brokerConfigs[key] ?? ''
+    return harmless.test(value)
+      ? []
+      : bad(
+          'feature',
+          `The source's brokers have ${key}=${value}, and Sluice has no such thing: see to it that nobody depends on it.`,
+        )
+  })
 }
 
 function checkPeople(

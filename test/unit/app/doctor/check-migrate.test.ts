@@ -67,6 +67,7 @@ const cases: readonly (readonly [string, Partial<SourceFacts>, Partial<TargetFac
   ['tiered', configs({ 'remote.storage.enable': 'true' }), {}],
   ['tombstones', configs({ 'cleanup.policy': 'compact', 'delete.retention.ms': '100' }), {}],
   ['feature', { brokerConfigs: { 'authorizer.class.name': 'org.example.Ranger' } }, {}],
+  ['feature', { brokerConfigs: {} }, {}],
   ['share-groups', { groups: [{ groupId: 'jobs', protocolType: 'share' }] }, {}],
   ['acls', { surveyed: { ...surveyed, rights: { acls: [entry] } } }, {}],
   ['users', { surveyed: { ...surveyed, logins: { users: ['ann', 'bob'] } } }, {}],
