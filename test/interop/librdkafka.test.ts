@@ -33,10 +33,14 @@ const ofRecords = {
 }
 const ofGroups = {
   '0030': 'commits',
-  '0033': 'subscriptions by pattern',
   '0102': 'static members',
   '0103': 'transactions',
   '0129': 'aborted records',
+}
+/** Behind a number may stand a part of the names of the subtests to run. */
+const ofShareGroups = {
+  '0171 fetch_max_bytes': 'small answers to share consumers',
+  '0175': 'several share groups on a topic',
 }
 
 async function build(): Promise<void> {
@@ -76,16 +80,14 @@ describe.skipIf(!isWanted)(
     const rowsOf = (protocol: string, tests: Readonly<Record<string, string>>): string[][] =>
       Object.entries(tests).map(([number, what]) => [number, what, protocol])
 
-    test.concurrent.each([
-      ...rowsOf('classic', { ...ofRecords, ...ofGroups }),
-      // With the classic protocol 0081 waits for groups more than six minutes.
-      ...rowsOf('consumer', { ...ofGroups, '0081': 'administration' }),
-    ])('%s: %s, with group.protocol=%s', async (number, _, protocol) => {
+    async function passes(name = '', _what = '', protocol = ''): Promise<void> {
+      const [number = '', subtests = ''] = name.split(' ')
       const libraries = `${join(sources, 'src')}:${join(sources, 'src-cpp')}`
       const variables = [
         ...[`LD_LIBRARY_PATH=${libraries}`, `DYLD_LIBRARY_PATH=${libraries}`, 'TEST_LEVEL=1'],
         ...[
           `TESTS=${number}`,
+          ...(subtests === '' ? [] : [`SUBTESTS=${subtests}`]),
           `TEST_CONSUMER_GROUP_PROTOCOL=${protocol}`,
           'TEST_KAFKA_VERSION=4.3.0',
         ],
@@ -94,6 +96,18 @@ describe.skipIf(!isWanted)(
       const options = { cwd: cluster.dir, limitMs: 450_000 }
       const printed = await outputOf('env', [...variables, runner, '-L', '-p1'], options)
       expect(printed).toMatch(new RegExp(` ${number}_\\w+ +\\| +PASSED`))
-    })
+    }
+
+    const title = '%s: %s, with group.protocol=%s'
+    const patterns = { '0033': 'subscriptions by pattern' }
+
+    test.concurrent.each([
+      ...rowsOf('classic', { ...ofRecords, ...ofGroups, ...patterns }),
+      // With the classic protocol 0081 waits for groups more than six minutes.
+      ...rowsOf('consumer', { ...ofGroups, ...ofShareGroups, '0081': 'administration' }),
+    ])(title, passes)
+
+    // Side by side, the patterns of two runs would match each other's topics.
+    test.each(rowsOf('consumer', patterns))(title, passes)
   },
 )
