@@ -126,7 +126,8 @@ function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
   return {
     blank: codec.blank,
     bytesMin: 1,
-    // Kafka writes 0 for null where the field has a tag, and -1 elsewhere.
+    // Kafka writes 0 for null where the field has a tag, and -1 elsewhere. Here it is always written as -1, the only
+    // form that builds below `metadata.version` 4 read. Kafka's formatters fail at such a tagged field.
     read: (from) => (from.int8() <= 0 ? null : codec.read(from)),
     write(to, struct) {
       to.int8(struct === null ? -1 : 1)

@@ -171,6 +171,16 @@ test('a member gets no topic that it may not read, in whichever way it joins', a
   })
 })
 
+test('classic members of one user join as in Kafka, though they may not read a topic', async () => {
+  await onSecured(async ({ stage, ann }) => {
+    const first = await joinClassic(ann, 'g', 'pay')
+    const second = joinClassic(ann, 'g', 'pay')
+    await stage.sleep(100)
+    const again = await joinClassic(ann, 'g', 'pay', first.ok ? first.value.memberId : '')
+    expect([again, await second]).toMatchObject([{ ok: true }, { ok: true }])
+  })
+})
+
 test('a topic that is made by its use is a line of the audit, once, and so is one that is hidden', async () => {
   await onSecured(async ({ stage, ann, lines }) => {
     for (const name of ['own-1', 'own-1', 'hidden']) await ann('metadata', { topics: [name] })
