@@ -15,7 +15,7 @@ import { KafkaDoor } from '../kafka/door.ts'
 import { type EntranceTls, peerOf } from '../tls/entrance.ts'
 import { bind, type BoundPort } from './bind.ts'
 import { Holdings } from './holdings.ts'
-import { connectionBytesMax, frameStallMsMax } from './limits.ts'
+import { connectionBytesMax, frameStallMsMax, strangerCountMax } from './limits.ts'
 import { Refusals } from './refusals.ts'
 import { Strangers } from './strangers.ts'
 
@@ -78,7 +78,11 @@ class SocketListener implements Listener {
   ): Promise<SocketListener> {
     const { clock, telemetry, holdings } = options
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
-    const strangers = new Strangers(clock)
+    const refusals = new Refusals(options)
+    const strangers = new Strangers(clock, (peer) => {
+      const why = `more than ${strangerCountMax} connections have yet to log in or to say anything, and its address has the most of them`
+      refusals.add(peer, why)
+    })
     const service = { listen, clock, telemetry, strangers }
     // Where nobody logs in, a caller is known as soon as it speaks.
     const begin = (socket: Socket): void => {
@@ -86,7 +90,6 @@ class SocketListener implements Listener {
     }
     const grpc = new GrpcDoor({ ...options, service })
     const kafka = topics && new KafkaDoor({ service, topics, holdings })
-    const refusals = new Refusals(service)
     const port = await bind(endpoint, {
       tls: isEncrypted(protocol)
         ? present(options.entranceTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)

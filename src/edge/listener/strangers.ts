@@ -13,12 +13,15 @@ interface Stranger {
 
 export class Strangers {
   readonly #clock: Clock
+  readonly #crowdedOut: (peer: string) => void
   /** By address, then by port: the oldest first. */
   readonly #byAddress = new Map<string, Map<string, Stranger>>()
   #count = 0
 
-  constructor(clock: Clock) {
+  /** `crowdedOut` is told of a peer that lost its place to a new one. */
+  constructor(clock: Clock, crowdedOut: (peer: string) => void) {
     this.#clock = clock
+    this.#crowdedOut = crowdedOut
   }
 
   /** A connection begins; `end` ends it. `peer` is its address and port. */
@@ -64,6 +67,7 @@ export class Strangers {
     const [address] = most
     for (const [port, { end }] of this.#byAddress.get(address) ?? []) {
       this.remove(`${address}:${port}`)
+      this.#crowdedOut(`${address}:${port}`)
       end()
       return
     }

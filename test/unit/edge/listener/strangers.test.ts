@@ -11,6 +11,7 @@ import {
 } from '../../../../src/core/wire/schemas/security.ts'
 import { strangerCountMax, strangerMsMax } from '../../../../src/edge/listener/limits.ts'
 import { Strangers } from '../../../../src/edge/listener/strangers.ts'
+import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { producedAt, serve } from '../grpc/fixture.ts'
 import { KafkaPeer } from '../kafka/kafka-peer.ts'
@@ -47,9 +48,10 @@ async function produce(peer: KafkaPeer): Promise<number> {
 }
 
 test('more idle connections than there is room for keep nobody out, and end nobody who has logged in', async () => {
+  const told: string[] = []
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
-    { logins, topics },
+    { logins, topics, telemetry: { log: (_, event) => told.push(event) } },
   )
   const { port } = listener.endpoint
   const early = await KafkaPeer.connect(port)
@@ -68,6 +70,7 @@ test('more idle connections than there is room for keep nobody out, and end nobo
   expect(await produce(late)).toBe(7)
   expect(await produce(early)).toBe(7)
   expect(idle.filter(({ destroyed }) => !destroyed).length).toBeGreaterThan(strangerCountMax / 2)
+  expect(told).toEqual(['client-refused'])
   for (const socket of idle) socket.destroy()
   for (const peer of [early, late]) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
@@ -133,7 +136,7 @@ function room(): {
   let nowMs = 0
   const timers = new Set<{ readonly atMs: number; readonly work: () => void }>()
   const ended: string[] = []
-  const strangers = new Strangers({
+  const clock: Clock = {
     nowMs: () => nowMs,
     wallMs: () => 0,
     after: (delayMs, work) => {
@@ -141,7 +144,8 @@ function room(): {
       timers.add(timer)
       return { cancel: () => timers.delete(timer) }
     },
-  })
+  }
+  const strangers = new Strangers(clock, () => undefined)
   return {
     strangers,
     ended,
