@@ -76,14 +76,14 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['console-producer --topic lines --reader-property parse.key=true', /^$/],
   ['console-consumer --topic lines --from-beginning --max-messages 3 --group readers', /a\nb\nc/],
   ['console-consumer --topic lines --partition 0 --offset 2 --max-messages 1', /^c$/m],
-  // Before the first group of the consumer protocol, whose members the formatter cannot read (`core/wire/compile.ts`).
-  [
-    `console-consumer --topic __consumer_offsets --from-beginning --max-messages 1 --formatter ${formatters}.OffsetsMessageFormatter`,
-    /Processed a total of 1 /,
-  ],
   [
     'console-consumer --include li.* --from-beginning --max-messages 3 --group new --command-property group.protocol=consumer',
     /a\nb\nc/,
+  ],
+  // The formatter reads every record, those of the member above too, and prints the offsets among them.
+  [
+    `console-consumer --topic __consumer_offsets --from-beginning --timeout-ms 5000 --formatter ${formatters}.OffsetsMessageFormatter`,
+    /"group":"new"/,
   ],
   ['get-offsets --topic lines', /^lines:0:3$/m],
   ['get-offsets --topic lines --time earliest', /^lines:0:0$/m],

@@ -24,6 +24,7 @@ interface Member {
 
 interface TaggedMember extends Member {
   readonly tag: number
+  readonly isStruct: boolean
 }
 
 /** The version that is compiled, and the codecs of its scalar types. */
@@ -47,7 +48,7 @@ export function compile(fields: Fields, edition: Edition): Codec<Struct> {
     if (!hasVersion(row.versions, edition.version)) continue
     const member = { name, codec: { ...codec, blank: blank[name] } }
     if (row.tag === undefined) plain.push(member)
-    else tagged.push({ ...member, tag: row.tag })
+    else tagged.push({ ...member, tag: row.tag, isStruct: 'fields' in field })
   }
   tagged.sort((left, right) => left.tag - right.tag)
   let bytesMin = edition.isFlexible ? 1 : 0
@@ -126,8 +127,7 @@ function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
   return {
     blank: codec.blank,
     bytesMin: 1,
-    // Kafka writes 0 for null where the field has a tag, and -1 elsewhere. Here it is always written as -1, the only
-    // form that builds below `metadata.version` 4 read. Kafka's formatters fail at such a tagged field.
+    // Kafka writes 0 for null where the field has a tag, and -1 elsewhere.
     read: (from) => (from.int8() <= 0 ? null : codec.read(from)),
     write(to, struct) {
       to.int8(struct === null ? -1 : 1)
@@ -162,13 +162,27 @@ function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: S
   }
   const present = members.filter(({ name, codec }) => !isBlank(struct[name], codec.blank))
   to.uvarint(present.length)
+  const absent = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
+    if (tag === absent?.tag) continue
     const value = new WireWriter(64)
     codec.write(value, struct[name])
     to.uvarint(tag)
     to.uvarint(value.length)
     for (const part of value.finish()) to.bytes(part)
   }
+  if (absent !== undefined) writeTaggedNull(to, absent.tag)
+}
+
+/**
+ * Writes a tagged structure that is null so that two kinds of readers take it for null. Kafka's formatters ignore the length
+ * and want a varint of 0. Nodes below `metadata.version` 4 want one negative byte. `80 00` with the length 1 is both, and leaves
+ * these nodes a byte over: so it has to be the end of the message. Only the record of a group's member has such a field.
+ */
+function writeTaggedNull(to: WireWriter, tag: number): void {
+  to.uvarint(tag)
+  to.uvarint(1)
+  to.bytes(Uint8Array.of(0x80, 0x00))
 }
 
 /** Whether the value is the same as the default. */

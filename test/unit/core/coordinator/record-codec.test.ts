@@ -27,3 +27,13 @@ test('a classic member keeps its session and its protocols', () => {
   const classic = { sessionTimeoutMs: 10_000, protocols }
   expect(readAgain({ ...metadata, classic })).toMatchObject({ value: { classic } })
 })
+
+test.each([metadata, { ...metadata, topicPattern: 'o.*', principal: 'User:ann' }])(
+  'a member that is no classic one ends with a null that Kafka and older nodes both read',
+  (value) => {
+    const record = { type: 'member', groupId: 'billing', memberId: 'm1', value } as const
+    const [tag, length, ...varint] = groupRecordCodec.encode(record).value?.slice(-4) ?? []
+    expect({ tag, length, varint }).toEqual({ tag: 0, length: 1, varint: [0x80, 0x00] })
+    expect(readAgain(value)).toMatchObject({ value })
+  },
+)
