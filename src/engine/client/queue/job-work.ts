@@ -3,8 +3,8 @@
  * next try may be any worker's. A record that finally failed is dealt with as `consumer.run` does it.
  */
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
+import { Bell } from '../../runtime/bell.ts'
 import { Backoff, type BackoffShape } from '../../runtime/retry.ts'
-import { sleep } from '../../runtime/sleep.ts'
 import { blameFor } from '../blame.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord } from '../consumed-record.ts'
@@ -62,11 +62,16 @@ export class JobWork<K, V> {
   /** The try that a record gets by itself, after those before it ended with the deaths of workers. */
   readonly #loneAttempt: number
   readonly #failures: RecordWork<K, V>
+  /** Rings when `ending` aborts. With a listener there for each record that waits, Node 20 would warn of a leak. */
+  readonly #ended = new Bell()
 
   constructor(parts: JobWorkParts<K, V>) {
     const { cluster, group, options, producer } = parts
     const { deadLetter, retry } = options
     this.#parts = parts
+    parts.ending.addEventListener('abort', () => {
+      this.#ended.ring()
+    })
     this.#attempts = retry?.attempts ?? defaultAttempts
     this.#backoff = retry?.backoff ?? defaultBackoff
     this.#loneAttempt = Math.max(this.#attempts, deathCountMin) + 1
@@ -119,7 +124,9 @@ export class JobWork<K, V> {
           return this.#failed(job, { error, attemptCount: attempt, blame })
         waiting ??= { pauses: new Backoff(defaultBackoff, entropy), sinceMs: clock.nowMs() }
         this.#failures.waits(record, error, waiting.sinceMs)
-        await sleep(clock, waiting.pauses.nextMs(), ending)
+        await this.#ended.until(() => ending.aborted, {
+          timeout: { clock, ms: waiting.pauses.nextMs() },
+        })
         if (ending.aborted || job.isAborted()) return handBack
       }
     }

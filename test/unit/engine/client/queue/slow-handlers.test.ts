@@ -1,6 +1,8 @@
 /** Workers of a queue whose handlers are slow, never end, or fail in ways of their own. */
-import { expect, test } from 'vitest'
+import { getEventListeners } from 'node:events'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
+import { SluiceError } from '../../../../../src/engine/client/errors.ts'
 import { Bell } from '../../../../../src/engine/runtime/bell.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
@@ -58,6 +60,28 @@ test('a record that has had more tries than a new program allows is told to be t
   const onFailure = (): 'stop' => 'stop'
   const after = client.queue(jobs, group).run(() => 0, { retry: { attempts: 2 }, onFailure })
   await expect(after).rejects.toThrow(/6 deliveries are more than .* attempts was lowered/)
+})
+
+test('many handlers that wait out an outage put few listeners on any signal, and end with their run', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client(quietly)
+  await fill(client, numbers(32))
+  const added = vi.spyOn(AbortSignal.prototype, 'addEventListener')
+  onTestFinished(() => {
+    added.mockRestore()
+  })
+  const queue = client.queue(jobs, group)
+  const fail = (): never => {
+    throw new SluiceError('NOT_ENOUGH_REPLICAS', 'no')
+  }
+  const running = queue.run(fail, { concurrency: 32 })
+  await cluster.advance(4000)
+  const signals = new Set(added.mock.contexts as AbortSignal[])
+  const counts = Array.from(signals, (signal) => getEventListeners(signal, 'abort').length)
+  const sinceMs = cluster.nowMs()
+  await Promise.all([queue.close(), running])
+  expect(Math.max(...counts)).toBeLessThan(32)
+  expect(cluster.nowMs() - sinceMs).toBeLessThan(500)
 })
 
 const oops = (): never => {
