@@ -28,6 +28,7 @@ import { large } from './suites/large.ts'
 import { later } from './suites/later.ts'
 import { memory } from './suites/memory.ts'
 import { partitions } from './suites/partitions.ts'
+import { processes } from './suites/processes.ts'
 import { endurance } from './suites/endurance.ts'
 import { queues } from './suites/queues.ts'
 import { recovery } from './suites/recovery.ts'
@@ -92,6 +93,7 @@ const suites: Readonly<Record<string, Suite>> = {
   latency: aloneSuite([...ownRates, ...ofSuite('latency')]),
   replicate: aloneSuite(ofProduce(3)),
   partitions,
+  processes,
   fanout,
   tiered,
   encryption,

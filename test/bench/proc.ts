@@ -23,3 +23,9 @@ export function anonymousMiB(pid: number): number {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/RssAnon:\s+(\d+) kB/.exec(text)?.[1]) / 1024
 }
+
+/** The processes that a process has started from its main thread, oldest first. */
+export function childrenOf(pid: number): readonly number[] {
+  const text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')
+  return (text.match(/\d+/g) ?? []).map(Number)
+}

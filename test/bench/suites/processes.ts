@@ -1,0 +1,60 @@
+/**
+ * Whether more brokers on a machine cost more for the same records: processor time a GB of a topic on 2, 4 and 8 brokers of one node
+ * (`broker.processes`), by turns with the same topic on one of them.
+ */
+import { Client } from '../../../src/app/sdk/index.ts'
+import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
+import { fill, runLoad } from '../cases/sluice-side.ts'
+import { remember } from '../leftovers.ts'
+import { childrenOf } from '../proc.ts'
+import { type Row, type Suite } from '../row.ts'
+import { byTurns } from '../turns.ts'
+
+const brokerCountMax = 8
+const partitionCount = 24
+const recordBytes = 1024
+/** Several brokers take at most 1.1 times as long as one. */
+const goal = 0.91
+
+export const processes: Suite = async ({ isQuick }) => {
+  const set = [`broker.processes=${brokerCountMax}`, 'broker.processes.port.step=0']
+  const running = await startTemporaryCluster({ nodeCount: 1, set })
+  const stop = remember(async () => running[Symbol.asyncDispose]())
+  const { bootstrap, status } = running
+  await using client = new Client({ bootstrap })
+  // Both lists are in the order in which the node started its brokers.
+  const pids = status.nodes.flatMap(({ pid }) => (pid === null ? [] : [pid, ...childrenOf(pid)]))
+  const { brokers } = await client.admin.describeCluster()
+  const ids = brokers.map(({ id }) => id).toSorted((one, other) => one - other)
+  let topicCount = 0
+  const onTopic = async <T>(count: number, work: (topic: string) => Promise<T>): Promise<T> => {
+    const topic = `spread-${(topicCount += 1)}`
+    const assignments = Array.from({ length: partitionCount }, (_, partition) =>
+      ids.slice(partition % count, (partition % count) + 1),
+    )
+    await client.admin.createTopic(topic, { assignments, config: { flush: 'interval' } })
+    return work(topic)
+  }
+  const costOn = async (count: number): Promise<number> =>
+    onTopic(count, async (topic) => {
+      const work = { type: 'produce', recordBytes, call: 'send-many' } as const
+      const timing = { warmUpSeconds: 0.5, seconds: isQuick ? 1.5 : 3 }
+      const brokerPids = pids.slice(0, count)
+      const result = await runLoad({ bootstrap, topic, work, ...timing, brokerPids })
+      return (
+        (result.brokerCpuSeconds * 1e9) / (result.recordsPerSecond * result.seconds * recordBytes)
+      )
+    })
+  // Each process compiles its own code: a cold broker takes twice as long.
+  const warmUpCount = brokerCountMax * (isQuick ? 200_000 : 1_000_000)
+  await onTopic(brokerCountMax, async (topic) => fill(client, topic, { recordBytes }, warmUpCount))
+  const rows: Row[] = []
+  for (const count of [2, 4, brokerCountMax]) {
+    const name = `produce 1 KiB to ${count} brokers of a node, beside one`
+    const sides = { ours: async () => costOn(count), theirs: async () => costOn(1) }
+    const compared = { name, unit: 'CPU s/GB', goal, isLessBetter: true }
+    rows.push(await byTurns({ ...compared, ...sides }, isQuick ? 1 : 3))
+  }
+  await stop()
+  return rows
+}
