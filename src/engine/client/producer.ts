@@ -413,10 +413,10 @@ export class Producer {
     records: Iterator<ProducerRecord<K, V>>,
     taken: TakenCount,
   ): WaitingCall['proceed'] {
-    const { clock, diagnostics } = this.#cluster.ports
+    const { diagnostics } = this.#cluster.ports
     return putterOf(records, taken, {
       encode: (record) => {
-        const wallMs = clock.wallMs()
+        const wallMs = this.#wallMs()
         const input = encodeRecord(topic, record, wallMs, diagnostics?.sending(topic.name, record))
         this.#old.saw(topic.name, input.timestampMs, wallMs)
         return input
