@@ -3,22 +3,27 @@
  * whole heap whenever 64 MiB of Buffers have gathered. A consumer that makes few other objects gets there before any
  * collection of young objects has freed them: that was half of its processor time, and it grows with the program's heap.
  */
-import { setFlagsFromString } from 'node:v8'
+import * as v8 from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 type Collect = (options: { readonly type: 'minor' }) => void
 
 const collectAfterBytes = 8 * 1_048_576
+const doNothing: Collect = () => undefined
 let receivedBytes = 0
 let collect: Collect | undefined
 
-/** Counts the bytes of an answer, and collects after every 8 MiB of them. */
+/** Counts the bytes of an answer, and collects after every 8 MiB of them. Never throws. */
 export function noteReceived(bytes: number): void {
   receivedBytes += bytes
   if (receivedBytes < collectAfterBytes) return
   receivedBytes = 0
-  collect ??= collector()
-  collect({ type: 'minor' })
+  try {
+    collect ??= collector()
+    collect({ type: 'minor' })
+  } catch {
+    collect = doNothing // other runtimes than Node lack V8's flags, or refuse them
+  }
 }
 
 /** V8 gives its collector to contexts that are made while a flag is set. The program's own context does not change. */
@@ -27,8 +32,8 @@ function collector(): Collect {
     runInNewContext('globalThis.gc') as Collect | undefined // decoder: V8 defines it
   const exposed = ofNewContext()
   if (exposed !== undefined) return exposed
-  setFlagsFromString('--expose-gc')
+  v8.setFlagsFromString('--expose-gc')
   const found = ofNewContext()
-  setFlagsFromString('--no-expose-gc')
-  return found ?? (() => undefined)
+  v8.setFlagsFromString('--no-expose-gc')
+  return found ?? doNothing
 }
