@@ -98,6 +98,7 @@ async function reading({ client, isQuick, load }: Bench): Promise<readonly Row[]
 
 async function producing({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
   let count = 0
+  const shares: number[] = []
   const produce = async (kind: string): Promise<LoadResult> => {
     const topic = `${kind}-${++count}`
     await client.admin.createTopic(topic, {
@@ -109,14 +110,24 @@ async function producing({ client, isQuick, load }: Bench): Promise<readonly Row
       { type: 'produce', recordBytes, call: 'send-many' },
       isQuick ? 2 : 8,
     )
+    if (kind === 'uploaded') shares.push(await uploadedShare(client, topic))
     await client.admin.deleteTopic(topic)
     return result
   }
-  return compared(
-    'producing while all is uploaded',
-    await byTurns(isQuick, produce, ['plain', 'uploaded']),
-    0.9,
-  )
+  const name = 'producing with uploads'
+  const rows = compared(name, await byTurns(isQuick, produce, ['plain', 'uploaded']), 0.9)
+  // Uploads that fall behind cost the producer less, so the ratio says nothing without this.
+  return [
+    ...rows,
+    { name: `${name}, in the store at the end`, value: 100 * median(shares), unit: '%' },
+  ]
+}
+
+/** Needs a broker on which no other topic has records that wait for their upload. */
+async function uploadedShare({ admin }: Client, topic: string): Promise<number> {
+  const [directory] = await admin.describeLogDirs(1, { topics: [topic] })
+  const bytes = (directory?.logs ?? []).reduce((sum, log) => sum + log.bytes, 0)
+  return 1 - (directory?.objectStore?.waitingBytes ?? bytes) / bytes
 }
 
 type Pair = readonly [without: LoadResult, withStore: LoadResult]
