@@ -34,19 +34,26 @@ export function copyWith<T>(serde: Serde<T>, value: T): T {
 
 /** Blocks for copies of bytes: an array with memory of its own takes ten times as long to make. */
 const blockBytes = 65_536
-let block = new Uint8Array(0)
-let usedBytes = 0
+let block = new ArrayBuffer(0)
+/** Beyond the end at first, so that the first array makes a block. */
+let usedBytes = blockBytes + 1
 
 export function copyOfBytes(bytes: Uint8Array): Uint8Array {
-  if (bytes.length > blockBytes / 16) return new Uint8Array(bytes)
-  if (usedBytes + bytes.length > block.length) {
-    block = new Uint8Array(blockBytes)
+  const copy = pooledBytes(bytes.length)
+  copy.set(bytes)
+  return copy
+}
+
+/** A new array. A small one is part of a block, all of which stays in memory for as long as the array does. */
+export function pooledBytes(length: number): Uint8Array {
+  if (length > blockBytes / 16) return new Uint8Array(length)
+  if (usedBytes + length > blockBytes) {
+    block = new ArrayBuffer(blockBytes)
     usedBytes = 0
   }
-  const copy = new Uint8Array(block.buffer, usedBytes, bytes.length)
-  copy.set(bytes)
-  usedBytes += bytes.length
-  return copy
+  const bytes = new Uint8Array(block, usedBytes, length)
+  usedBytes += length
+  return bytes
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
   type KeyValueStores,
+  type OpenHow,
 } from '../engine/ports/key-value-store.ts'
 import { type BatchFate, indexFrom, orderOf, type SimRow, SimDatabase } from './sim-database.ts'
 import { parentOf, type SimDisk } from './sim-disk.ts'
@@ -28,7 +29,7 @@ export function simKeyValueStores(disk: SimDisk, process: SimProcess): KeyValueS
       new Promise((resolve, reject) => {
         process.after(disk.latencyMs('sync'), () => {
           try {
-            resolve(openStore(on, path, how.create))
+            resolve(openStore(on, path, how))
           } catch (cause) {
             reject(cause instanceof Error ? cause : new Error(String(cause)))
           }
@@ -37,11 +38,11 @@ export function simKeyValueStores(disk: SimDisk, process: SimProcess): KeyValueS
   }
 }
 
-function openStore(on: On, path: string, isNew: boolean): KeyValueStore {
+function openStore(on: On, path: string, { create, replace = false }: OpenHow): KeyValueStore {
   const { disk, process } = on
   const entry = disk.find(path)
-  if (isNew) {
-    if (entry?.type === 'database')
+  if (create) {
+    if (entry?.type === 'database' && !replace)
       throw new StorageFault('exists', `${path} is a database already`)
     if (!disk.hasRoom(0)) throw new StorageFault('no-space', `no space for a database at ${path}`)
     const database = new SimDatabase()

@@ -1,18 +1,21 @@
 /**
  * Tells what a record of a count costs as the number of keys grows: the task with its stores and the records for
- * the changelog, without a broker.
+ * the changelog, without a broker. As in an application each thirtieth commit makes a checkpoint, so the default
+ * of three million records includes all writes of one.
  *
- *   node test/bench/store-keys.ts [memory|disk] [10000,100000,1000000] [RECORDS] [CACHED ROWS]
+ *   node test/bench/store-keys.ts [memory|disk] [10000,100000,1000000] [RECORDS] [CACHED ROWS] [CACHED BYTES]
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { topicId } from '../../src/base/id.ts'
 import { seededRandom } from '../../src/base/random.ts'
+import { streamsDefaults } from '../../src/core/config/client-defaults.ts'
 import { Task } from '../../src/core/topology/task.ts'
 import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
 import { serde, StreamsBuilder, topic } from '../../src/app/streams/index.ts'
 import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
+import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { openDiskState } from '../../src/engine/streams/disk-state.ts'
 import { loggedRows } from '../../src/engine/streams/logged-rows.ts'
 import { Outputs } from '../../src/engine/streams/outputs.ts'
@@ -21,13 +24,15 @@ import { memoryState, type TaskState } from '../../src/engine/streams/task-state
 const [
   kind = 'memory',
   counts = '10000,100000,1000000',
-  recordCountText = '300000',
-  rowsMaxText = '10000',
+  recordCountText = '3000000',
+  rowsMaxText = String(streamsDefaults.cachedRowsMax),
+  bytesMaxText = String(streamsDefaults.cachedBytesMax),
 ] = process.argv.slice(2)
 const recordCount = Number(recordCountText)
 const rowsMax = Number(rowsMaxText)
 /** About as many as one thread counts in a second, the pause between two commits. */
 const commitCount = 100_000
+const checkpointCount = 30 * commitCount
 
 for (const keyCount of counts.split(',').map(Number)) {
   const builder = new StreamsBuilder()
@@ -52,16 +57,19 @@ for (const keyCount of counts.split(',').map(Number)) {
     },
     0,
   )
+  const ends = new Map(part.stores.map((store) => [store, 0]))
+  await state.prepare()
   const work = async (count: number, keyOf: (index: number) => number): Promise<void> => {
     const value = new Uint8Array(1)
     for (let index = 0; index < count; index++) {
       const key = serde.string.serialize(`word-${keyOf(index)}`)
       task.process('words', { key, value, timestampMs: index, headers: [] }, index)
       if (index % 500 === 0) await outputs.send()
-      if ((index + 1) % commitCount > 0 && index + 1 < count) continue
+      const isFull = index % 500 === 0 && state.isFull()
+      if ((index + 1) % commitCount > 0 && index + 1 < count && !isFull) continue
       task.commit()
       await outputs.flush()
-      await state.save()
+      await state.save((index + 1) % checkpointCount === commitCount ? ends : undefined)
     }
   }
   await work(keyCount, (index) => index)
@@ -83,6 +91,8 @@ async function onDisk(stores: readonly StoreSpec[], folder: string): Promise<Tas
   const end = { topicId: topicId('AAAAAAAAAAAAAAAAAAAAAA'), endOffset: 0 }
   return openDiskState(levelStores(), join(folder, 'state'), {
     changelogs: new Map(stores.map((store) => [store, end])),
-    wallMs: () => Date.now(),
+    memory: { bytesMax: Number(bytesMaxText), taskCount: 0 },
+    clock: systemClock(),
+    telemetry: { log: () => undefined },
   })
 }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { type TopicId } from '../../src/base/id.ts'
 import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
+import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { openDiskState } from '../../src/engine/streams/disk-state.ts'
 import { claimStateFolder } from '../../src/engine/streams/state-folder.ts'
 import { type TaskState } from '../../src/engine/streams/task-state.ts'
@@ -13,13 +14,21 @@ const store: StoreSpec = {
   open: () => ({ flush: () => undefined, readRow: () => [] }),
 }
 
+function hostAt(wallMs: number) {
+  return {
+    memory: { bytesMax: 1e9, taskCount: 0 },
+    clock: { ...systemClock(), nowMs: () => 0, wallMs: () => wallMs },
+    telemetry: { log: () => undefined },
+  }
+}
+
 test.each(storageImplementations)(
   'the rows of a task outlive it on $name, but not their changelog',
   async ({ use }) => {
     await use(async ({ stores, root }) => {
       const open = async (topicId: string): Promise<TaskState> => {
         const changelogs = new Map([[store, { topicId: topicId as TopicId, endOffset: 10 }]])
-        const state = await openDiskState(stores, `${root}/task`, { changelogs, wallMs: () => 0 })
+        const state = await openDiskState(stores, `${root}/task`, { changelogs, ...hostAt(0) })
         await state.prepare()
         return state
       }
@@ -27,10 +36,10 @@ test.each(storageImplementations)(
       const rows = first.rows(store)
       for (const key of ['a', 'b', 'c', 'd']) rows.put(bytes(key), bytes(key.toUpperCase()))
       rows.put(Uint8Array.of(1, 7), bytes('page'))
-      await first.save(new Map([[store, 10]]))
+      await first.save(new Map([[store, 5]]))
       rows.put(bytes('a'), undefined)
       rows.deleteRange(bytes('b'), bytes('d'))
-      await first.save()
+      await first.save(new Map([[store, 10]]))
       await first.close()
       const again = await open('one')
       expect(again.checkpoint(store)).toBe(10)
@@ -39,7 +48,9 @@ test.each(storageImplementations)(
       expect([...again.rows(store).pageKeys()].map((key) => [...key])).toEqual([[1, 7]])
       await again.close()
       const other = await open('two')
-      expect([other.checkpoint(store), await other.entries(store)]).toEqual([undefined, []])
+      const left: Uint8Array[] = []
+      await other.visit(store, (key) => left.push(key))
+      expect([other.checkpoint(store), left]).toEqual([undefined, []])
       await other.close()
     })
   },
@@ -53,7 +64,7 @@ test.each(storageImplementations)(
       const isKept = async (savedAtMs: number, wallMs: number): Promise<boolean> => {
         const changelogs = new Map([[store, { topicId: 'one' as TopicId, endOffset: 10 }]])
         const openAt = async (nowMs: number): Promise<TaskState> =>
-          openDiskState(stores, `${root}/task`, { changelogs, wallMs: () => nowMs })
+          openDiskState(stores, `${root}/task`, { changelogs, ...hostAt(nowMs) })
         const first = await openAt(savedAtMs)
         await first.save(new Map([[store, 10]]))
         await first.close()

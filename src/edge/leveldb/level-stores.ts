@@ -3,7 +3,7 @@
  * repaired, and is not compressed, since its values are small rows. An open database uses at most two write
  * buffers and the block cache.
  */
-import { access, open } from 'node:fs/promises'
+import { access, open, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Level } from 'level'
@@ -37,7 +37,13 @@ const pieceCount = 1024
 
 /** Opens databases on this host. */
 export function levelStores(sizes: LevelSizes = {}): KeyValueStores {
-  return { open: async (at, how) => openLevel(at, how.create, sizes) }
+  return {
+    open: async (at, { create, replace = false }) => {
+      if (create && replace)
+        await faulting(`delete ${at}`, async () => rm(at, { recursive: true, force: true }))
+      return openLevel(at, create, sizes)
+    },
+  }
 }
 
 async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise<KeyValueStore> {

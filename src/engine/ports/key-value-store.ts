@@ -54,7 +54,15 @@ export interface KeyValueStore {
   readonly close: () => Promise<void>
 }
 
-/** Opens stores. `create` makes a new one and refuses an existing one; without it the store must exist. */
+/** How a store is opened. */
+export interface OpenHow {
+  /** Makes a new one and refuses an existing one; without it the store must exist. */
+  readonly create: boolean
+  /** With `create`: deletes whatever is at the path first, such as the remains of a damaged store. */
+  readonly replace?: boolean
+}
+
+/** Opens stores. */
 export interface KeyValueStores {
-  readonly open: (path: string, how: { readonly create: boolean }) => Promise<KeyValueStore>
+  readonly open: (path: string, how: OpenHow) => Promise<KeyValueStore>
 }

@@ -6,7 +6,7 @@ import { SluiceError } from '../client/errors.ts'
 import { type KeyValueStore } from '../ports/key-value-store.ts'
 import { keepAlive } from '../runtime/background.ts'
 import { type AppRunner } from './app-runner.ts'
-import { claimStateFolder } from './state-folder.ts'
+import { claimStateFolder, stateFolderOf } from './state-folder.ts'
 import { type StoreView, viewOf } from './store-view.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { StreamsWorker } from './streams-worker.ts'
@@ -131,8 +131,7 @@ export class AppTasks implements AppRunner {
   async #claimFolder(): Promise<KeyValueStore | undefined> {
     const { client, options } = this.#parts
     const { ports, cache } = client.connection()
-    if (ports.stores === undefined || options.stateDir === '') return undefined
-    const path = `${options.stateDir}/${options.applicationId}`
-    return claimStateFolder(ports.stores, path, cache.clusterId ?? '')
+    const stores = stateFolderOf(ports.stores, options)
+    return stores && claimStateFolder(stores, stores.folder, cache.clusterId ?? '')
   }
 }

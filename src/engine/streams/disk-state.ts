@@ -1,24 +1,36 @@
 /**
- * Keeps the stores of a task in a database. Rows that the task puts stay in memory until `save`, which is
- * called after the changelog has them: so the database is never ahead of the changelog. A checkpoint has the
- * offset from which the changelog is to be read again. Reading some of it twice does no harm, since rows are
- * put whole.
+ * Keeps the stores of a task in a database, which is never ahead of the changelogs: it gets only committed rows.
+ * A checkpoint has the offset from which a changelog is to be read again. Reading some of it twice does no harm,
+ * since rows are put whole. A row is of use in the database only with a checkpoint, so rows wait in memory for the
+ * next one, unless memory is short.
+ *
+ * Invariants: a checkpoint is written after all rows that were committed before it; rows leave the memory only when
+ * all are written; after a failed write nothing more is written.
  *
  * Keys: 0, the store's name: its checkpoint. 1, the store's name, 0, the row's key: a row.
  */
-import { compareBytes, concatBytes, textOf, utf8 } from '../../base/bytes.ts'
+import { present } from '../../base/assert.ts'
+import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { type TopicId } from '../../base/id.ts'
-import { bytesFromText, textFromBytes } from '../../core/topology/stores/order-text.ts'
-import { type Rows } from '../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
+import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import {
-  type KeyRange,
   type KeyValueOperation,
   type KeyValueStore,
   type KeyValueStores,
 } from '../ports/key-value-store.ts'
-import { type StoredRow, type TaskState } from './task-state.ts'
+import { type Telemetry } from '../ports/telemetry.ts'
+import { Gate } from '../runtime/gate.ts'
+import { Turns } from '../runtime/turns.ts'
+import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
+import { type RowVisitor, type TaskState } from './task-state.ts'
+
+/** The memory for rows of databases, of which the running tasks of a thread get equal shares. */
+export interface RowMemory {
+  readonly bytesMax: number
+  taskCount: number
+}
 
 /** The changelog of a store, and its present end. */
 export interface ChangelogEnd {
@@ -39,59 +51,211 @@ interface Checkpoint {
  * may also lie ahead of a clock that was set back; its age is unknown then, and half a day leaves room for that.
  */
 const checkpointAgeMsMax = 43_200_000
-const scanCount = 1000
+/** Rows that one commit writes for a checkpoint: a million are written within the 30 commits until the next. */
+const commitRowCount = 32_768
+/** From this part of its memory on, a task writes two rows for each one that comes into memory: so few are left when it is full. */
+const shortPart = 1 / 2
+/** From this part on, a commit frees the memory. The rest is for the changes until the next commit. */
+const fullPart = 7 / 8
+
+interface DiskStateContext {
+  readonly changelogs: ReadonlyMap<StoreSpec, ChangelogEnd>
+  readonly memory: RowMemory
+  readonly clock: Clock
+  readonly telemetry: Telemetry
+}
+
+/** One batch that the database is still to get. */
+type Unwritten =
+  | ({ readonly type: 'rows'; readonly rows: DiskRows } & UnwrittenRows)
+  | { readonly type: 'checkpoint'; readonly operations: readonly KeyValueOperation[] }
 
 /**
  * Opens the database of a task, or makes it. Drops the rows of a store whose changelog was made anew, or
- * whose checkpoint is too old.
+ * whose checkpoint is too old, and all of a database that is damaged.
  */
 export async function openDiskState(
   stores: Pick<KeyValueStores, 'open'>,
   path: string,
-  context: {
-    readonly changelogs: ReadonlyMap<StoreSpec, ChangelogEnd>
-    readonly wallMs: () => number
-  },
+  context: DiskStateContext,
 ): Promise<TaskState> {
-  const database = await openOrMake(stores, path)
-  const { changelogs, wallMs } = context
+  const database = await openOrReplace(stores, path, context.telemetry)
   const checkpoints = new Map<StoreSpec, Checkpoint>()
-  const all = new Map<StoreSpec, DiskRows>()
-  for (const [store, changelog] of changelogs) {
-    const rows = new DiskRows(database, store.name)
-    const known = await readCheckpoint(database, store)
-    const isGood =
-      known?.topicId === changelog.topicId &&
-      known.offset <= changelog.endOffset &&
-      isRecent(known, wallMs())
-    if (isGood) checkpoints.set(store, known)
-    else await rows.clear()
-    all.set(store, rows)
-  }
-  const rowsOf = (store: StoreSpec): DiskRows =>
-    all.get(store) ?? new DiskRows(database, store.name)
-  return {
-    rows: rowsOf,
-    checkpoint: (store) => checkpoints.get(store)?.offset,
-    held: (store) => checkpoints.get(store)?.holds,
-    save: async (ends) => {
-      const operations: KeyValueOperation[] = []
-      for (const rows of all.values()) operations.push(...(await rows.takeChanges()))
-      for (const [store, offset] of ends ?? []) {
-        const topicId = changelogs.get(store)?.topicId
-        const value = utf8(
-          JSON.stringify({ topicId, offset, savedAtMs: wallMs(), holds: store.holds }),
-        )
-        operations.push({ type: 'put', key: checkpointKey(store), value })
+  try {
+    for (const [store, changelog] of context.changelogs) {
+      const known = await readCheckpoint(database, store)
+      const isGood =
+        known?.topicId === changelog.topicId &&
+        known.offset <= changelog.endOffset &&
+        isRecent(known, context.clock.wallMs())
+      if (isGood) {
+        checkpoints.set(store, known)
+        continue
       }
-      if (operations.length > 0) await database.batch(operations, { sync: false })
-      for (const rows of all.values()) rows.forgetSaved()
-    },
-    prepare: async () => {
-      for (const [store, rows] of all) if (store.isOrdered) await rows.findPageKeys()
-    },
-    entries: async (store) => rowsOf(store).entries(),
-    close: async () => database.close(),
+      // The checkpoint goes first: it may look good again later, when the changelog has grown.
+      if (known !== undefined)
+        await database.batch([{ type: 'delete', key: checkpointKey(store) }], { sync: true })
+      await new DiskRows(database, store.name).clear()
+    }
+  } catch (cause) {
+    await database.close()
+    throw cause
+  }
+  return new DiskState(database, checkpoints, context)
+}
+
+class DiskState implements TaskState {
+  readonly #database: KeyValueStore
+  readonly #checkpoints: ReadonlyMap<StoreSpec, Checkpoint>
+  readonly #context: DiskStateContext
+  readonly #all: ReadonlyMap<StoreSpec, DiskRows>
+  /** Commits and queries write one after the other. Only one commit waits here, and each query has a caller that waits for it. */
+  readonly #writing = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  /** In the order of the commits. */
+  readonly #unwritten: Unwritten[] = []
+  #unwrittenCheckpointCount = 0
+  /** A copy that follows its changelogs keeps no rows in memory. */
+  #phase: 'copy' | 'running' | 'closed' = 'copy'
+  /** How many rows were in memory after the last commit. */
+  #cachedCount = 0
+  #failure: { readonly cause: unknown } | undefined
+
+  constructor(
+    database: KeyValueStore,
+    checkpoints: ReadonlyMap<StoreSpec, Checkpoint>,
+    context: DiskStateContext,
+  ) {
+    this.#database = database
+    this.#checkpoints = checkpoints
+    this.#context = context
+    const stores = [...context.changelogs.keys()]
+    this.#all = new Map(stores.map((store) => [store, new DiskRows(database, store.name)]))
+  }
+
+  rows(store: StoreSpec): DiskRows {
+    return present(this.#all.get(store), `the rows of ${store.name}`)
+  }
+
+  checkpoint(store: StoreSpec): number | undefined {
+    return this.#checkpoints.get(store)?.offset
+  }
+
+  held(store: StoreSpec): string | undefined {
+    return this.#checkpoints.get(store)?.holds
+  }
+
+  isFull(): boolean {
+    return this.#usedPart() > 1
+  }
+
+  async save(ends?: ReadonlyMap<StoreSpec, number>): Promise<void> {
+    await this.#alone(async () => {
+      const turns = new Turns(this.#context.clock)
+      for (const rows of this.#all.values()) {
+        await rows.deleteOldRows()
+        for (const part of await turns.walk(rows.commit()))
+          this.#unwritten.push({ type: 'rows', rows, ...part })
+      }
+      if (ends !== undefined) this.#addCheckpoint(ends)
+      await this.#writeDue()
+      this.#cachedCount = this.#sum((rows) => rows.cachedCount)
+    })
+  }
+
+  async prepare(): Promise<void> {
+    for (const [store, rows] of this.#all) if (store.isOrdered) await rows.findPageKeys()
+    this.#phase = 'running'
+    this.#context.memory.taskCount += 1
+  }
+
+  async visit(store: StoreSpec, each: RowVisitor): Promise<void> {
+    if (this.#phase === 'closed') throw new StorageFault('closed', `${store.name} is closed`)
+    const rows = this.rows(store)
+    const cursor = await this.#alone(async () => {
+      await this.#writeWhile(() => true)
+      return rows.snapshot()
+    })
+    await rows.visit(cursor, each)
+  }
+
+  /** Writes the last checkpoint first, so that the next start need not read its rows again. */
+  async close(): Promise<void> {
+    if (this.#phase === 'running') this.#context.memory.taskCount -= 1
+    this.#phase = 'closed'
+    try {
+      await this.#alone(async () => this.#writeWhile(() => this.#unwrittenCheckpointCount > 0))
+    } catch (cause) {
+      // The database has an older checkpoint, and the changelogs have the rest.
+      this.#context.telemetry.log('warn', 'streams-checkpoint-not-written', { cause })
+    }
+    await this.#database.close()
+  }
+
+  #addCheckpoint(ends: ReadonlyMap<StoreSpec, number>): void {
+    const { changelogs, clock } = this.#context
+    const operations = Array.from(ends, ([store, offset]) => {
+      const topicId = changelogs.get(store)?.topicId
+      const checkpoint = { topicId, offset, savedAtMs: clock.wallMs(), holds: store.holds }
+      const value = utf8(JSON.stringify(checkpoint))
+      return { type: 'put' as const, key: checkpointKey(store), value }
+    })
+    this.#unwritten.push({ type: 'checkpoint', operations })
+    this.#unwrittenCheckpointCount += 1
+  }
+
+  /** Writes as much as this commit has to, and frees the memory when it is full. */
+  async #writeDue(): Promise<void> {
+    const usedPart = this.#usedPart()
+    if (this.#phase !== 'running' || usedPart > fullPart) {
+      await this.#writeWhile(() => true)
+      for (const rows of this.#all.values()) rows.forget()
+      return
+    }
+    const addedCount = this.#sum((rows) => rows.cachedCount) - this.#cachedCount
+    await this.#writeWhile(
+      (rowCount) =>
+        this.#unwrittenCheckpointCount > (rowCount < commitRowCount ? 0 : 1) ||
+        (usedPart > shortPart && rowCount < 2 * addedCount),
+    )
+  }
+
+  /** Writes the oldest batches; `isDue` gets the number of rows that were written so far. */
+  async #writeWhile(isDue: (rowCount: number) => boolean): Promise<void> {
+    for (let rowCount = 0; isDue(rowCount);) {
+      const next = this.#unwritten.shift()
+      if (next === undefined) return
+      if (next.type === 'rows') {
+        await next.rows.write(next)
+        rowCount += next.count
+      } else {
+        await this.#database.batch(next.operations, { sync: false })
+        this.#unwrittenCheckpointCount -= 1
+      }
+    }
+  }
+
+  async #alone<T>(work: () => Promise<T>): Promise<T> {
+    return this.#writing.run(async () => {
+      if (this.#failure !== undefined) throw this.#failure.cause
+      try {
+        return await work()
+      } catch (cause) {
+        this.#failure = { cause }
+        throw cause
+      }
+    })
+  }
+
+  /** The part of this task's share of the memory that is in use. */
+  #usedPart(): number {
+    const { bytesMax, taskCount } = this.#context.memory
+    return (this.#sum((rows) => rows.bytes) * taskCount) / bytesMax
+  }
+
+  #sum(of: (rows: DiskRows) => number): number {
+    let sum = 0
+    for (const rows of this.#all.values()) sum += of(rows)
+    return sum
   }
 }
 
@@ -104,8 +268,8 @@ export async function storedOffset(
   path: string,
   context: { readonly changelogs: ReadonlyMap<StoreSpec, TopicId>; readonly wallMs: () => number },
 ): Promise<number | undefined> {
-  const database = await openIfThere(stores, path)
-  if (database === undefined) return undefined
+  const database = await openIfWhole(stores, path)
+  if (database instanceof StorageFault) return undefined
   try {
     let sum: number | undefined
     for (const [store, topicId] of context.changelogs) {
@@ -135,112 +299,30 @@ function checkpointKey({ name }: StoreSpec): Uint8Array {
   return concatBytes([Uint8Array.of(0), utf8(name)])
 }
 
-/** Opens a database, made if absent. */
-export async function openOrMake(stores: KeyValueStores, path: string): Promise<KeyValueStore> {
-  return (await openIfThere(stores, path)) ?? stores.open(path, { create: true })
+/** Nothing of a damaged database is kept: LevelDB would take the checkpoint from an old log, and delete the tables. */
+async function openOrReplace(
+  stores: KeyValueStores,
+  path: string,
+  telemetry: Telemetry,
+): Promise<KeyValueStore> {
+  const found = await openIfWhole(stores, path)
+  if (!(found instanceof StorageFault)) return found
+  if (found.code === 'corrupt') {
+    const reason = `The stores in ${path} are damaged, and are read back from their changelogs: ${found.message}`
+    telemetry.log('warn', 'streams-stores-damaged', { path, reason })
+  }
+  return stores.open(path, { create: true, replace: true })
 }
 
-async function openIfThere(
-  stores: Pick<KeyValueStores, 'open'>,
+/** Returns the fault when the database is missing or damaged. */
+async function openIfWhole(
+  stores: KeyValueStores,
   path: string,
-): Promise<KeyValueStore | undefined> {
+): Promise<KeyValueStore | StorageFault> {
   try {
     return await stores.open(path, { create: false })
   } catch (cause) {
-    if (cause instanceof StorageFault && cause.code === 'not-found') return undefined
+    if (cause instanceof StorageFault && ['not-found', 'corrupt'].includes(cause.code)) return cause
     throw cause
-  }
-}
-
-class DiskRows implements Rows {
-  readonly #database: KeyValueStore
-  readonly #prefix: Uint8Array
-  /** Rows that were put since the last `save`. */
-  readonly #changes = new Map<string, Uint8Array | undefined>()
-  #deletedRanges: KeyRange[] = []
-  #pageKeys: readonly Uint8Array[] = []
-
-  constructor(database: KeyValueStore, name: string) {
-    this.#database = database
-    this.#prefix = concatBytes([Uint8Array.of(1), utf8(name), Uint8Array.of(0)])
-  }
-
-  get(key: Uint8Array): Uint8Array | undefined {
-    const text = textFromBytes(key)
-    if (this.#changes.has(text)) return this.#changes.get(text)
-    return this.#database.getNow(this.#full(key))
-  }
-
-  put(key: Uint8Array, value: Uint8Array | undefined): void {
-    this.#changes.set(textFromBytes(key), value)
-  }
-
-  putLast(key: Uint8Array, value: Uint8Array): void {
-    this.put(key, value)
-  }
-
-  deleteRange(from: Uint8Array, to: Uint8Array): void {
-    this.#deletedRanges.push({ from: this.#full(from), to: this.#full(to) })
-    for (const text of this.#changes.keys()) {
-      const key = bytesFromText(text)
-      if (compareBytes(key, from) >= 0 && compareBytes(key, to) < 0) this.#changes.delete(text)
-    }
-  }
-
-  pageKeys(): Iterable<Uint8Array> {
-    return this.#pageKeys
-  }
-
-  /** Reads the page keys, which a store that keeps its rows in order asks for when it opens. */
-  async findPageKeys(): Promise<void> {
-    const range = { from: this.#full(Uint8Array.of(1)), to: this.#full(Uint8Array.of(2)) }
-    this.#pageKeys = (await this.#scan(range)).map(([key]) => key)
-  }
-
-  async takeChanges(): Promise<readonly KeyValueOperation[]> {
-    const operations: KeyValueOperation[] = []
-    for (const range of this.#deletedRanges) {
-      for (const [key] of await this.#scan(range)) {
-        operations.push({ type: 'delete', key: this.#full(key) })
-      }
-    }
-    for (const [text, value] of this.#changes) {
-      const key = this.#full(bytesFromText(text))
-      operations.push(value === undefined ? { type: 'delete', key } : { type: 'put', key, value })
-    }
-    return operations
-  }
-
-  forgetSaved(): void {
-    this.#changes.clear()
-    this.#deletedRanges = []
-  }
-
-  async clear(): Promise<void> {
-    const rows = await this.entries()
-    const keys = rows.map(([key]) => ({ type: 'delete' as const, key: this.#full(key) }))
-    if (keys.length > 0) await this.#database.batch(keys, { sync: false })
-  }
-
-  async entries(): Promise<readonly StoredRow[]> {
-    const end = this.#prefix.slice()
-    end[end.length - 1] = 1
-    return this.#scan({ from: this.#prefix, to: end })
-  }
-
-  #full(key: Uint8Array): Uint8Array {
-    return concatBytes([this.#prefix, key])
-  }
-
-  async #scan(range: KeyRange): Promise<readonly StoredRow[]> {
-    const found: StoredRow[] = []
-    const cursor = this.#database.cursor(range)
-    for (;;) {
-      const entries = await cursor.next(scanCount)
-      if (entries.length === 0) break
-      for (const { key, value } of entries) found.push([key.subarray(this.#prefix.length), value])
-    }
-    await cursor.close()
-    return found
   }
 }

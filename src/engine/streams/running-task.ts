@@ -10,6 +10,7 @@ import { Task } from '../../core/topology/task.ts'
 import { changelogTopic } from '../../core/topology/topology.ts'
 import { SluiceError } from '../client/errors.ts'
 import { GroupPartition } from '../client/group/group-partition.ts'
+import { StorageFault } from '../ports/fault.ts'
 import { type Turns } from '../runtime/turns.ts'
 import { LeftOut } from './left-out.ts'
 import { changelogHeaders, loggedRows } from './logged-rows.ts'
@@ -241,6 +242,9 @@ export class RunningTask {
   }
 
   #failed(error: unknown, record: FailedRecord | undefined): void {
+    // The next record would meet a failing disk too: no record is skipped for it.
+    const fault = causesOf(error).find((cause) => cause instanceof StorageFault)
+    if (fault !== undefined) throw fault
     if (!isOfRow(error) || this.#isCareful) {
       this.#host.failed(error, record)
       this.#failedCount += 1
@@ -279,10 +283,16 @@ export class RunningTask {
   }
 }
 
-/** True when a row of a store is to blame: its error may have passed several operators. */
+/** True when a row of a store is to blame. */
 function isOfRow(error: unknown): boolean {
-  if (error instanceof RowTooLargeError || error instanceof RowRefusedError) return true
-  return error instanceof Error && error.cause !== undefined && isOfRow(error.cause)
+  return causesOf(error).some(
+    (cause) => cause instanceof RowTooLargeError || cause instanceof RowRefusedError,
+  )
+}
+
+/** An error and its causes: it may have passed several operators. */
+function causesOf(error: unknown): readonly unknown[] {
+  return error instanceof Error ? [error, ...causesOf(error.cause)] : []
 }
 
 /** A topic that gets records; its name is put together once, not for each of them. */

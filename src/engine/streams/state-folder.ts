@@ -6,9 +6,26 @@ import { textOf, utf8 } from '../../base/bytes.ts'
 import { SluiceError } from '../client/errors.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type KeyValueStore, type KeyValueStores } from '../ports/key-value-store.ts'
-import { openOrMake } from './disk-state.ts'
+import { type RowMemory } from './disk-state.ts'
+import { type StreamsOptions } from './streams-options.ts'
 
 const clusterKey = utf8('cluster')
+
+/** The databases of an application's tasks: how to open them, their folder, and the memory for their rows. */
+export interface StateFolder extends KeyValueStores {
+  readonly folder: string
+  readonly memory: RowMemory
+}
+
+/** Undefined when the stores are in memory. */
+export function stateFolderOf(
+  stores: KeyValueStores | undefined,
+  { stateDir, applicationId, cachedBytesMax }: Required<StreamsOptions>,
+): StateFolder | undefined {
+  if (stores === undefined || stateDir === '') return undefined
+  const memory = { bytesMax: cachedBytesMax, taskCount: 0 }
+  return { open: stores.open, folder: `${stateDir}/${applicationId}`, memory }
+}
 
 /**
  * Claims the folder until the result is closed. Throws `INVALID_ARGUMENT` if another process has it, or
@@ -41,5 +58,14 @@ async function open(stores: Pick<KeyValueStores, 'open'>, path: string): Promise
         ? `${path} is in use by another process of the application: give each process on a machine a stateDir of its own`
         : `the stores cannot be kept in ${path}: ${cause.message}`
     throw new SluiceError('INVALID_ARGUMENT', message, { cause })
+  }
+}
+
+async function openOrMake(stores: KeyValueStores, path: string): Promise<KeyValueStore> {
+  try {
+    return await stores.open(path, { create: false })
+  } catch (cause) {
+    if (!(cause instanceof StorageFault) || cause.code !== 'not-found') throw cause
+    return stores.open(path, { create: true })
   }
 }

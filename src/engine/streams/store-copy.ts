@@ -6,6 +6,7 @@
 import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
+import { oldBucketDropper } from '../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../client/waiting.ts'
 import { Turns } from '../runtime/turns.ts'
 import { openDiskState } from './disk-state.ts'
@@ -34,12 +35,18 @@ export class StoreCopy {
   readonly #turns: Turns
   readonly #checked = new Set<StoreSpec>()
   readonly #inputs: ReadonlyMap<StoreSpec, PartitionInput>
+  readonly #droppers: readonly (() => void)[]
 
   private constructor(planned: PlannedTask, host: TaskHost, state: TaskState) {
     this.planned = planned
     this.#host = host
     this.#state = state
     this.#turns = new Turns(host.clock)
+    this.#droppers = [...planned.changelogs.keys()].flatMap((store) =>
+      store.bucketLifeMs === undefined
+        ? []
+        : oldBucketDropper(state.rows(store), store.bucketLifeMs),
+    )
     this.#inputs = new Map(
       Array.from(planned.changelogs, ([store, { fullName }]) => {
         const reader = new PartitionReader(fullName, partitionIndex(planned.partition))
@@ -141,12 +148,14 @@ export class StoreCopy {
         this.#check(store, record)
         const { key, value } = record.raw()
         input.take()
-        if (key !== undefined) rows.put(key, value?.slice()) // a part of a large answer
+        if (key !== undefined) rows.put(key, value)
         isChanged = true
         if (this.#turns.isPauseDueAfterStep()) await this.#turns.pause()
       }
     }
-    if (isChanged) await this.#state.save(this.#positions())
+    if (!isChanged) return
+    for (const dropOldBuckets of this.#droppers) dropOldBuckets()
+    await this.#state.save(this.#positions())
   }
 
   /** Looks at the first record that says what its store held. */
@@ -176,13 +185,18 @@ export async function changelogEnds(
 
 async function openState(
   { id, changelogs }: PlannedTask,
-  { stores, applicationId, wallMs }: TaskHost,
+  { stores, clock, telemetry }: TaskHost,
   ends: ChangelogEnds,
 ): Promise<TaskState> {
   if (stores === undefined || changelogs.size === 0) return memoryState([...changelogs.keys()])
   const known = Array.from(changelogs, ([store, topic]) => {
     return [store, { topicId: topic.id, endOffset: ends.get(store) ?? 0 }] as const
   })
-  const path = `${stores.folder}/${applicationId}/${id}`
-  return openDiskState(stores, path, { changelogs: new Map(known), wallMs })
+  const { folder, memory } = stores
+  return openDiskState(stores, `${folder}/${id}`, {
+    changelogs: new Map(known),
+    memory,
+    clock,
+    telemetry,
+  })
 }

@@ -8,6 +8,7 @@ import {
   type StoreSpec,
 } from '../../core/topology/stores/store.ts'
 import { type Task } from '../../core/topology/task.ts'
+import { StorageFault } from '../ports/fault.ts'
 import { type PlannedTask } from './task-plan.ts'
 import { type TaskState } from './task-state.ts'
 
@@ -31,8 +32,21 @@ export interface StoreHolder {
 /** A store that others than its operator may read. */
 export type ReadableStore = StoreSpec & { readonly serdes: StoreSerdes }
 
-/** Finds rows of a store: a single key as it is now, several as of the last commit. */
+/** Finds rows of a store: a single key as it is now, several as of the last commit. Undefined when the task ends here meanwhile. */
 export async function findRows(
+  holder: StoreHolder,
+  spec: ReadableStore,
+  query: StoreQuery,
+): Promise<readonly StoreRow[] | undefined> {
+  try {
+    return await rowsOf(holder, spec, query)
+  } catch (cause) {
+    if (cause instanceof StorageFault && cause.code === 'closed') return undefined
+    throw cause
+  }
+}
+
+async function rowsOf(
   { task, state }: StoreHolder,
   spec: ReadableStore,
   query: StoreQuery,
@@ -42,14 +56,14 @@ export async function findRows(
   if (key !== undefined)
     return store?.find?.(spec.serdes.key.deserialize(key) as never, query) ?? []
   const found: StoreRow[] = []
-  for (const [rowKey, value] of await state.entries(spec)) {
+  await state.visit(spec, (rowKey, value) => {
     for (const row of store?.readRow(rowKey, value) ?? []) {
       const bytes = keyBytes(spec, row)
       if (fromKey !== undefined && compareBytes(bytes, fromKey) < 0) continue
       if (toKey !== undefined && compareBytes(bytes, toKey) > 0) continue
       found.push(row)
     }
-  }
+  })
   return found
 }
 
@@ -91,7 +105,8 @@ export async function answerQuery(
   const spec = [...(holder?.planned.changelogs.keys() ?? [])].find(({ name }) => name === store)
   if (holder === undefined || spec?.serdes === undefined) return undefined
   const readable = spec as ReadableStore // it has serdes
-  return writeRows(readable, await findRows(holder, readable, query))
+  const rows = await findRows(holder, readable, query)
+  return rows && writeRows(readable, rows)
 }
 
 type WrittenRow = [

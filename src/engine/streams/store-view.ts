@@ -80,15 +80,16 @@ async function findEverywhere(
   query: StoreQuery,
 ): Promise<readonly StoreRow[]> {
   const globals = places.globals()
-  if (globals?.task.opened(store) !== undefined) return findRows(globals, store, query)
+  if (globals?.task.opened(store) !== undefined)
+    return (await findRows(globals, store, query)) ?? []
   const having = [...places.planned().entries()].filter(([, { changelogs }]) =>
     changelogs.has(store),
   )
   const findIn = async (tasks: typeof having): Promise<readonly StoreRow[]> => {
     const found = await mapBounded(askedCountMax, tasks, async ([task]) => {
       const holder = places.here(task)
-      if (holder !== undefined) return findRows(holder, store, query)
-      return readRows(store, await places.ask(task, writeQuery(store.name, query)))
+      const rows = holder && (await findRows(holder, store, query))
+      return rows ?? readRows(store, await places.ask(task, writeQuery(store.name, query)))
     })
     return found.flat()
   }

@@ -70,10 +70,15 @@ export interface StreamsOptions {
   readonly standbyReplicas?: number
   /**
    * How many rows each store of a task keeps ready for use. A change of any other row costs about twice as much.
-   * With `stateDir`, memory grows with this number and not with the number of keys; without, rows that are ready
-   * take half as much memory again. Default 10 000.
+   * Rows that are ready take half as much memory again as the others. Default 10 000.
    */
   readonly cachedRowsMax?: number
+  /**
+   * With `stateDir`: the memory for rows of all stores of a thread, in bytes. A row takes about 50 bytes besides its
+   * key and value. Stores that fit cost about as much as stores in memory; of larger ones most rows are read from
+   * the disk and written there. When the changes of one commit do not fit, it comes sooner. Default 256 MiB.
+   */
+  readonly cachedBytesMax?: number
   /**
    * Threads for the tasks of this process. They need the topology as a module: `StreamsApp` gets its URL,
    * such as `new URL('./topology.ts', import.meta.url)`. If `onError` is a function, the module exports it as

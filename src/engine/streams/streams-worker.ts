@@ -28,6 +28,7 @@ import { Outputs } from './outputs.ts'
 import { PlainWriter } from './plain-writer.ts'
 import { RunningTask } from './running-task.ts'
 import { Standbys } from './standbys.ts'
+import { type StateFolder, stateFolderOf } from './state-folder.ts'
 import { StoreCopy } from './store-copy.ts'
 import { answerQuery, type StoreHolder } from './store-rows.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
@@ -68,7 +69,7 @@ export interface WorkerParts {
 
 /** The tasks of one process. */
 export class StreamsWorker {
-  /** Rings when tasks have begun or ended here. */
+  /** Rings when tasks have begun or ended here, and when the group has none for this process. */
   readonly changed = new Bell()
   readonly #parts: WorkerParts
   readonly #cluster: ClusterView
@@ -88,6 +89,7 @@ export class StreamsWorker {
   readonly #starting = new Map<number, AbortController>()
   readonly #standbys: Standbys
   readonly #positions: StorePositions
+  readonly #stores: StateFolder | undefined
   /** Tasks whose copies have caught up, as the group was told. */
   readonly #announced = new Set<number>()
   readonly #mail: TaskMail
@@ -111,6 +113,7 @@ export class StreamsWorker {
     })
     const { applicationId, standbyReplicas } = options
     this.#positions = new StorePositions(plan.tasks)
+    this.#stores = stateFolderOf(cluster.ports.stores, options)
     const own = {
       applicationId,
       tasksTopic: plan.tasksTopic,
@@ -123,6 +126,7 @@ export class StreamsWorker {
     this.#group = new TaskGroup(cluster, own, {
       partitions: () => [...this.#tasks.values()].flatMap((task) => task.partitions()),
       moved: this.#tellMove.bind(this),
+      spare: this.changed.ring.bind(this.changed),
       lost: () => {
         this.#lifecycle.spawn('drop-records', async () => this.#plain?.drop())
       },
@@ -214,10 +218,7 @@ export class StreamsWorker {
         this.#globals = await GlobalTables.fill(topology.globals, plan.globalTopics, how)
       }
       const { stores, wallMs } = this.#host()
-      if (stores !== undefined) {
-        const folder = `${stores.folder}/${options.applicationId}`
-        await this.#positions.load({ open: stores.open, folder }, wallMs)
-      }
+      if (stores !== undefined) await this.#positions.load(stores, wallMs)
       this.#lifecycle.spawn('streams-member', async () => this.#group.run(stopMember.signal))
       const { standbyReplicas } = options
       this.#lifecycle.spawn('streams-group', async () =>
@@ -258,7 +259,7 @@ export class StreamsWorker {
         await this.#follow()
         await this.#globals?.work()
         await this.#letTasksWork()
-        if (clock.nowMs() >= commitAtMs) {
+        if (clock.nowMs() >= commitAtMs || this.tasks().some(({ state }) => state.isFull())) {
           await this.#commit({ isWhole: clock.nowMs() >= this.#forgetAtMs })
           commitAtMs = clock.nowMs() + this.#parts.options.commitIntervalMs
         }
@@ -350,7 +351,7 @@ export class StreamsWorker {
     const task = this.#tasks.get(index)
     this.#tasks.delete(index)
     await task?.close()
-    if (this.#host().stores === undefined) this.#positions.forget(index)
+    if (this.#stores === undefined) this.#positions.forget(index)
     this.#group.letGo(index)
     this.changed.ring()
   }
@@ -421,15 +422,14 @@ export class StreamsWorker {
 
   #host(): TaskHost {
     const { plan, options, client } = this.#parts
-    const { stores, clock, telemetry } = this.#cluster.ports
-    const folder = options.stateDir
+    const { clock, telemetry } = this.#cluster.ports
     return {
       applicationId: options.applicationId,
       plan,
       reading: this.#reading,
       restoring: this.#restoring,
       outputs: this.#outputs,
-      stores: stores === undefined || folder === '' ? undefined : { open: stores.open, folder },
+      stores: this.#stores,
       globals: this.#globals?.task,
       careful: this.#careful,
       rowsMax: options.cachedRowsMax,

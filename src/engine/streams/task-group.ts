@@ -40,6 +40,8 @@ export interface TaskGroupHost {
   readonly partitions: () => Iterable<GroupPartition>
   /** Tasks came here or went elsewhere, and why. */
   readonly moved: (move: TaskMove) => void
+  /** The other processes have all tasks, and none is on its way here. */
+  readonly spare: () => void
   /** The group goes on without this process: its tasks may run elsewhere. */
   readonly lost: () => void
   /** Members are gone: what they left undone may be in the way of others. */
@@ -178,6 +180,7 @@ export class TaskGroup implements TaskHolder {
       const given = [...(seen?.wanted ?? [])].filter((task) => wanted?.has(task) !== true)
       why = reasonOf(before, members, this.memberId) ?? why
       if (taken.length + given.length > 0) this.#told.moved({ taken, given, why })
+      if (isSpare(members, this.memberId)) this.#told.spare()
       seen = { epoch, wanted }
       before = members
     }
@@ -323,6 +326,15 @@ export class TaskGroup implements TaskHolder {
 
 function has(members: readonly DescribedMember[], id: string): boolean {
   return members.some(({ memberId }) => memberId === id)
+}
+
+/** True when the tasks are shared out, and a member is to get none of them. */
+function isSpare(members: readonly DescribedMember[], id: string): boolean {
+  const getting = members.filter(({ target, streams }) => {
+    const { active = [], warmup = [] } = streams?.targetTasks ?? {}
+    return [...target, ...active, ...warmup].some(({ partitions }) => partitions.length > 0)
+  })
+  return getting.length > 0 && !has(getting, id)
 }
 
 /** A sentence on what changed in the group; undefined when nothing did that moves tasks. */

@@ -3,9 +3,9 @@ import { type Task } from '../../core/topology/task.ts'
 import { type ConsumedRecord } from '../client/consumed-record.ts'
 import { type Reading } from '../client/reading.ts'
 import { type Clock } from '../ports/clock.ts'
-import { type KeyValueStores } from '../ports/key-value-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Outputs } from './outputs.ts'
+import { type StateFolder } from './state-folder.ts'
 import { type TaskPlan } from './task-plan.ts'
 
 /** The parts that all tasks of a process share. */
@@ -17,8 +17,8 @@ export interface TaskHost {
   /** Reads changelogs, and no more than them. */
   readonly restoring: Reading
   readonly outputs: Outputs
-  /** Databases for the stores, and the folder for them; absent: stores are in memory. */
-  readonly stores: { readonly open: KeyValueStores['open']; readonly folder: string } | undefined
+  /** Absent: stores are in memory. */
+  readonly stores: StateFolder | undefined
   readonly globals: Task | undefined
   /** How many decoded rows each store keeps beside their bytes. */
   readonly rowsMax: number

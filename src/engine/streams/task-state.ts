@@ -2,7 +2,7 @@
 import { MemoryRows, type Rows } from '../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 
-export type StoredRow = readonly [key: Uint8Array, value: Uint8Array]
+export type RowVisitor = (key: Uint8Array, value: Uint8Array) => void
 
 /** The stores of one task. */
 export interface TaskState {
@@ -11,12 +11,14 @@ export interface TaskState {
   readonly checkpoint: (store: StoreSpec) => number | undefined
   /** The kind of data in the store that saved the rows; undefined when there are none, or nobody said it. */
   readonly held: (store: StoreSpec) => string | undefined
-  /** Saves the rows that were put. With `ends`, the rows then include the changelogs up to these offsets. */
+  /** Is told that the rows that were put are committed. With `ends`, they include the changelogs up to these offsets. */
   readonly save: (ends?: ReadonlyMap<StoreSpec, number>) => Promise<void>
   /** To be called after the last row was restored and before the task opens its stores. */
   readonly prepare: () => Promise<void>
-  /** All rows of a store, for queries. */
-  readonly entries: (store: StoreSpec) => Promise<readonly StoredRow[]>
+  /** True when the rows take more memory than they may: `save` frees it. */
+  readonly isFull: () => boolean
+  /** Calls `each` with all rows of a store, for queries. */
+  readonly visit: (store: StoreSpec, each: RowVisitor) => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -30,7 +32,11 @@ export function memoryState(stores: readonly StoreSpec[]): TaskState {
     held: () => undefined,
     save: async () => Promise.resolve(),
     prepare: async () => Promise.resolve(),
-    entries: async (store) => Promise.resolve([...rowsOf(store).entries()]),
+    isFull: () => false,
+    visit: async (store, each) => {
+      for (const [key, value] of rowsOf(store).entries()) each(key, value)
+      return Promise.resolve()
+    },
     close: async () => Promise.resolve(),
   }
 }

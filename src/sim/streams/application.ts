@@ -18,6 +18,8 @@ export interface ApplicationPlan {
   readonly hasDisk: boolean
   readonly standbyReplicas: number
   readonly commitIntervalMs: number
+  /** Whether memory is so short that rows leave it all the time. */
+  readonly isCramped: boolean
 }
 
 const restartPauseMs = 100
@@ -56,6 +58,7 @@ export class Application {
         commitIntervalMs,
         guarantee: isExact ? 'exactly-once' : 'at-least-once',
         ...(hasDisk && { stateDir: '/state' }),
+        ...(this.#plan.isCramped && { cachedRowsMax: 2, cachedBytesMax: 4096 }),
       })
       try {
         await this.#app.start()

@@ -47,6 +47,7 @@ function streamsShape(random: Random): StreamsShape {
       processCount: 1 + own.below(3),
       stayMsMax: 1000 + own.below(4000),
       sendPauseMs: 10 + own.below(60),
+      isCramped: own.chance(0.3),
     },
   }
 }

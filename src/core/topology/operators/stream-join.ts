@@ -95,7 +95,9 @@ export function joinStore<K, V>(
     new JoinStore(rows, { ...shape, bucketMs: spanMs + 1 })
   const holds = heldData(`records of a join within ${spanMs} ms`, shape.value)
   const retentionMs = spanMs + window.graceMs + 1
-  return { name, isOrdered: shape.keepsLonely, holds, retentionMs, open, written: shape }
+  const bucketLifeMs = retentionMs + spanMs + 1
+  const isOrdered = shape.keepsLonely
+  return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, written: shape }
 }
 
 export interface StreamJoinSide<K, V, VO, V2> {

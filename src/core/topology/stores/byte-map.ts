@@ -2,16 +2,30 @@
  * A map from bytes to bytes for millions of small entries. The entries lie one after the other in large blocks, and
  * a table of numbers finds them: the garbage collector sees a few arrays, where a `Map` would give it two objects an entry.
  */
+import { assert } from '../../../base/assert.ts'
+import { compareBytes } from '../../../base/bytes.ts'
+import { pooledBytes } from '../../../base/copy-of.ts'
 
 const blockBytes = 1 << 20
-const emptySlot = -1
+/** The place of an entry has 32 bits: 15 for its block, and 17 for where it begins there, in steps of 8 bytes. */
+const stepBits = 17
+const blockCountMax = 1 << 15
+const noPlace = -1
+/** An entry is the lengths of key and value in 4 bytes each, its mark, then key and value. */
+const markAt = 8
+const keyAt = 9
+/** A loop copies up to 32 bytes in less time than a call of `set` takes. */
+const shortBytesMax = 32
 
-/** Bytes that were written once stay as they are, so what `get` returns may be kept. */
+type Entry = readonly [key: Uint8Array, value: Uint8Array, mark: number]
+
+/** Each entry has a mark from 0 to 255, whose meaning the owner of the map decides. Holds up to 32 GiB. */
 export class ByteMap {
-  /** The place of an entry in `#blocks` by slot; an entry is in the first free slot from its hash on. */
-  #places = new Float64Array(64).fill(emptySlot)
-  /** The hash of the entry in each slot: most other keys are told apart, and entries move, without a look at them. */
-  #hashes = new Int32Array(64)
+  /**
+   * Slots of two numbers, so that one read of the memory brings both: the place of an entry, and its hash, by which
+   * most other keys are told apart. A slot is known by its even index. An entry is in the first free one from its hash on.
+   */
+  #slots: Int32Array
   #size = 0
   #blocks: Uint8Array[] = []
   /** Where the next entry goes in the last block. */
@@ -19,81 +33,131 @@ export class ByteMap {
   #bytes = 0
   #garbageBytes = 0
 
+  /** The table need not grow for the first `expectedCount` entries. */
+  constructor(expectedCount = 0) {
+    let length = 128
+    while (length < 4 * expectedCount) length *= 2
+    this.#slots = new Int32Array(length).fill(noPlace)
+  }
+
   get size(): number {
     return this.#size
   }
 
-  get(key: Uint8Array): Uint8Array | undefined {
-    const place = this.#places[this.#slotOf(key, hashOf(key))] ?? emptySlot
-    return place === emptySlot ? undefined : this.#entryAt(place).value
+  /** The memory that it takes, also for entries that were replaced or deleted; 0 until the first entry. */
+  get bytes(): number {
+    return this.#bytes === 0 ? 0 : this.#bytes + this.#slots.byteLength
   }
 
-  set(key: Uint8Array, value: Uint8Array): void {
+  /** A copy of the value. */
+  get(key: Uint8Array): Uint8Array | undefined {
+    const place = this.#placeOf(key)
+    if (place === noPlace) return undefined
+    const block = blockOf(this.#blocks, place)
+    const at = startOf(place)
+    const value = pooledBytes(uint32(block, at + 4))
+    const from = at + keyAt + key.length
+    if (value.length > shortBytesMax) value.set(block.subarray(from, from + value.length))
+    else for (let index = 0; index < value.length; index++) value[index] = block[from + index] ?? 0
+    return value
+  }
+
+  markOf(key: Uint8Array): number | undefined {
+    const place = this.#placeOf(key)
+    return place === noPlace ? undefined : blockOf(this.#blocks, place)[startOf(place) + markAt]
+  }
+
+  /** Returns the mark that the key had; undefined when it is new. */
+  set(key: Uint8Array, value: Uint8Array, mark = 0): number | undefined {
     const hash = hashOf(key)
     const slot = this.#slotOf(key, hash)
-    const before = this.#places[slot] ?? emptySlot
-    if (before !== emptySlot) this.#garbageBytes += this.#lengthAt(before)
-    this.#places[slot] = this.#append(key, value)
-    this.#hashes[slot] = hash
-    if (before === emptySlot) this.#size += 1
-    if (this.#size * 2 > this.#places.length) this.#resize(this.#places.length * 2)
-    this.#collect()
+    const place = this.#slots[slot] ?? noPlace
+    if (place === noPlace) {
+      this.#slots[slot] = this.#append(key, value, mark)
+      this.#slots[slot + 1] = hash
+      this.#size += 1
+      if (this.#size * 4 > this.#slots.length) this.#grow()
+      return undefined
+    }
+    const block = blockOf(this.#blocks, place)
+    const at = startOf(place)
+    const before = block[at + markAt]
+    if (uint32(block, at + 4) === value.length) {
+      block[at + markAt] = mark
+      copyTo(block, at + keyAt + key.length, value)
+    } else {
+      this.#garbageBytes += this.#lengthAt(place)
+      this.#slots[slot] = this.#append(key, value, mark)
+      this.#collect()
+    }
+    return before
   }
 
   delete(key: Uint8Array): void {
+    const slots = this.#slots
     let free = this.#slotOf(key, hashOf(key))
-    const place = this.#places[free] ?? emptySlot
-    if (place === emptySlot) return
+    const place = slots[free] ?? noPlace
+    if (place === noPlace) return
     this.#garbageBytes += this.#lengthAt(place)
     this.#size -= 1
     // Each entry after the free slot that may stand there moves up: a search ends at the first free slot.
-    const mask = this.#places.length - 1
-    for (let slot = (free + 1) & mask; this.#places[slot] !== emptySlot; slot = (slot + 1) & mask) {
-      const wanted = (this.#hashes[slot] ?? 0) & mask
+    const mask = slots.length - 2
+    for (let slot = (free + 2) & mask; slots[slot] !== noPlace; slot = (slot + 2) & mask) {
+      const wanted = (slots[slot + 1] ?? 0) & mask
       if (((slot - wanted) & mask) < ((slot - free) & mask)) continue
-      this.#places[free] = this.#places[slot] ?? emptySlot
-      this.#hashes[free] = this.#hashes[slot] ?? 0
+      slots.copyWithin(free, slot, slot + 2)
       free = slot
     }
-    this.#places[free] = emptySlot
+    slots[free] = noPlace
     this.#collect()
   }
 
-  /** All entries, in any order. The map must not change meanwhile. */
-  *entries(): Iterable<readonly [key: Uint8Array, value: Uint8Array]> {
-    for (const place of this.#places) {
-      if (place === emptySlot) continue
-      const { key, value } = this.#entryAt(place)
-      yield [key, value]
+  /** Deletes the keys from `from` up to but without `to`. */
+  deleteRange(from: Uint8Array, to: Uint8Array): void {
+    const old: Uint8Array[] = []
+    for (const [key] of this.entries()) {
+      if (compareBytes(key, from) >= 0 && compareBytes(key, to) < 0) old.push(key)
     }
+    for (const key of old) this.delete(key)
+  }
+
+  /** All entries, in any order. The map must not change meanwhile. The values are views, which a later `set` may change. */
+  *entries(): Iterable<Entry> {
+    for (let slot = 0; slot < this.#slots.length; slot += 2) {
+      const place = this.#slots[slot] ?? noPlace
+      if (place !== noPlace) yield entryAt(this.#blocks, place)
+    }
+  }
+
+  #placeOf(key: Uint8Array): number {
+    return this.#slots[this.#slotOf(key, hashOf(key))] ?? noPlace
   }
 
   /** The slot of a key, or the free one where it belongs. */
   #slotOf(key: Uint8Array, hash: number): number {
-    const mask = this.#places.length - 1
-    let slot = hash & mask
-    for (;;) {
-      const place = this.#places[slot] ?? emptySlot
-      if (place === emptySlot) return slot
-      if (this.#hashes[slot] === hash && this.#hasKey(place, key)) return slot
-      slot = (slot + 1) & mask
+    const slots = this.#slots
+    const mask = slots.length - 2
+    for (let slot = hash & mask; ; slot = (slot + 2) & mask) {
+      const place = slots[slot] ?? noPlace
+      if (place === noPlace) return slot
+      if (slots[slot + 1] === hash && this.#hasKey(place, key)) return slot
     }
   }
 
   #hasKey(place: number, key: Uint8Array): boolean {
-    const block = this.#blockOf(place)
-    const at = place % blockBytes
+    const block = blockOf(this.#blocks, place)
+    const at = startOf(place)
     if (uint32(block, at) !== key.length) return false
     for (let index = 0; index < key.length; index++)
-      if (block[at + 8 + index] !== key[index]) return false
+      if (block[at + keyAt + index] !== key[index]) return false
     return true
   }
 
-  /** An entry is the lengths of key and value, then both. */
-  #append(key: Uint8Array, value: Uint8Array): number {
-    const length = 8 + key.length + value.length
+  #append(key: Uint8Array, value: Uint8Array, mark: number): number {
+    const length = entryBytes(key.length, value.length)
     let block = this.#blocks.at(-1)
     if (block === undefined || this.#end + length > block.length) {
+      assert(this.#blocks.length < blockCountMax, 'a store has 32 GiB in memory: give a stateDir')
       // Small maps stay small, and an entry that is larger than a block has one of its own.
       const usual = Math.min(blockBytes, Math.max(4096, this.#bytes))
       block = new Uint8Array(Math.max(usual, length))
@@ -103,32 +167,18 @@ export class ByteMap {
     const at = this.#end
     setUint32(block, at, key.length)
     setUint32(block, at + 4, value.length)
-    block.set(key, at + 8)
-    block.set(value, at + 8 + key.length)
+    block[at + markAt] = mark
+    copyTo(block, at + keyAt, key)
+    copyTo(block, at + keyAt + key.length, value)
     this.#end += length
     this.#bytes += length
-    return (this.#blocks.length - 1) * blockBytes + at
-  }
-
-  #entryAt(place: number): { readonly key: Uint8Array; readonly value: Uint8Array } {
-    const { buffer } = this.#blockOf(place)
-    const at = place % blockBytes
-    const keyLength = uint32(this.#blockOf(place), at)
-    const valueLength = uint32(this.#blockOf(place), at + 4)
-    return {
-      key: new Uint8Array(buffer, at + 8, keyLength),
-      value: new Uint8Array(buffer, at + 8 + keyLength, valueLength),
-    }
+    return ((this.#blocks.length - 1) << stepBits) | (at >> 3)
   }
 
   #lengthAt(place: number): number {
-    const block = this.#blockOf(place)
-    const at = place % blockBytes
-    return 8 + uint32(block, at) + uint32(block, at + 4)
-  }
-
-  #blockOf(place: number): Uint8Array {
-    return this.#blocks[Math.floor(place / blockBytes)] as Uint8Array // places are those of entries
+    const block = blockOf(this.#blocks, place)
+    const at = startOf(place)
+    return entryBytes(uint32(block, at), uint32(block, at + 4))
   }
 
   /** When more than half of the blocks is replaced or deleted entries, the others move to new blocks. */
@@ -137,32 +187,57 @@ export class ByteMap {
     const old = this.#blocks
     this.#blocks = []
     ;[this.#end, this.#bytes, this.#garbageBytes] = [0, 0, 0]
-    this.#places.forEach((place, slot) => {
-      if (place === emptySlot) return
-      const block = old[Math.floor(place / blockBytes)] as Uint8Array // as above
-      const at = place % blockBytes
-      const valueAt = at + 8 + uint32(block, at)
-      const end = valueAt + uint32(block, at + 4)
-      this.#places[slot] = this.#append(
-        block.subarray(at + 8, valueAt),
-        block.subarray(valueAt, end),
-      )
-    })
+    for (let slot = 0; slot < this.#slots.length; slot += 2) {
+      const place = this.#slots[slot] ?? noPlace
+      if (place !== noPlace) this.#slots[slot] = this.#append(...entryAt(old, place))
+    }
   }
 
-  #resize(slotCount: number): void {
-    const [places, hashes] = [this.#places, this.#hashes]
-    this.#places = new Float64Array(slotCount).fill(emptySlot)
-    this.#hashes = new Int32Array(slotCount)
-    places.forEach((place, from) => {
-      if (place === emptySlot) return
-      const hash = hashes[from] ?? 0
-      let slot = hash & (slotCount - 1)
-      while (this.#places[slot] !== emptySlot) slot = (slot + 1) & (slotCount - 1)
-      this.#places[slot] = place
-      this.#hashes[slot] = hash
-    })
+  #grow(): void {
+    const old = this.#slots
+    const slots = new Int32Array(old.length * 2).fill(noPlace)
+    const mask = slots.length - 2
+    for (let from = 0; from < old.length; from += 2) {
+      const place = old[from] ?? noPlace
+      if (place === noPlace) continue
+      const hash = old[from + 1] ?? 0
+      let slot = hash & mask
+      while (slots[slot] !== noPlace) slot = (slot + 2) & mask
+      slots[slot] = place
+      slots[slot + 1] = hash
+    }
+    this.#slots = slots
   }
+}
+
+function blockOf(blocks: readonly Uint8Array[], place: number): Uint8Array {
+  return blocks[place >>> stepBits] as Uint8Array // places are those of entries
+}
+
+/** Where an entry begins in its block. */
+function startOf(place: number): number {
+  return (place & ((1 << stepBits) - 1)) << 3
+}
+
+function entryBytes(keyBytes: number, valueBytes: number): number {
+  return (keyAt + keyBytes + valueBytes + 7) & ~7
+}
+
+function entryAt(blocks: readonly Uint8Array[], place: number): Entry {
+  const block = blockOf(blocks, place)
+  const { buffer } = block
+  const at = startOf(place)
+  const keyLength = uint32(block, at)
+  return [
+    new Uint8Array(buffer, at + keyAt, keyLength),
+    new Uint8Array(buffer, at + keyAt + keyLength, uint32(block, at + 4)),
+    block[at + markAt] ?? 0,
+  ]
+}
+
+function copyTo(block: Uint8Array, at: number, bytes: Uint8Array): void {
+  if (bytes.length > shortBytesMax) block.set(bytes, at)
+  else for (let index = 0; index < bytes.length; index++) block[at + index] = bytes[index] ?? 0
 }
 
 function uint32(bytes: Uint8Array, at: number): number {

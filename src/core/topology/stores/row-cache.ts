@@ -74,6 +74,12 @@ export class RowCache<K, T> {
     return row.content
   }
 
+  /** As `get`, for queries: no row comes into memory, so none has to leave it and be written. */
+  peek(key: K): T | undefined {
+    const id = identityOf(this.#key, key)
+    return (this.#young.get(id) ?? this.#old.get(id) ?? this.#read(key)).content
+  }
+
   /** The content that the last `get` gave; undefined if that was for another key. Nothing is looked up. */
   last(key: K): T | undefined {
     return key === this.#lastKey ? this.#last?.content : undefined

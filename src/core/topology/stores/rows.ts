@@ -3,7 +3,7 @@
  * ones when it commits. The runtime keeps the rows (in LevelDB or in memory) and copies every write to the
  * store's changelog as it is: to restore a store, it writes those rows back.
  */
-import { compareBytes } from '../../../base/bytes.ts'
+import { copyOfBytes } from '../../../base/copy-of.ts'
 import { ByteMap } from './byte-map.ts'
 
 /** The rows of one store of one task. Neither side changes an array after it was handed over. */
@@ -71,18 +71,15 @@ export class MemoryRows implements Rows {
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    const isWithin = (key: Uint8Array): boolean =>
-      compareBytes(key, from) >= 0 && compareBytes(key, to) < 0
-    const old = [...this.#rows.entries()].map(([key]) => key).filter(isWithin)
-    for (const key of old) this.#rows.delete(key)
+    this.#rows.deleteRange(from, to)
   }
 
   *pageKeys(): Iterable<Uint8Array> {
-    for (const [key] of this.entries()) if (key[0] === 1) yield key
+    for (const [key] of this.#rows.entries()) if (key[0] === 1) yield key
   }
 
-  /** All rows, in any order. */
-  entries(): Iterable<readonly [key: Uint8Array, value: Uint8Array]> {
-    return this.#rows.entries()
+  /** All rows, in any order. The rows must not change meanwhile. */
+  *entries(): Iterable<readonly [key: Uint8Array, value: Uint8Array]> {
+    for (const [key, value] of this.#rows.entries()) yield [key, copyOfBytes(value)]
   }
 }

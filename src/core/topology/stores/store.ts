@@ -49,6 +49,8 @@ export interface StoreSpec<S extends Store = Store> {
   readonly holds?: string
   /** How long rows are kept after their time; absent: until they are deleted. */
   readonly retentionMs: number | undefined
+  /** A bucket of `TimeRows` that begins so long before the stream time is of no more use. Absent without buckets. */
+  readonly bucketLifeMs?: number
   readonly open: (rows: OpenRows) => S
   /** Absent in stores that only their operator reads. */
   readonly serdes?: StoreSerdes

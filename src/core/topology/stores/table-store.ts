@@ -34,8 +34,7 @@ export class TableStore<K, V> {
 
   /** A copy of the row. */
   read(key: K): Stamped<V> | undefined {
-    const row = this.#cache.get(key)
-    return row && { value: copyWith(this.#value, row.value), timestampMs: row.timestampMs }
+    return this.#copied(this.#cache.get(key))
   }
 
   /** Sets the row; `undefined` deletes it. */
@@ -52,7 +51,7 @@ export class TableStore<K, V> {
   }
 
   find(key: K): readonly StoreRow[] {
-    const row = this.read(key)
+    const row = this.#copied(this.#cache.peek(key))
     return row === undefined ? [] : [{ key, ...row }]
   }
 
@@ -62,6 +61,10 @@ export class TableStore<K, V> {
 
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {
     return [{ key: this.#key.deserialize(key), ...this.#codec.read(value) }]
+  }
+
+  #copied(row: Stamped<V> | undefined): Stamped<V> | undefined {
+    return row && { value: copyWith(this.#value, row.value), timestampMs: row.timestampMs }
   }
 }
 

@@ -121,13 +121,14 @@ export class TimeRows<K, V> {
     return entry?.timeMs === timeMs ? entry : undefined
   }
 
-  /** The entries from `fromMs` to `toMs`, both included, oldest first. */
-  range(key: K, fromMs: number, toMs: number): TimeEntry<V>[] {
+  /** The entries from `fromMs` to `toMs`, both included, oldest first. For a query no row comes into memory. */
+  range(key: K, fromMs: number, toMs: number, isQuery = false): TimeEntry<V>[] {
     const found: TimeEntry<V>[] = []
     const last = Math.floor(toMs / this.#bucketMs)
     let bucket = Math.max(this.#lowestBucket, Math.floor(Math.max(0, fromMs) / this.#bucketMs))
     for (; bucket <= last; bucket++) {
-      const row = this.#bucket(bucket).get(key)
+      const cache = this.#bucket(bucket)
+      const row = isQuery ? cache.peek(key) : cache.get(key)
       if (row === undefined) continue
       for (let at = firstNotBefore(row, fromMs); at < row.length; at++) {
         const entry = row[at]
@@ -276,6 +277,22 @@ export class TimeRows<K, V> {
 
   #prefix(bucket: number): Uint8Array {
     return bytesFromText(timeText(bucket * this.#bucketMs))
+  }
+}
+
+/**
+ * Returns a function that deletes old buckets from a copy of a store's rows, by the stream time that the copy has:
+ * the changelog does not tell of the store's own `dropBefore`. As that does, it waits until they are an eighth.
+ */
+export function oldBucketDropper(rows: Rows, bucketLifeMs: number): () => void {
+  let droppedMs = 0
+  return () => {
+    const clock = rows.get(clockKey)
+    if (clock === undefined) return
+    const oldMs = Math.max(...timesOf(textFromBytes(clock))) - bucketLifeMs
+    if (oldMs <= droppedMs + bucketLifeMs / 8) return
+    rows.deleteRange(bytesFromText(timeText(0)), bytesFromText(timeText(oldMs)))
+    droppedMs = oldMs
   }
 }
 

@@ -34,9 +34,7 @@ export class VersionedStore<K, V> {
       key: shape.key,
       codec: this.#codec,
     })
-    // A lookup reads the versions from its time to now: that is at most five rows.
-    const bucketMs = Math.ceil(shape.historyMs / 4)
-    this.#older = new TimeRows(open, { key: shape.key, value, bucketMs })
+    this.#older = new TimeRows(open, { key: shape.key, value, bucketMs: bucketMsOf(shape) })
   }
 
   /** A copy of the newest row. */
@@ -96,7 +94,7 @@ export class VersionedStore<K, V> {
   }
 
   find(key: K): readonly StoreRow[] {
-    const row = this.read(key)
+    const row = this.#copied(existing(this.#latest.peek(key)))
     return row === undefined ? [] : [{ key, ...row }]
   }
 
@@ -126,7 +124,13 @@ export function versionedStore<K, V>(
   const open = (rows: OpenRows): VersionedStore<K, V> => new VersionedStore(rows, shape)
   const serdes = storeSerdes(shape.key, shape.value)
   const holds = heldData(`versions of ${shape.historyMs} ms`, shape.value)
-  return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes }
+  const bucketLifeMs = shape.historyMs + bucketMsOf(shape)
+  return { name, isOrdered: false, holds, retentionMs: undefined, bucketLifeMs, open, serdes }
+}
+
+/** A lookup reads the versions from its time to now: that is at most five rows. */
+function bucketMsOf({ historyMs }: { readonly historyMs: number }): number {
+  return Math.max(1, Math.ceil(historyMs / 4))
 }
 
 function existing<V>(row: Stamped<V | undefined> | undefined): Stamped<V> | undefined {

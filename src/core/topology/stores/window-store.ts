@@ -120,7 +120,8 @@ export class WindowStore<K, V> {
     const oldestMs = Math.max(0, fromMs, newestMs - retentionMs + 1)
     // Sessions are kept by their end, which may be later than their start by any length.
     const lastMs = sizeMs === undefined ? this.rows.lastMs : Math.min(toMs, newestMs)
-    return this.range(key, oldestMs, lastMs)
+    return this.rows
+      .range(key, oldestMs, lastMs, true)
       .map((entry) => this.#shown(key, entry))
       .filter(({ key: { startMs } }) => startMs >= fromMs && startMs <= toMs)
   }
@@ -134,8 +135,11 @@ export class WindowStore<K, V> {
     if (key[0] !== 0) return []
     const row = this.rows.readRow(key, value)
     if (row === undefined) return []
+    // After a restart the store knows no newest window. That begins at most its size before the stream time.
+    const { sizeMs = 0, retentionMs } = this.#shape
+    const expiredMs = Math.max(this.#expiredMs, this.rows.newestMs - sizeMs - retentionMs)
     return row.entries
-      .filter(({ timeMs }) => timeMs > this.#expiredMs)
+      .filter(({ timeMs }) => timeMs > expiredMs)
       .map((entry) => this.#shown(row.key, entry))
   }
 
@@ -181,5 +185,8 @@ export function windowStore<K, V>(shape: WindowStoreShape<K, V>): StoreSpec<Wind
   // A row has the windows of `bucketMs`: another length leads to another row.
   const kind = sizeMs === undefined ? 'sessions' : `windows of ${sizeMs} ms`
   const holds = heldData(`${kind} in rows of ${bucketMs} ms`, shape.value)
-  return { name, isOrdered, holds, retentionMs, open, serdes: storeSerdes(shape.key, shape.value) }
+  // The newest window begins at most its size before the stream time.
+  const bucketLifeMs = retentionMs + (sizeMs ?? 0) + Math.max(1, bucketMs)
+  const serdes = storeSerdes(shape.key, shape.value)
+  return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, serdes }
 }

@@ -1,0 +1,241 @@
+/** Stores stay right and small through restarts, standbys, queries and failing disks. */
+import { expect, test } from 'vitest'
+import { Client } from '../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { windows } from '../../../../src/core/topology/builder/windows.ts'
+import { type Topology } from '../../../../src/core/topology/topology.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
+import { StorageFault } from '../../../../src/engine/ports/fault.ts'
+import {
+  type KeyValueStore,
+  type KeyValueStores,
+} from '../../../../src/engine/ports/key-value-store.ts'
+import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
+import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
+import { startCluster } from '../client/start-cluster.ts'
+
+const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
+const inFolder = { stateDir: '/state' }
+
+/** A cluster with the topic, and functions that write to it and start applications. */
+async function stage() {
+  const cluster = await startCluster(1)
+  const client = cluster.client()
+  await client.admin.createTopic('events', { partitions: 1, config: { 'retention.ms': '-1' } })
+  const producer = client.producer()
+  const send = async (...records: readonly (readonly [string, string | undefined, number?])[]) => {
+    for (const [key, value, timestampMs = 0] of records)
+      await producer.send(events, { key, value, timestampMs })
+    await cluster.advance(2500)
+  }
+  const start = async (topology: Topology, options: Partial<StreamsOptions>, on = client) => {
+    const app = new StreamsApp(on, topology, { applicationId: 'app', ...options })
+    await app.start()
+    return app
+  }
+  return { cluster, client, send, start, [Symbol.asyncDispose]: async () => cluster.close() }
+}
+
+/** A client whose databases of tasks pass through `change`. */
+function clientWith(cluster: TestCluster, change: (database: KeyValueStore) => void): Client {
+  const { clientPorts, cluster: brokers } = cluster.parts()
+  const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)
+  const ports = clientPorts()
+  const open: KeyValueStores['open'] = async (path, how) => {
+    const database = await (ports.stores as KeyValueStores).open(path, how)
+    if (path.endsWith('0_0')) change(database)
+    return database
+  }
+  return new Client({ bootstrap }, { ...ports, stores: { open } })
+}
+
+function table(): Topology {
+  const builder = new StreamsBuilder()
+  builder.table(events, { store: 'rows' })
+  return builder.build()
+}
+
+function countsBy(window: 'window' | 'session'): Topology {
+  const builder = new StreamsBuilder()
+  const grouped = builder.stream(events).groupByKey()
+  const windowed =
+    window === 'window'
+      ? grouped.windowedBy(windows.tumbling({ sizeMs: 10, graceMs: 0 }))
+      : grouped.windowedBy(windows.session({ gapMs: 5, graceMs: 0 }))
+  windowed.count({ store: 'rows', retentionMs: 30 })
+  return builder.build()
+}
+
+async function valuesOf(app: StreamsApp): Promise<readonly unknown[]> {
+  return (await app.store('rows').all()).map(({ value }) => value).sort()
+}
+
+test('a process for which no task is left starts all the same', async () => {
+  await using running = await stage()
+  await using first = await running.start(table(), {})
+  await using second = await running.start(table(), {})
+  expect([first.taskIds(), second.taskIds()]).toEqual([['0_0'], []])
+})
+
+test.each([{}, inFolder])('a restart brings back no window that had expired: %o', async (where) => {
+  await using running = await stage()
+  const first = await running.start(countsBy('window'), where)
+  await running.send(['a', 'x', 0], ['a', 'x', 1])
+  await running.send(['a', 'x', 50])
+  expect(await valuesOf(first)).toEqual([1])
+  await first.close()
+  await using again = await running.start(countsBy('window'), where)
+  expect(await valuesOf(again)).toEqual([1])
+})
+
+test.each(['window', 'session'] as const)(
+  'the rows of a %s are deleted when they are old, by its task and by the standby',
+  async (window) => {
+    await using running = await stage()
+    const databases = new Map<number, KeyValueStore>()
+    const apps: StreamsApp[] = []
+    for (const index of [0, 1]) {
+      const client = clientWith(running.cluster, (database) => databases.set(index, database))
+      apps.push(await running.start(countsBy(window), { ...inFolder, standbyReplicas: 1 }, client))
+    }
+    for (let round = 0; round < 6; round++) {
+      const times = Array.from({ length: 10 }, (_, index) => 100 * round + 10 * index)
+      await running.send(...times.map((timeMs) => [`key-${timeMs}`, 'x', timeMs] as const))
+    }
+    expect(await valuesOf(apps[0] as StreamsApp)).toEqual([1, 1, 1])
+    expect(databases.size).toBe(2)
+    for (const database of databases.values()) {
+      const rows = await database.scan({ from: Uint8Array.of(1), to: Uint8Array.of(2) }, 100)
+      expect(rows.length).toBeGreaterThan(2)
+      expect(rows.length).toBeLessThan(10)
+    }
+    for (const app of apps) await app.close()
+  },
+)
+
+test('a row that was deleted is in no query, though the database still has it', async () => {
+  await using running = await stage()
+  const first = await running.start(table(), inFolder)
+  await running.send(['a', '1'], ['b', '2'], ['c', '3'])
+  await first.close()
+  await using app = await running.start(table(), inFolder)
+  await running.send(['b', undefined], ['d', ''])
+  expect(await app.store('rows').get('b')).toBeUndefined()
+  expect((await app.store('rows').range('a', 'd')).map(({ key }) => key)).toEqual(['a', 'c', 'd'])
+})
+
+test('a query writes no row, so it never meets one that cannot be written', async () => {
+  await using running = await stage()
+  const options = { cachedRowsMax: 2, commitIntervalMs: 60_000 }
+  await using app = await running.start(table(), options)
+  await running.send(['a', '1'])
+  for (const key of ['x', 'y', 'z']) await app.store('rows').get(key)
+  await running.cluster.advance(500)
+  const [end] = await running.client.admin.listOffsets('app-rows-changelog', { type: 'latest' })
+  expect(end?.offset).toBe(0)
+})
+
+test('changes that do not fit into the memory are committed before their time', async () => {
+  await using running = await stage()
+  const options = { ...inFolder, cachedRowsMax: 2, cachedBytesMax: 2048, commitIntervalMs: 60_000 }
+  await using app = await running.start(table(), options)
+  await running.send(['a', 'x'.repeat(3000)], ['b', 'y'])
+  expect(await valuesOf(app)).toContain('x'.repeat(3000))
+})
+
+test('a disk that cannot be read stops the application, and no record is skipped for it', async () => {
+  await using running = await stage()
+  const getNow = (): never => {
+    throw new StorageFault('corrupt', 'a table is damaged')
+  }
+  const client = clientWith(running.cluster, (database) => Object.assign(database, { getNow }))
+  const builder = new StreamsBuilder()
+  builder.stream(events).groupByKey().count({ store: 'rows' })
+  const app = await running.start(builder.build(), { ...inFolder, onError: 'skip' }, client)
+  const ending = app.finished.catch((cause: unknown) => String(cause))
+  await running.send(['a', 'x'])
+  await app.close().catch(() => undefined)
+  expect(await ending).toMatch(/a table is damaged/)
+  await using again = await running.start(builder.build(), {})
+  await running.send()
+  expect(await valuesOf(again)).toEqual([1])
+})
+
+test('a query whose database closes while it reads is asked again, and stops no process', async () => {
+  await using running = await stage()
+  let isMoving = false
+  const client = clientWith(running.cluster, (database) => {
+    const cursor = database.cursor.bind(database)
+    const next = async (): Promise<never> => Promise.reject(new StorageFault('closed', 'moved'))
+    const closing: typeof cursor = (range) => {
+      if (!isMoving) return cursor(range)
+      isMoving = false
+      return { ...cursor(range), next }
+    }
+    Object.assign(database, { cursor: closing })
+  })
+  await using owner = await running.start(table(), inFolder, client)
+  await using other = await running.start(table(), {})
+  await running.send(['a', '1'])
+  expect(owner.taskIds()).toEqual(['0_0'])
+  for (const app of [owner, other]) {
+    isMoving = true
+    expect(await valuesOf(app)).toEqual(['1'])
+  }
+})
+
+test('an application goes on when its input and its changelog begin behind where it stopped', async () => {
+  await using running = await stage()
+  const first = await running.start(countsBy('window'), inFolder)
+  await running.send(['a', 'x', 0])
+  await first.close()
+  const elsewhere = await running.start(countsBy('window'), {})
+  await running.send(['b', 'x', 100])
+  await elsewhere.close()
+  await running.send(['c', 'x', 200])
+  for (const name of ['events', 'app-rows-changelog'])
+    await running.client.admin.deleteRecords(name, [{ partition: 0, before: 'end' }])
+  await using again = await running.start(countsBy('window'), inFolder)
+  await running.send(['d', 'x', 300], ['d', 'x', 301])
+  expect(await valuesOf(again)).toEqual([2])
+})
+
+test('a global table hears of changes and deletions that come after the start', async () => {
+  await using running = await stage()
+  await running.client.admin.createTopic('other', { partitions: 1 })
+  await running.send(['a', '1'], ['b', '2'])
+  const builder = new StreamsBuilder()
+  builder.globalTable(events, { store: 'rows' })
+  builder.stream(topic('other', events)).foreach(() => undefined)
+  await using app = await running.start(builder.build(), {})
+  await running.send(['a', undefined], ['b', '3'], ['c', '4'])
+  expect(await valuesOf(app)).toEqual(['3', '4'])
+})
+
+test('a processor that deletes keys while it goes through its store meets none of them', async () => {
+  await using running = await stage()
+  const builder = new StreamsBuilder()
+  const rows = builder.store('rows', { key: serde.string, value: serde.int64 })
+  const met: number[] = []
+  const keyOf = (index: number): string => String(1000 + index)
+  builder.stream(events).process(
+    (context) => (record) => {
+      const store = context.store(rows)
+      if (record.key === 'fill') for (let at = 0; at < 200; at++) store.put(keyOf(at), at)
+      else {
+        for (const [key, at] of store.all()) {
+          met.push(at)
+          for (const gone of [key, keyOf(at + 1)]) store.delete(gone)
+        }
+      }
+    },
+    { stores: [rows] },
+  )
+  await using app = await running.start(builder.build(), { ...inFolder, cachedRowsMax: 2 })
+  await running.send(['fill', 'x'])
+  await running.send(['sweep', 'x'])
+  expect(met).toEqual(Array.from({ length: 100 }, (_, index) => 2 * index))
+  expect(await valuesOf(app)).toEqual([])
+})
