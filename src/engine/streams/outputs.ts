@@ -37,6 +37,7 @@ export interface OutputWriter {
 export class Outputs {
   readonly #writer: OutputWriter
   #waiting = new Map<string, BytesInput[]>()
+  #waitingCount = 0
   #last: Output[] = []
   #letters: Letter[] = []
   readonly #admin: Pick<Admin, 'describeConfig'>
@@ -49,9 +50,15 @@ export class Outputs {
     this.#admin = admin
   }
 
+  /** How many records wait for `send`. */
+  get waitingCount(): number {
+    return this.#waitingCount
+  }
+
   add({ topic: name, key, value, timestampMs, headers, partition }: Output): void {
     const records = this.#waiting.get(name) ?? []
     if (records.length === 0) this.#waiting.set(name, records)
+    this.#waitingCount += 1
     // Nearly all records are of the first kind, which is made without copies.
     if (timestampMs !== undefined && headers !== undefined && partition === undefined)
       records.push({ key, value, timestampMs, headers })
@@ -82,12 +89,14 @@ export class Outputs {
     const waiting = this.#waiting
     if (waiting.size === 0) return
     this.#waiting = new Map()
+    this.#waitingCount = 0
     for (const [name, records] of waiting) await this.#writer.sendMany(topic(name), records)
   }
 
   /** Drops the records that the producer did not get yet. */
   discard(): void {
     this.#waiting = new Map()
+    this.#waitingCount = 0
     this.#last = []
     this.#letters = []
   }

@@ -23,6 +23,8 @@ import { type TaskState } from './task-state.ts'
 import { TransactionUndone } from './transactional-writer.ts'
 
 const earliest = { type: 'earliest' } as const
+/** A step ends when it has read or written so many records: the producer then finds them in the processor's cache. */
+const stepRecordCountMax = 256
 
 interface Source {
   readonly topic: TaskTopic
@@ -181,12 +183,12 @@ export class RunningTask {
     )
   }
 
-  /** Processes at most `recordCountMax` records, fewer when the event loop is due, and makes the calls that are due by the wall clock. */
-  async work(recordCountMax: number, turns: Turns): Promise<void> {
+  /** Processes one step of records, fewer when the event loop is due, and makes the calls that are due by the wall clock. */
+  async work(turns: Turns): Promise<void> {
     for (const { input } of this.#sources) if (input.isWaiting()) await input.refill()
     const nowMs = this.#host.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)
-    for (let count = 0; count < recordCountMax; count++) {
+    for (let count = 0; count < stepRecordCountMax; count++) {
       const source = this.#oldest()
       const record = source?.input.peek()
       if (source === undefined || record === undefined) break
@@ -199,7 +201,7 @@ export class RunningTask {
       }
       source.input.take()
       this.#recordCount++
-      if (turns.isPauseDue()) break
+      if (this.#host.outputs.waitingCount >= stepRecordCountMax || turns.isPauseDue()) break
     }
     this.#current = undefined
     this.punctuate()
@@ -259,7 +261,6 @@ export class RunningTask {
 
   /** The time of the event in the next record of a partition, which is asked for once. */
   #timeOf(source: Source, record: FailedRecord): number {
-    if (this.#sources.length === 1) return record.timestampMs
     if (source.next?.record !== record) {
       const timeMs = this.task.timeOf(source.topic.name, bytesRecordOf(record), this.#host.wallMs())
       source.next = { record, timeMs }
@@ -269,6 +270,7 @@ export class RunningTask {
 
   /** The partition whose record is next; undefined while a partition without a record may still get an older one. */
   #oldest(): Source | undefined {
+    if (this.#sources.length === 1) return this.#sources[0]
     let oldest: Source | undefined
     let oldestMs = Infinity
     for (const source of this.#sources) {

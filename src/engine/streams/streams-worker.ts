@@ -39,13 +39,15 @@ import { type TaskHost, type TaskMetrics } from './task-host.ts'
 import { metricsOf } from './task-metrics.ts'
 import { TaskMail } from './task-mail.ts'
 import { type TaskPlan } from './task-plan.ts'
-import { TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
+import { abortOthers, TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
 
-/** Records of one task before it is the turn of the next task. */
-const turnRecordCountMax = 500
+/** Steps of one task, of up to 256 records each, before it is the turn of the next task. */
+const turnStepCountMax = 16
 const sliceMsMax = 20 // then heartbeats, timers and signals have their turn
 /** Readers of changelogs and of questions mostly wait: their fetches stay at the leaders for longer than those of tasks. */
 const patient = { ...consumerDefaults, fetchWaitMsMax: 5000 } as const
+/** Records of tasks wait up to 50 ms for others while a request is under way: with 5 ms brokers work a third more. */
+const writing = { ...producerDefaults, lingerMs: 50 } as const
 /** How late the calls of processors may be while no record arrives. */
 const idleMsMax = 100
 /**
@@ -141,12 +143,12 @@ export class StreamsWorker {
     if (isExact) {
       const transactionalId = this.#transactionalIdOf(this.#group.memberId)
       const timeoutMs = Math.max(transactionTimeoutMs, 3 * options.commitIntervalMs)
-      const producer = client.producer({ transactionalId, transactionTimeoutMs: timeoutMs })
-      this.#transactions = new TransactionalWriter(producer)
+      const how = { lingerMs: writing.lingerMs, transactionalId, transactionTimeoutMs: timeoutMs }
+      this.#transactions = new TransactionalWriter(client.producer(how))
       this.#outputs = new Outputs(this.#transactions, client.admin)
     } else {
       const confirm = async (signal: AbortSignal): Promise<void> => this.#group.confirm(signal)
-      this.#plain = new PlainWriter(() => new Producer(cluster, producerDefaults, { confirm }))
+      this.#plain = new PlainWriter(() => new Producer(cluster, writing, { confirm }))
       this.#outputs = new Outputs(this.#plain, client.admin)
     }
     const isOver = (): boolean => this.#lifecycle.isClosing
@@ -277,10 +279,13 @@ export class StreamsWorker {
   }
 
   async #letTasksWork(): Promise<void> {
-    for (const task of this.#parts.isPaused() ? [] : this.#tasks.values()) {
-      if (this.#isLost()) return
-      await task.work(turnRecordCountMax, this.#turns)
-      await this.#outputs.send()
+    for (const task of this.#tasks.values()) {
+      for (let step = 0; step < turnStepCountMax; step++) {
+        if (this.#isLost() || this.#parts.isPaused()) return
+        await task.work(this.#turns)
+        await this.#outputs.send()
+        if (!task.isReady() || this.#turns.isPauseDue()) break
+      }
       await this.#turns.pause()
     }
   }
@@ -477,13 +482,8 @@ export class StreamsWorker {
   /** Aborts the open transactions of members that are gone: readers wait for the end of each, or for its timeout. */
   async #endTransactions(memberIds: readonly string[]): Promise<void> {
     if (this.#transactions === undefined) return
-    for (const memberId of memberIds) {
-      try {
-        await this.#parts.client.admin.transactions.abort(this.#transactionalIdOf(memberId))
-      } catch (cause) {
-        this.#cluster.ports.telemetry.log('debug', 'streams-transaction-left', { memberId, cause })
-      }
-    }
+    const ids = memberIds.map((memberId) => this.#transactionalIdOf(memberId))
+    await abortOthers(ids, this.#parts.client.admin, this.#cluster.ports.telemetry)
   }
 
   #fail(cause: unknown): void {

@@ -3,10 +3,12 @@
  * have read, are one transaction. If it fails, none of them counts, and the tasks begin anew from the last
  * commit.
  */
+import { type Admin } from '../client/admin.ts'
 import { type Producer } from '../client/producer.ts'
 import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic } from '../client/topic-handle.ts'
 import { type OffsetSource, type Transaction } from '../client/transaction.ts'
+import { type Telemetry } from '../ports/telemetry.ts'
 
 /** Thrown when a transaction did not commit, or cannot: the stores of the tasks have changes that do not count. */
 export class TransactionUndone extends Error {
@@ -90,5 +92,20 @@ export class TransactionalWriter {
       })
       ended.catch(reject)
     })
+  }
+}
+
+/** Aborts the open transactions of other processes. One that cannot be aborted ends by its timeout. */
+export async function abortOthers(
+  transactionalIds: readonly string[],
+  admin: Admin,
+  telemetry: Telemetry,
+): Promise<void> {
+  for (const transactionalId of transactionalIds) {
+    try {
+      await admin.transactions.abort(transactionalId)
+    } catch (cause) {
+      telemetry.log('debug', 'streams-transaction-left', { transactionalId, cause })
+    }
   }
 }
