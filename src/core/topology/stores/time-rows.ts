@@ -41,6 +41,7 @@ export class TimeRows<K, V> {
   readonly #codec: RowCodec<TimeEntry<V>[]>
   readonly #bucketMs: number
   readonly #movesEntries: boolean
+  readonly #beforeEviction: (() => void) | undefined
   readonly #buckets = new Map<number, Bucket<K, V>>()
   /** Buckets that were used since the last flush, since there may be many others. */
   readonly #used = new Set<Bucket<K, V>>()
@@ -63,6 +64,8 @@ export class TimeRows<K, V> {
        * how late an entry may be.
        */
       readonly movesEntries?: boolean
+      /** Called before changed rows are written between two commits. */
+      readonly beforeEviction?: () => void
     },
   ) {
     this.#open = open
@@ -70,6 +73,7 @@ export class TimeRows<K, V> {
     this.#codec = entriesCodec(shape.value)
     this.#bucketMs = Math.max(1, shape.bucketMs)
     this.#movesEntries = shape.movesEntries ?? false
+    this.#beforeEviction = shape.beforeEviction
     const clock = open.rows.get(clockKey)
     this.#clocksMs = clock === undefined ? [] : timesOf(textFromBytes(clock))
     const newest = this.#movesEntries ? open.rows.get(newestBucketKey) : undefined
@@ -258,7 +262,8 @@ export class TimeRows<K, V> {
       const { rows, rowsMax } = this.#open
       const prefix = this.#prefix(at)
       const beforeEviction = (): void => {
-        this.#flushAfter(at)
+        this.#beforeEviction?.()
+        if (this.#movesEntries) this.#flushAfter(at)
       }
       const cache = new RowCache({
         rows,
@@ -266,7 +271,7 @@ export class TimeRows<K, V> {
         key: this.#key,
         codec: this.#codec,
         rowsMax,
-        ...(this.#movesEntries && { beforeEviction }),
+        beforeEviction,
       })
       bucket = { at, cache, countedSize: 0 }
       this.#buckets.set(at, bucket)

@@ -51,13 +51,22 @@ export class WindowStore<K, V> {
   /** Tells the entries since this opening of the store from those of earlier openings. */
   readonly #generation: string = ''
   #openCount = 0
+  /**
+   * Entries of `#open` whose results were sent. They are deleted at the commit, when the results are safe; new entries
+   * are written before the rows of their windows. So no crash leaves a row whose result never comes.
+   */
+  readonly #closed = new Set<string>()
   /** No open window has an earlier time than this. */
   #firstOpenMs = 0
   #newestMs = -1
 
   constructor(open: OpenRows, shape: WindowStoreShape<K, V>) {
     this.#shape = shape
-    this.rows = new TimeRows(open, { ...shape, movesEntries: shape.sizeMs === undefined })
+    this.rows = new TimeRows(open, {
+      ...shape,
+      movesEntries: shape.sizeMs === undefined,
+      beforeEviction: () => this.#open?.flush(),
+    })
     if (!shape.isFinal) return
     this.#open = new OrderedRows(open, openSerde(shape.key))
     const last = open.rows.get(generationKey)
@@ -98,8 +107,10 @@ export class WindowStore<K, V> {
   closing(toMs: number): readonly ClosingWindow<K, V>[] {
     if (this.#open === undefined || toMs < this.#firstOpenMs) return []
     const closing = new Map<string, ClosingWindow<K, V>>() // a window may have been noted twice
-    for (const { text, value } of this.#open.range('', timeText(toMs + 1))) {
-      this.#open.delete(text)
+    const end = timeText(toMs + 1)
+    for (const { text, value } of this.#open.range(timeText(this.#firstOpenMs), end)) {
+      if (this.#closed.has(text)) continue
+      this.#closed.add(text)
       const { key, otherMs } = value
       const timeMs = timeOfText(text)
       const row = this.get(key, timeMs)
@@ -108,7 +119,7 @@ export class WindowStore<K, V> {
       const order = textFromBytes(bytesOf(this.#shape.key, key))
       closing.set(timeText(timeMs) + timeText(otherMs) + order, { key, row })
     }
-    const next = this.#open.next('')
+    const next = this.#open.next(end)
     this.#firstOpenMs = next === undefined ? Infinity : timeOfText(next.text)
     return [...closing].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, window]) => window)
   }
@@ -127,8 +138,10 @@ export class WindowStore<K, V> {
   }
 
   flush(): void {
-    this.rows.flush()
+    for (const text of this.#closed) this.#open?.delete(text)
+    this.#closed.clear()
     this.#open?.flush()
+    this.rows.flush()
   }
 
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {

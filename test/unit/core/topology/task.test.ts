@@ -157,6 +157,39 @@ test('a crash within a commit takes no record from a session', () => {
   }
 })
 
+test('a crash between any two rows leaves no window without its final result', () => {
+  const builder = new StreamsBuilder()
+  const out = topic('out', {
+    key: serde.windowed(serde.string, { sizeMs: 10 }),
+    value: serde.int64,
+  })
+  builder
+    .stream(words)
+    .groupByKey()
+    .windowedBy(windows.tumbling({ sizeMs: 10, graceMs: 0 }), { emit: 'on-window-close' })
+    .count({ store: 'counts' })
+    .toStream()
+    .to(out)
+  const topology = builder.build()
+  const keys = ['a', 'b', 'c', 'd', 'e'] // more than a store keeps in memory
+  const countOn = (rows: MemoryRows, timesMs: readonly number[]) => {
+    const run = start(topology, 0, new Map([['counts', rows]]))
+    for (const at of timesMs) for (const key of keys) run.task.process('words', record(key, at), 0)
+    return run
+  }
+  const written: Row[] = []
+  const { task } = countOn(rowsOf([], written), [1, 11])
+  // Results are safe only once the commit has begun: until then those of the first window have to come again.
+  const uncommittedCount = written.length
+  task.commit()
+  for (let kept = 0; kept <= written.length; kept++) {
+    const results = countOn(rowsOf(written.slice(0, kept)), [1, 11, 21]).written
+    const starts = results.map(({ key }) => out.key.deserialize(key).startMs)
+    for (const startMs of kept <= uncommittedCount ? [0, 10] : [10])
+      expect(starts.filter((one) => one === startMs)).toHaveLength(keys.length)
+  }
+})
+
 test('a session that outlived a crash takes its records again, though the stream time was not written', () => {
   const topology = countedSessions()
   const written: Row[] = []
