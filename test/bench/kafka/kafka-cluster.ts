@@ -16,8 +16,8 @@ import { fetchKafka, type Jars, kafkaVersion } from './fetch.ts'
 const heap = '1g'
 const readyLimitMs = 180_000
 const stopPatienceMs = 15_000
-/** Nodes that are to start again get longer: one that is killed has to recover all its logs. */
-const restartPatienceMs = 120_000
+/** Nodes that are to start again get as long as Sluice's do. The last one waits for a quorum that is gone, and is killed. */
+const restartPatienceMs = 20_000
 const formatLimitSeconds = 60
 const clusterId = 'MkU3OEVBNTcwNTJENDM2Qg'
 /** The JVM options of Kafka's start scripts. */
@@ -66,7 +66,7 @@ export class KafkaCluster {
     })
     try {
       const nodes = await planNodes(dir, nodeCount)
-      for (const node of nodes) await format(jars, node, nodes)
+      await Promise.all(nodes.map(async (own) => format(jars, own, nodes)))
       for (const node of nodes) children.push(launch(jars, node))
       await Promise.all(nodes.map(async (node, index) => untilReady(node, children[index])))
       return new KafkaCluster(nodes, { jars, children, close })

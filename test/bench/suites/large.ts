@@ -35,7 +35,7 @@ type Figure = Pick<Row, 'name' | 'value' | 'unit'>
 
 const upLimitMs = 200_000
 const restSeconds = 3
-const idleSeconds = 10
+const idleSeconds = 5
 /** After a fault, records go to ten topics that are spread evenly: writing to all would take longer than the fault. */
 const sampleCount = 10
 
