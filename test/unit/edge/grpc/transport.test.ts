@@ -12,6 +12,9 @@ import {
   directoryId,
   incarnationId,
   nodeId,
+  offset,
+  partitionIndex,
+  topicId,
 } from '../../../../src/base/id.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
 import { arbitraries } from './arbitraries.ts'
@@ -310,6 +313,34 @@ test('a request longer than the listener takes is refused by name, and later one
   const answer = await both.channel.request('produce', produceOf(3 * 1024 * 1024), soon)
   expect(answer).toMatchObject({ ok: false, code: 'MESSAGE_TOO_LARGE' })
   expect(await both.channel.request('produce', produceOf(10), soon)).toEqual(producedAt(1))
+})
+
+test('a controller takes the registration of a broker with 40 000 unclean logs', async () => {
+  const id = 'A'.repeat(22)
+  const registered = { ok: true, value: { brokerEpoch: brokerEpoch(7) } } as const
+  const answers = { 'register-broker': async () => Promise.resolve(registered) }
+  const listener = await serve(answers, { apis: ['register-broker'] })
+  const channel = connect(listener.endpoint.port)
+  const log = {
+    topicId: topicId(id),
+    partition: partitionIndex(1000),
+    reason: 'interval',
+    endOffset: offset(1e9),
+  } as const
+  const uncleanLogs = Array.from({ length: 40_000 }, () => log)
+  const request = {
+    brokerId: nodeId(2),
+    clusterId: cluster,
+    incarnationId: incarnationId(id),
+    endpoints: [],
+    features: [],
+    directories: [{ directoryId: directoryId(id), wasClean: false, uncleanLogs, mayMissLogs: false }],
+    hasUnopenedDirectory: false,
+  }
+  const answer = await channel.request('register-broker', request, { timeoutMs: 60_000 })
+  await channel.close()
+  await listener.close({ graceMs: 0 })
+  expect(answer).toEqual(registered)
 })
 
 test('requests that the peer does not take are refused as overloaded, not held without bound', async () => {
