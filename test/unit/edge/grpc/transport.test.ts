@@ -334,7 +334,9 @@ test('a controller takes the registration of a broker with 40 000 unclean logs',
     incarnationId: incarnationId(id),
     endpoints: [],
     features: [],
-    directories: [{ directoryId: directoryId(id), wasClean: false, uncleanLogs, mayMissLogs: false }],
+    directories: [
+      { directoryId: directoryId(id), wasClean: false, uncleanLogs, mayMissLogs: false },
+    ],
     hasUnopenedDirectory: false,
   }
   const answer = await channel.request('register-broker', request, { timeoutMs: 60_000 })
