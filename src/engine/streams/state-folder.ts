@@ -7,7 +7,6 @@ import { SluiceError } from '../client/errors.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type KeyValueStore, type KeyValueStores } from '../ports/key-value-store.ts'
 import { type RowMemory } from './disk-state.ts'
-import { type StreamsOptions } from './streams-options.ts'
 
 const clusterKey = utf8('cluster')
 
@@ -17,10 +16,16 @@ export interface StateFolder extends KeyValueStores {
   readonly memory: RowMemory
 }
 
+interface FolderOptions {
+  readonly stateDir: string
+  readonly applicationId: string
+  readonly cachedBytesMax: number
+}
+
 /** Undefined when the stores are in memory. */
 export function stateFolderOf(
   stores: KeyValueStores | undefined,
-  { stateDir, applicationId, cachedBytesMax }: Required<StreamsOptions>,
+  { stateDir, applicationId, cachedBytesMax }: FolderOptions,
 ): StateFolder | undefined {
   if (stores === undefined || stateDir === '') return undefined
   const memory = { bytesMax: cachedBytesMax, taskCount: 0 }
