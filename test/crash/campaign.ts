@@ -48,6 +48,7 @@ interface Plan {
 const root = new URL('../../', import.meta.url).pathname
 /** A worker that does not end by itself by then hangs. */
 const endsWithinMs = 30_000
+const countedMsMax = 5000
 /** An opening makes about as many calls. */
 const openingCalls = 90
 const callsMax = 1200
@@ -122,9 +123,12 @@ class Campaign {
     const survival = isRough ? roughSurvivals : survivals
     const bytes = survival[random.below(survival.length)] ?? 'none'
     const names = namings[random.below(namings.length)] ?? 'none'
+    const workMs = 10 + random.below(isCut ? 500 : 150)
+    const isCounted = isCut && shim !== undefined
     return {
-      workMs: 10 + random.below(isCut ? 500 : 150),
-      call: isCut && shim !== undefined ? call * (random.chance(0.5) ? 1 : -1) : undefined,
+      // A count of calls gets as far on a busy machine as on an idle one, if the clock leaves it the time.
+      workMs: isCounted ? countedMsMax : workMs,
+      call: isCounted ? call * (random.chance(0.5) ? 1 : -1) : undefined,
       isClosed,
       power: staysOn || shim === undefined ? undefined : { bytes, names },
     }

@@ -9,7 +9,8 @@ test(`six ${power}: nothing that was acknowledged is gone or changed`, async () 
   const lines: string[] = []
   const mustCount = ['acknowledged', 'kills at work', 'kills while opening', 'compactions to less']
   if (compiler !== undefined) mustCount.push('writes lost')
-  const options = { seed: 'gate', cycleCount: 6, mustCount }
+  // This seed has compacted logs, long cycles and a cut while opening: no further campaign is needed to meet them all.
+  const options = { seed: 'gate-107', cycleCount: 6, mustCount }
   const { broken, missing } = await crashCycles(options, (line) => {
     lines.push(line)
   })
