@@ -25,6 +25,9 @@ const root = new URL('..', import.meta.url).pathname
 const tool = (path: string): string => join(root, 'node_modules', path)
 const lint = join(root, 'scripts/lint')
 
+/** Several threads would each check the shared types again. */
+const tsc = [tool('typescript-7/bin/tsc'), '--singleThreaded', '-p']
+
 const steps: readonly Step[] = [
   {
     name: 'lint',
@@ -32,15 +35,15 @@ const steps: readonly Step[] = [
   },
   {
     name: 'types of source, tests and scripts',
-    command: [tool('typescript-7/bin/tsc'), '-p', 'scripts/tsconfig.json'],
+    command: [...tsc, 'scripts/tsconfig.json'],
   },
   {
     name: 'types of base, core, engine and sim without a host',
-    command: [tool('typescript-7/bin/tsc'), '-p', `${lint}/tsconfig.pure.json`],
+    command: [...tsc, `${lint}/tsconfig.pure.json`],
   },
   {
     name: 'types of the console',
-    command: [tool('typescript-7/bin/tsc'), '-p', 'src/console/tsconfig.json'],
+    command: [...tsc, 'src/console/tsconfig.json'],
   },
   { name: 'format', command: [tool('oxfmt/bin/oxfmt'), '--check', '.'] },
   {

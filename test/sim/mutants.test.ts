@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { kinds } from './mutants/all.ts'
+import { mutants } from './mutants/all.ts'
 import { findMutants } from './mutants/find-mutants.ts'
 import { type Mutant } from './mutants/mutant.ts'
 
@@ -15,9 +15,9 @@ const harmless: Mutant = {
 
 test('every planted bug has its place in the source', () => {
   const root = new URL('../../', import.meta.url)
-  const lost = kinds
-    .flat()
-    .filter(({ file, find }) => readFileSync(new URL(file, root), 'utf8').split(find).length !== 2)
+  const lost = mutants.filter(
+    ({ file, find }) => readFileSync(new URL(file, root), 'utf8').split(find).length !== 2,
+  )
   expect(lost.map(({ name }) => name)).toEqual([])
 })
 
@@ -31,9 +31,9 @@ test('an edit that no longer matches, or in a module that is not used, proves no
   expect(findings.map(({ verdict }) => verdict)).toEqual(['missed', 'stale', 'stale', 'stale'])
 })
 
-test('the simulator finds a planted bug of each kind; npm run sim -- --mutants looks for all', async () => {
-  const sample = kinds.flatMap((kind) => kind.filter(({ inGate }) => inGate).slice(0, 1))
-  expect(sample).toHaveLength(kinds.length)
+test('ten scenarios find a planted bug each; npm run sim -- --mutants looks for all', async () => {
+  const sample = mutants.filter(({ inGate }) => inGate)
+  expect(new Set(sample.map(({ scenario }) => scenario)).size).toBe(10)
   const findings = await findMutants(
     sample.map((mutant) => ({ ...mutant, seedCountMax: Math.min(10, mutant.seedCountMax) })),
     { hasControl: false }, // other tests run the first seeds of each scenario on the clean tree

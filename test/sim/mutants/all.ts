@@ -18,24 +18,23 @@ import { tieredMutants } from './tiered.ts'
 import { transactionMutants } from './transactions.ts'
 import { voterMutants } from './voters.ts'
 
-/** One list a kind of bug, in the order in which they are looked for. */
-export const kinds: readonly (readonly Mutant[])[] = [
-  raftMutants,
-  voterMutants,
-  snapshotMutants,
-  storageMutants,
-  controllerMutants,
-  [...replicaMutants, ...serviceMutants],
-  logLifeMutants,
-  [...idempotenceMutants, ...mirrorMutants],
-  termMutants,
-  groupMutants,
-  queueMutants,
-  transactionMutants,
-  streamsMutants,
-  tieredMutants,
-  laterMutants,
+/** All of them, in the order in which `npm run sim -- --mutants` looks for them. */
+export const mutants: readonly Mutant[] = [
+  ...raftMutants,
+  ...voterMutants,
+  ...snapshotMutants,
+  ...storageMutants,
+  ...controllerMutants,
+  ...replicaMutants,
+  ...serviceMutants,
+  ...logLifeMutants,
+  ...idempotenceMutants,
+  ...mirrorMutants,
+  ...termMutants,
+  ...groupMutants,
+  ...queueMutants,
+  ...transactionMutants,
+  ...streamsMutants,
+  ...tieredMutants,
+  ...laterMutants,
 ]
-
-/** All of them, for `npm run sim -- --mutants`. */
-export const mutants = kinds.flat()

@@ -13,7 +13,6 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a new leader leads under the epoch of the one before',
-    inGate: true,
     file: 'src/core/metadata/delta/apply.ts',
     find: 'leaderEpoch: record.leader === undefined ? leaderEpoch : epochOf(leaderEpoch + 1),',
     replacement: 'leaderEpoch: epochOf(leaderEpoch),',

@@ -22,7 +22,6 @@ export const idempotenceMutants: readonly Mutant[] = [
   {
     ...found,
     name: 'what a producer sends again is appended again',
-    inGate: true,
     firstSeed: 8,
     file: 'src/engine/broker/handlers/produce.ts',
     find: `if (verdict.type === 'accept') return 'new'`,

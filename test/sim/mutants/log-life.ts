@@ -8,7 +8,6 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     name: 'a follower starts its log beyond what is committed',
-    inGate: true,
     firstSeed: 2,
     file: 'src/engine/broker/replica-stream.ts',
     find: 'const start = Math.min(fetched.logStartOffset, log.endOffset())',

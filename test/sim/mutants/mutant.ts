@@ -20,6 +20,6 @@ export interface Mutant {
    * for anew when the simulated histories change.
    */
   readonly firstSeed?: number
-  /** True for one bug of each kind, which the first few seeds find: the gate looks for these only. */
+  /** True for one bug of a scenario, which the first few seeds find: the gate looks for these only. */
   readonly inGate?: true
 }

@@ -9,7 +9,6 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     ...found,
     name: 'the epoch of the entry before the start of a cut log is forgotten',
-    inGate: true,
     file: `${core}/snapshots.ts`,
     find: 'return new EpochHistory([before, ...rest.entries()])',
     replacement: 'return rest',

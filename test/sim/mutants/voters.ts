@@ -9,7 +9,6 @@ export const voterMutants: readonly Mutant[] = [
   {
     ...found,
     name: 'a leader changes voters again before the last change is committed',
-    inGate: true,
     file: `${core}/roles/leader.ts`,
     find: 'if (!isActive || !this.#state.isVoterSetCommitted()) {',
     replacement: 'if (!isActive) {',

@@ -64,9 +64,12 @@ test('the programs in both guides and in the testkit’s README have the types t
     const compilerOptions = { noEmit: true, noUnusedLocals: false }
     writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ ...config, compilerOptions }))
     const compiler = join(root, 'node_modules/typescript-7/bin/tsc')
-    const { stdout } = await run(process.execPath, [compiler, '-p', folder]).catch(
-      (ended: unknown) => ended as { readonly stdout: string },
-    )
+    const { stdout } = await run(process.execPath, [
+      compiler,
+      '--singleThreaded',
+      '-p',
+      folder,
+    ]).catch((ended: unknown) => ended as { readonly stdout: string })
     expect(stdout).toBe('')
   })
 }, 120_000)
