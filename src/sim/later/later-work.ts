@@ -2,7 +2,7 @@
  * Sends records for later to a cluster that is being broken: by time of day and by delay, alone and in transactions
  * that commit or abort. Some are cancelled or hurried, and some become dead letters because their topic takes only
  * small records for a while. When the faults are over the dead letters are retried, and everything that has to
- * arrive must have arrived.
+ * arrive must have arrived, and no replica's index may have anything left.
  */
 import { textOf } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
@@ -19,6 +19,7 @@ import { SideWork } from '../cluster/side-work.ts'
 import { type WorkloadPlace } from '../cluster/start-workload.ts'
 import { type WorkTopic } from '../cluster/workload.ts'
 import { expected } from '../transactions/writer.ts'
+import { leftInIndexes } from './left-in-indexes.ts'
 
 /** The records for later of one seed. */
 export interface LaterPlan {
@@ -98,7 +99,7 @@ export class LaterWork implements Guests {
       const end = this.#place.watch.highWatermarkOf(jobs.name, partition)
       if ((this.#readTo.get(partition) ?? 0) < end) return `${jobs.name} is not read to its end`
     }
-    return this.#missing
+    return this.#missing ?? leftInIndexes(this.#place.cluster)
   }
 
   async close(): Promise<readonly Violation[]> {

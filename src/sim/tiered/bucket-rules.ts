@@ -5,7 +5,12 @@
  * - O2 a manifest's leader epoch, start and end never go back, and nothing is set aside: no election here is unclean.
  * - O3 no replica has deleted a record that the bucket lacks, unless the partition starts later.
  * - O4 in the end there is nothing in the bucket that no manifest names, and the manifests reach to the ends of the logs.
+ * - O5 no leader takes a later offset for the first than the manifest's start, whether it has seen the manifest or not.
+ * - O6 no bit that flips on its way from the store reaches a reader. Readers would ask again, and so hide it.
  */
+import { concatBytes } from '../../base/bytes.ts'
+import { type FetchResponse } from '../../core/api/fetch.ts'
+import { baseOffset, forEachBatch, verifyBatch } from '../../core/record/batch-header.ts'
 import { manifestName } from '../../core/tiered/keys.ts'
 import { endOf, type Manifest, namesIn } from '../../core/tiered/manifest.ts'
 import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
@@ -50,15 +55,26 @@ export class BucketRules {
   }
 
   /** Looks at a replica of a topic that uses the store. */
-  lookAt(host: string, { key, log, topicName, partition }: HostedPartition): void {
-    const manifest = this.#manifests.get(key)
-    const end = manifest === undefined ? 0 : endOf(manifest)
-    if (log.startOffset() <= end) return
-    const name = `${topicName}-${partition}`
-    this.#broken(
-      'O3',
-      `${host} has ${name} from ${log.startOffset()} on, and the bucket up to ${end}`,
-    )
+  lookAt(host: string, hosted: HostedPartition): void {
+    const name = `${hosted.topicName}-${hosted.partition}`
+    const [localStart, end] = [hosted.log.startOffset(), this.endOf(hosted.key)]
+    if (localStart > end)
+      this.#broken('O3', `${host} has ${name} from ${localStart} on, and the bucket up to ${end}`)
+    const [first, start] = [hosted.firstOffset(), this.#manifests.get(hosted.key)?.start ?? 0]
+    if (hosted.state.leader() !== undefined && first > start)
+      this.#broken('O5', `${host} leads ${name} from ${first} on, and the bucket has ${start}`)
+  }
+
+  /** Looks at an answer to a reader, in a cluster on whose disks no bits flip. */
+  fetched({ partitions }: FetchResponse): void {
+    for (const { topicId, partition, records } of partitions) {
+      const run = concatBytes(records)
+      forEachBatch(run, (at) => {
+        const wrong = verifyBatch(run, at)
+        const place = `${topicId}/${partition} at ${baseOffset(run, at)}`
+        if (wrong !== undefined) this.#broken('O6', `a reader of ${place} got: ${wrong}`)
+      })
+    }
   }
 
   /** Where the bucket's records of a partition end. */

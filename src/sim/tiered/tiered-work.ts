@@ -3,6 +3,7 @@
  * the store has. Their records are judged with those of all other clients. Other guests may run inside of it.
  */
 import { type Random } from '../../base/random.ts'
+import { type FetchResponse } from '../../core/api/fetch.ts'
 import { asksForStore } from '../../core/tiered/policy.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
@@ -12,6 +13,7 @@ import { type Guests } from '../cluster/guests.ts'
 import { topicsOf, type WorkloadPlace } from '../cluster/start-workload.ts'
 import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
 import { type StoreFaultKind, type StoreRequest } from '../sim-object-store.ts'
+import { wrapRequests } from '../wrap-requests.ts'
 import { BucketRules } from './bucket-rules.ts'
 
 /** How the store of one seed fails. */
@@ -55,7 +57,14 @@ export class TieredWork implements Guests {
       if (key.endsWith('.records')) place.count(bytes === undefined ? 'objects removed' : 'objects')
     }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+    const ports = cluster.clientPorts()
+    const transport = wrapRequests(ports.transport, (channel) => async (api, request, how) => {
+      const outcome = await channel.request(api, request, how)
+      if (api === 'fetch' && outcome.ok && place.shape.rot === undefined)
+        this.#rules.fetched(outcome.value as FetchResponse)
+      return outcome
+    })
+    this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, requestTimeoutMs: 3000 })
   }
 
   start(): void {
