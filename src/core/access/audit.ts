@@ -90,7 +90,7 @@ function allowed(
 const lackedRight = / lacks the right (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
 
 /** The sentence of `authorizer.ts` without its command, and the right that it names. */
-function refused({ message }: Pick<ItemError, 'message'>): AuditEvent {
+export function refused({ message }: Pick<ItemError, 'message'>): AuditEvent {
   const reason = message.replace(/\. This grants it: .*$/s, '')
   const [, operation, what = ''] = lackedRight.exec(reason) ?? []
   const resource = what.replace(/^transactional id/, 'transactional-id')

@@ -12,4 +12,6 @@ export interface TopicNames {
   readonly nameOf: (id: string) => string | undefined
   /** Why the caller may not do something with a resource; absent: it may do everything. */
   readonly refusalTo?: (operation: AskedOperation, resource: Resource) => ItemError | undefined
+  /** Tells the audit of a refusal that is answered without asking a handler. */
+  readonly onRefused?: (refusal: ItemError) => void
 }

@@ -4,7 +4,7 @@
  */
 import { type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { refuse, type ItemError, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
@@ -12,6 +12,8 @@ import { type Guard, type AllowedPart } from '../../core/access/guards/guard.ts'
 import { guards } from '../../core/access/guards/table.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+
+export type Caller = Pick<RequestContext, 'principal' | 'peer' | 'clientId'>
 
 export interface Authority {
   readonly authorizer: Authorizer
@@ -61,13 +63,17 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
 export function topicsSeenBy(
   names: TopicNames,
   { authorizer }: Authority,
-): (caller: Pick<RequestContext, 'principal' | 'peer'>) => TopicNames {
-  return ({ principal, peer }) => {
-    const access = authorizer.accessOf(principal, peer)
+  onRefused: (caller: Caller, refusal: ItemError) => void,
+): (caller: Caller) => TopicNames {
+  return (caller) => {
+    const access = authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined) return names
     return {
       ...names,
       refusalTo: (operation, resource) => access.refusal(operation, resource),
+      onRefused: (refusal) => {
+        onRefused(caller, refusal)
+      },
     }
   }
 }

@@ -4,16 +4,17 @@
  */
 import { type NodeId, type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
+import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
+import { type MetadataRequest } from '../../core/api/metadata.ts'
 import { anonymous, ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
-import { auditEvents, topicMade } from '../../core/access/audit.ts'
+import { auditEvents, refused, topicMade } from '../../core/access/audit.ts'
 import { type Audit, type AuditLine } from '../ports/audit.ts'
 import { type Login, type Logins } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type ListenOptions } from '../ports/transport.ts'
-import { type Authority } from './authorized-handler.ts'
+import { type Authority, type Caller } from './authorized-handler.ts'
 
 type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
 
@@ -24,14 +25,21 @@ export class NodeAudit {
   readonly #ports: AuditPorts
   readonly #nodeId: NodeId
   readonly #authority: Authority | undefined
+  readonly #makesTopicsByUse: () => boolean
   #audit: Audit | undefined
   #topics: TopicNames | undefined
 
   /** Without an authority, everybody may do everything. */
-  constructor(ports: AuditPorts, nodeId: NodeId, authority: Authority | undefined) {
+  constructor(
+    ports: AuditPorts,
+    nodeId: NodeId,
+    authority: Authority | undefined,
+    makesTopicsByUse: () => boolean,
+  ) {
     this.#ports = ports
     this.#nodeId = nodeId
     this.#authority = authority
+    this.#makesTopicsByUse = makesTopicsByUse
   }
 
   /** Opens it behind the listener at which brokers reach each other. */
@@ -59,10 +67,23 @@ export class NodeAudit {
         const watched = makingTopics.has(api) ? this.#tellingTopics(api, context) : context
         return handler.handle(api, request, watched).then((outcome) => {
           this.#tell({ api, request, outcome }, context)
+          if (api === 'metadata') this.#tellUnmade(request as MetadataRequest, context)
           return outcome
         })
       },
     }
+  }
+
+  /** A caller asked about a topic, and was refused in a way that no answer of a handler shows. */
+  readonly refusedLookUp = ({ principal, peer, clientId }: Caller, refusal: ItemError): void => {
+    if (this.#ports.openAudit === undefined) return
+    this.#write({
+      principal,
+      host: peer,
+      client: clientId,
+      request: 'metadata',
+      ...refused(refusal),
+    })
   }
 
   /** The logins themselves where nothing is kept. */
@@ -114,6 +135,18 @@ export class NodeAudit {
     // A listener's context has these two as getters, which a spread leaves out.
     const { signal, connection } = context
     return { ...context, ...(signal && { signal }), connection, onTopicMade }
+  }
+
+  /** Of a topic that it may describe and not create, a caller hears only that there is none. */
+  #tellUnmade({ topics, createsNothing }: MetadataRequest, caller: Caller): void {
+    const access = this.#authority?.authorizer.accessOf(caller.principal, caller.peer)
+    if (access === undefined || typeof topics === 'string' || createsNothing === true) return
+    for (const name of topics) {
+      const refusal = access.refusalToCreate(name)
+      if (refusal === undefined || !this.#makesTopicsByUse()) continue
+      if (access.refusal('describe', { type: 'topic', name }) === undefined)
+        this.refusedLookUp(caller, refusal)
+    }
   }
 
   #tell<A extends ApiName>(

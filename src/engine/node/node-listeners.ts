@@ -84,7 +84,7 @@ export class NodeListeners {
     const named = {
       earlyMs: (address: string): number => this.#quotas.earlyMs(address),
       topics,
-      ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority) }),
+      ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority, audit.refusedLookUp) }),
     }
     const options = isOfBroker ? { ...common, ...named } : common
     try {

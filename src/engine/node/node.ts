@@ -7,6 +7,7 @@ import { present } from '../../base/assert.ts'
 import { type ClusterId, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
+import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
@@ -122,7 +123,10 @@ export class Node {
       isPresent: () => this.#isPresent(),
     })
     this.#authorizer = security.authority?.authorizer
-    this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authority)
+    const viewer = { nodeId: identity.nodeId, settings: options.settings }
+    this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authority, () =>
+      dynamicSetting(this.#images.current(), viewer, 'auto.create.topics.enable'),
+    )
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
     this.#options = { ...options, ports: { ...options.ports, telemetry } }
     this.#identity = identity

@@ -89,7 +89,9 @@ export interface ListenOptions {
   /** Names of topics for Kafka clients; absent: the listener does not serve them. */
   readonly topics?: TopicNames
   /** The same as one caller may know them; absent: everybody knows all. */
-  readonly topicsSeenBy?: (caller: Pick<RequestContext, 'principal' | 'peer'>) => TopicNames
+  readonly topicsSeenBy?: (
+    caller: Pick<RequestContext, 'principal' | 'peer' | 'clientId'>,
+  ) => TopicNames
 }
 
 /** A bound listener. */

@@ -98,5 +98,6 @@ export function unknownTopic(
     return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the id ${topicId}` }
   const message = `there is no topic ${name ?? ''}`
   const refusal = names.refusalTo?.('describe', { type: 'topic', name: name ?? '' })
+  if (refusal !== undefined) names.onRefused?.(refusal)
   return refusal ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
 }

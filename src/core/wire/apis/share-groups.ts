@@ -107,6 +107,7 @@ function offsetsOf(
     groupByTopic(all, ({ partition }) => partition)
   const topics = wanted.map(({ topic, partitions }) => {
     const error = names.refusalTo?.('describe', { type: 'topic', name: topic })
+    if (error !== undefined) names.onRefused?.(error)
     return {
       topicName: topic,
       topicId: (error ? undefined : names.idOf(topic)) ?? noTopicId,

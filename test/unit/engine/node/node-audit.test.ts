@@ -5,8 +5,14 @@ import { Suggestions } from '../../../../src/core/access/suggestions.ts'
 import { type RequestContext } from '../../../../src/core/api/request-context.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
+import { unknownTopic } from '../../../../src/core/wire/apis/by-partition.ts'
+import { noTopicId } from '../../../../src/core/wire/apis/step.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
-import { authorized } from '../../../../src/engine/node/authorized-handler.ts'
+import {
+  authorized,
+  type Authority,
+  topicsSeenBy,
+} from '../../../../src/engine/node/authorized-handler.ts'
 import { NodeAudit } from '../../../../src/engine/node/node-audit.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 
@@ -27,6 +33,7 @@ const caller = {
 /** A node without the role broker, where nobody but User:node has any right: its lines go to its log. */
 function controller(): {
   readonly audit: NodeAudit
+  readonly authority: Authority
   readonly handler: RequestHandler
   readonly lines: unknown[]
 } {
@@ -42,11 +49,12 @@ function controller(): {
     },
     nodeId(1),
     authority,
+    () => false,
   )
   const done: RequestHandler = {
     handle: async () => Promise.resolve({ ok: true, value: {} as never }),
   }
-  return { audit, lines, handler: audit.watching(authorized(done, authority)) }
+  return { audit, authority, lines, handler: audit.watching(authorized(done, authority)) }
 }
 
 test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
@@ -58,6 +66,16 @@ test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
   const { handler, lines } = controller()
   await handler.handle('unregister-broker', { brokerId: nodeId(3) }, { ...caller, ...context })
   expect(lines).toMatchObject(areAllowed.map((isAllowed) => ({ isAllowed, host: caller.peer })))
+})
+
+test('a Kafka request that names a missing topic without the right is a line, though no handler sees it', () => {
+  const { audit, authority, lines } = controller()
+  const none = { idOf: () => undefined, nameOf: () => undefined }
+  const names = topicsSeenBy(none, authority, audit.refusedLookUp)(caller)
+  expect(unknownTopic(names, { name: 'pay', topicId: noTopicId }).code).toBe(
+    'TOPIC_AUTHORIZATION_FAILED',
+  )
+  expect(lines).toMatchObject([{ isAllowed: false, host: caller.peer, resource: 'topic pay' }])
 })
 
 test('a login that fails is a line', async () => {

@@ -197,3 +197,12 @@ test('a topic that is made by its use is a line of the audit, once, and so is on
     ])
   })
 })
+
+test('a topic that is not made by its use for lack of the right is a line of the audit', async () => {
+  await onSecured(async ({ bob, lines }) => {
+    await bob('metadata', { topics: ['open', 'looked-up'], createsNothing: true })
+    await bob('metadata', { topics: ['open', 'used'] })
+    const refusal = { principal: 'User:bob', isAllowed: false, operation: 'create' }
+    expect(lines).toMatchObject([{ ...refusal, resource: 'topic used' }])
+  })
+})
