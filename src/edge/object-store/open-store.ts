@@ -2,6 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { type Settings } from '../../core/config/settings.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
+import { keepFreedMemory } from '../system/freed-memory.ts'
 
 /** Where a store is. An empty endpoint or region is none. */
 export interface StoreAddress {
@@ -26,6 +27,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
     throw unfit(
       'The address of an object store takes no keys, since it is shown to others: give them as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     )
+  keepFreedMemory() // blocks of 4 MiB come and go
   if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
     const { FolderStore } = await import('./folder-store.ts')
     return new FolderStore(url, fileURLToPath(url))

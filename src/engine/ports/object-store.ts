@@ -43,7 +43,7 @@ export interface ObjectStore {
     range: ByteRange,
     signal: AbortSignal,
   ) => Promise<Uint8Array | undefined>
-  /** Writes the slices, one after the other, whatever was there. */
+  /** Writes the slices, one after the other, whatever was there. Once it has resolved, the caller may free them. */
   readonly put: (key: string, slices: readonly Uint8Array[], signal: AbortSignal) => Promise<void>
   /**
    * Writes only if the object has `version`, or without one, if there is no object. Gives the new version; undefined when the condition

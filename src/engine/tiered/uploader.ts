@@ -6,7 +6,7 @@
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
-import { letGo } from '../../base/lent-memory.ts'
+import { lend, letGo } from '../../base/lent-memory.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type EpochEntry } from '../../core/record/epoch-history.ts'
 import { encodeProducers } from '../../core/replica/producer-snapshot.ts'
@@ -76,6 +76,8 @@ export class Uploader {
       producers: encodeProducers(producers, nowMs),
     })
     await this.#stored.bucket.put(this.#stored.prefix + name, [...runs, index])
+    // Only after an answer: a store that has not answered in time may still be reading them.
+    for (const run of runs) letGo(run)
     this.#last = { name, producers }
     const maxTimestampMs = Math.max(...blocks.map((block) => block.maxTimestampMs))
     const sizes = { bytes: bytesOf(blocks), indexBytes: index.length }
@@ -129,6 +131,7 @@ export class Uploader {
     }
     const run = concatBytes(slices)
     for (const slice of slices) letGo(slice)
+    lend(run.buffer, [run])
     return run
   }
 }
