@@ -28,22 +28,17 @@ const lint = join(root, 'scripts/lint')
 /** Several threads would each check the shared types again. */
 const tsc = [tool('typescript-7/bin/tsc'), '--singleThreaded', '-p']
 
+// The linter and the compiler are Go programs, which would collect their garbage whenever their heap has doubled.
+process.env['GOGC'] ??= '400'
+
 const steps: readonly Step[] = [
   {
-    name: 'lint',
+    name: 'lint and types',
     command: [tool('oxlint/bin/oxlint'), '-c', `${lint}/oxlint.json`, 'src', 'test', 'scripts'],
-  },
-  {
-    name: 'types of source, tests and scripts',
-    command: [...tsc, 'scripts/tsconfig.json'],
   },
   {
     name: 'types of base, core, engine and sim without a host',
     command: [...tsc, `${lint}/tsconfig.pure.json`],
-  },
-  {
-    name: 'types of the console',
-    command: [...tsc, 'src/console/tsconfig.json'],
   },
   { name: 'format', command: [tool('oxfmt/bin/oxfmt'), '--check', '.'] },
   {

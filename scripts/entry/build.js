@@ -51,9 +51,10 @@ async function compileLibrary() {
   rmSync(source, { recursive: true })
 }
 
+/** The gate checks the types. Checking them here again would take longer than all the rest of a build. */
 async function compile(config) {
   const tsc = join(root, 'node_modules/typescript-7/bin/tsc')
-  const child = spawn(process.execPath, [tsc, '-p', config], {
+  const child = spawn(process.execPath, [tsc, '--noCheck', '--singleThreaded', '-p', config], {
     stdio: 'inherit',
   })
   const status = await new Promise((settle) => child.on('close', settle))

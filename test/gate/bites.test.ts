@@ -19,6 +19,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 const root = new URL('../..', import.meta.url).pathname
 const copy = mkdtempSync(join(tmpdir(), 'sluice-bites-'))
 
+/** Wrong only by `noUncheckedIndexedAccess`, so it shows that the project's options are in force. */
+const wrongType = '/** Planted. */\n/** Planted. */\nexport const planted: number = [1][0]\n'
+
 const breaches: Readonly<Record<string, string>> = {
   'src/core/replica/planted-host.ts':
     "/** Planted. */\nimport { readFileSync } from 'node:fs'\n/** Planted. */\nexport const planted = readFileSync\n",
@@ -31,6 +34,10 @@ const breaches: Readonly<Record<string, string>> = {
     '/** Planted. */\nconst work = async (): Promise<void> => Promise.resolve()\n/** Planted. */\nexport function start(): void {\n  work()\n}\n',
   'src/engine/broker/planted-spread.ts':
     '/** Planted. */\n/** Planted. */\nexport const planted = { ...{ lingerMs: 1 }, ackMs: 2 }\n',
+  'src/engine/broker/planted-type.ts': wrongType,
+  'src/console/planted-type.ts': wrongType,
+  'scripts/planted-type.ts': wrongType,
+  'test/unit/planted-type.ts': wrongType,
 }
 
 /** Added to the end of a file that others use: nobody uses this part of it. */
@@ -85,6 +92,13 @@ test('the core cannot read the clock', () => {
 test('the broker cannot import the client', () => {
   expect(outputs.get('layers')).toMatch(/error engine\/broker imports only: .*planted-layer\.ts/)
 })
+
+test.each(['src/engine/broker', 'src/console', 'scripts', 'test/unit'])(
+  'types are checked in %s',
+  (folder) => {
+    expect(linted(`${folder}/planted-type.ts`)).toContain('TS2322')
+  },
+)
 
 test('a promise cannot float', () => {
   expect(linted('planted-promise.ts')).toContain('no-floating-promises')

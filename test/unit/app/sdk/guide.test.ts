@@ -61,7 +61,12 @@ test('the programs in both guides and in the testkit’s README have the types t
   await asFiles(pages, async ([path = '']) => {
     const folder = dirname(path)
     const config = { extends: '../../tsconfig.json', include: ['*.ts'], exclude: [] }
-    const compilerOptions = { noEmit: true, noUnusedLocals: false }
+    const compilerOptions = {
+      noEmit: true,
+      noUnusedLocals: false,
+      skipLibCheck: true,
+      declaration: false,
+    }
     writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ ...config, compilerOptions }))
     const compiler = join(root, 'node_modules/typescript-7/bin/tsc')
     const { stdout } = await run(process.execPath, [
