@@ -162,7 +162,7 @@ export class WebDoor<Reach> {
   }
 }
 
-/** So many works of a kind are under way at most; one more is refused. */
+/** Limits how many requests of one kind run at once. One more than `countMax` is refused as busy. */
 class Places {
   readonly #countMax: number
   readonly #kind: string

@@ -143,7 +143,7 @@ export class IsrChanges {
       const options = { timeoutMs: requestTimeoutMs, signal }
       const outcome = await link.request('alter-partition', request, options)
       if (!outcome.ok) return false
-      // Of a resignation and a proposal for one partition, the resignation comes first and counts.
+      // A partition may be in the list twice, with a resignation and then a proposal. The map keeps the resignation.
       const byKey = new Map(alterations.toReversed().map((asked) => [partitionKey(asked), asked]))
       const isMany = alterations.length > loggedCountMax
       if (isMany) this.#parts.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
