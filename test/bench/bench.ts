@@ -5,8 +5,10 @@
 import { parseArgs } from 'node:util'
 import { aloneSuite } from './cases/alone.ts'
 import { cases, type Case, ownRates } from './cases/cases.ts'
-import { versusKafka } from './cases/versus.ts'
+import { startReleased } from './cases/released-side.ts'
+import { versus } from './cases/versus.ts'
 import { setup } from '../processes/bundled.ts'
+import { lastRelease } from '../rolling/releases.ts'
 import { cleanUpOnSignals, removeLeftovers } from './leftovers.ts'
 import { humanTable, markdownTable } from './report.ts'
 import { plot } from './plot.ts'
@@ -117,6 +119,7 @@ const help = `npm run bench -- [suite…] [options]
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those beside Kafka
   beside Kafka       ${Object.keys(besideKafka).join(', ')}: measure both sides, with or without --against; large only with it
   --against kafka    the workloads of ${versusSuites.join(', ')} on Apache Kafka too, by turns
+  --against ${lastRelease.name} the same on the last release, with its own SDK
   --case NAME        with --against: only this one (may be repeated): ${cases.map(({ name }) => name).join(', ')}
   --pairs N          with --against: pairs of runs a case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
@@ -153,18 +156,27 @@ function chosenCases(): readonly Case[] {
 }
 
 async function against(): Promise<readonly Row[]> {
-  if (values.against !== 'kafka') usage(`--against takes kafka, not ${values.against ?? ''}`)
   const isQuick = values.quick
-  return versusKafka(chosenCases(), {
+  const runs = {
     pairs: numberOf(values.pairs, isQuick ? 1 : 3),
     timing: {
       warmUpSeconds: isQuick ? 2 : 4,
       seconds: numberOf(values.seconds, isQuick ? 2 : 8),
       countShare: isQuick ? 0.2 : 1,
     },
-    brokerWarmUpSeconds: isQuick ? 0 : 40,
-    floorSeconds: isQuick ? 0.5 : 4,
+  }
+  if (values.against === 'kafka') {
+    const forJvm = { brokerWarmUpSeconds: isQuick ? 0 : 40, floorSeconds: isQuick ? 0.5 : 4 }
+    return versus(chosenCases(), { ...runs, ...forJvm })
+  }
+  if (values.against !== lastRelease.name)
+    usage(`--against takes kafka or ${lastRelease.name}, not ${values.against ?? ''}`)
+  const rows = await versus(chosenCases(), {
+    ...runs,
+    brokerWarmUpSeconds: 8,
+    startTheirs: async (nodeCount) => startReleased(lastRelease, nodeCount),
   })
+  return rows.map((row) => ({ ...row, goal: 1 }))
 }
 
 async function alone(): Promise<readonly Row[]> {

@@ -12,6 +12,11 @@ export function cpuSeconds(pids: readonly number[]): number {
   }, 0)
 }
 
+/** CPU seconds of the main thread of a process since its start. */
+export function mainThreadSeconds(pid: number): number {
+  return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8')) / 1e9
+}
+
 /** Resident memory of a process. */
 export function residentMiB(pid: number): number {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')

@@ -71,7 +71,15 @@ export async function buildOf(release: Release): Promise<Build> {
   const fresh = await mkdtemp(join(folder, 'unpacking-'))
   try {
     const archive = join(fresh, 'sources.tar')
-    const parts = ['package.json', 'src', 'proto', 'cluster', 'scripts/entry']
+    const parts = [
+      'package.json',
+      'src',
+      'proto',
+      'cluster',
+      'scripts/entry',
+      'test',
+      ':!test/golden',
+    ]
     await run('git', ['archive', '--output', archive, release.name, ...parts], { cwd: checkout })
     await run('tar', ['-xf', archive, '-C', fresh])
     await rm(archive)

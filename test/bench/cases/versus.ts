@@ -1,5 +1,5 @@
 /**
- * Cases on both sides by turns (A B A B …, and the floor after each pair) in one sitting: a ratio a pair, the median quoted with the
+ * Cases on both sides by turns (A B, B A …, and the floor after each pair) in one sitting: a ratio a pair, the median quoted with the
  * least and the greatest. Above 1 we are better, latencies included (theirs ÷ ours).
  *
  * The side that is not measured stays up and idle. It is not stopped (SIGSTOP): a cluster that wakes
@@ -29,6 +29,8 @@ export interface VersusOptions {
   readonly floorSeconds?: number
   /** Starts our side. Default: Sluice, driven by its own SDK. */
   readonly startOurs?: (nodeCount: number) => Promise<Side>
+  /** Starts the other side. Default: Kafka. */
+  readonly startTheirs?: (nodeCount: number) => Promise<Side>
 }
 
 interface Pair extends HeldRun {
@@ -38,7 +40,7 @@ interface Pair extends HeldRun {
 const settleMs = 500
 
 /** Rows of all cases, clusters of one size after those of the other. */
-export async function versusKafka(
+export async function versus(
   chosen: readonly Case[],
   options: VersusOptions,
 ): Promise<readonly Row[]> {
@@ -46,9 +48,9 @@ export async function versusKafka(
   for (const nodeCount of [1, 3] as const) {
     const here = chosen.filter((load) => load.nodeCount === nodeCount)
     if (here.length === 0) continue
-    describe(nodeCount)
+    if (options.startTheirs === undefined) describe(nodeCount)
     const ours = await (options.startOurs ?? startSluice)(nodeCount)
-    const theirs = await startKafka(nodeCount)
+    const theirs = await (options.startTheirs ?? startKafka)(nodeCount)
     try {
       await warmUp([ours, theirs], here, options)
       for (const load of here) {
@@ -103,8 +105,10 @@ async function compare(
     await ours.prepare(load, timing)
     await theirs.prepare(load, timing)
     for (let pair = 0; pair < options.pairs; pair++) {
+      // Deleted files give their pages back at a pace of their own, which in a fixed order favours one side.
+      const early = pair % 2 === 1 ? await alone(theirs, ours, { load, timing }) : undefined
       const a = await alone(ours, theirs, { load, timing })
-      const b = await alone(theirs, ours, { load, timing })
+      const b = early ?? (await alone(theirs, ours, { load, timing }))
       const floor = floorSeconds === undefined ? undefined : await measureFloor(load, floorSeconds)
       pairs.push({ ours: a, theirs: b, floor })
     }

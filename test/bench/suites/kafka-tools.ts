@@ -1,7 +1,7 @@
 /** Kafka's own performance tools on Sluice and on Kafka by turns, with the same arguments. */
 import { type Case } from '../cases/cases.ts'
 import { startSluiceForKafka } from '../cases/kafka-side.ts'
-import { versusKafka } from '../cases/versus.ts'
+import { versus } from '../cases/versus.ts'
 import { type Suite } from '../row.ts'
 
 const kib = 1024
@@ -45,7 +45,7 @@ const toolCases: readonly Case[] = [
 
 /** ProducerPerformance and ConsumerPerformance with their defaults. */
 export const kafkaTools: Suite = async ({ isQuick }) =>
-  versusKafka(toolCases, {
+  versus(toolCases, {
     startOurs: startSluiceForKafka,
     pairs: isQuick ? 1 : 3,
     timing: isQuick

@@ -5,6 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client, serde, topic } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../../processes/temporary-cluster.ts'
+import { fill } from '../cases/sluice-side.ts'
 import { Histogram } from '../load/histogram.ts'
 import { anonymousMiB, cpuSeconds } from '../proc.ts'
 import { type Row, type Suite } from '../row.ts'
@@ -13,6 +14,8 @@ const dayMs = 86_400_000
 const value = new Uint8Array(100)
 const chunkCount = 5000
 const probeCount = 300
+/** Four times as many waiting records may take so much more memory. */
+const flatFactor = 1.25
 /** Each value is the time at which it is due. */
 const probes = topic('probes', { value: serde.json<number>() })
 
@@ -20,25 +23,25 @@ export const later: Suite = async ({ isQuick }) => {
   const count = isQuick ? 100_000 : 1_000_000
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   await using client = new Client({ bootstrap: running.bootstrap })
-  for (const name of ['waiting', 'burst', probes.name])
+  for (const name of ['waiting', 'plain', 'burst', probes.name])
     await client.admin.createTopic(name, { partitions: 6 })
   const inADayOrTwo = (): number => Date.now() + Math.round(dayMs * (1 + Math.random()))
-  const quarter = { name: 'waiting', count: count / 4, deliverAtMs: inADayOrTwo }
-  const memories: Row[] = []
-  const taken = await rateRows(running, { name: 'taken', count }, async () => {
-    for (let part = 1; part <= 4; part++) {
-      await send(client, quarter)
-      memories.push(await memoryRow(running, `${part * quarter.count} waiting`))
-    }
-  })
-  return [
-    ...taken,
-    ...memories,
+  const wait = async (part: number): Promise<void> =>
+    send(client, { name: 'waiting', count: part * count, deliverAtMs: inADayOrTwo })
+  await wait(0.25)
+  const first = await heldRow(running, `${count / 4} waiting`)
+  const rows = [
+    ...(await rateRows(running, { name: 'taken', count: 0.75 * count }, async () => wait(0.75))),
+    await residentRow(running, `${count} taken just now`),
+    first,
+    { ...(await heldRow(running, `${count} waiting`)), atMost: flatFactor * first.value },
     ...(await latenessRows(client)),
     await restartRow(running, client),
-    await memoryRow(running, `${count} waiting, after the restart`),
-    ...(await burstRows(running, client, count / 10)),
+    { ...(await residentRow(running, `${count} waiting, after the restart`)), atMost: 200 },
   ]
+  await fill(client, 'plain', { recordBytes: 1024 }, count)
+  rows.push(await residentRow(running, `then ${count} plain records of 1 KiB`))
+  return [...rows, ...(await burstRows(running, client, count / 10))]
 }
 
 async function send(
@@ -141,14 +144,20 @@ async function rateRows(
   ]
 }
 
-async function memoryRow(running: TemporaryCluster, name: string): Promise<Row> {
+/** With garbage that V8 has not collected yet, and freed memory that `malloc` keeps. */
+async function residentRow(running: TemporaryCluster, name: string): Promise<Row> {
   const megabytes = (anonymousMiB(await pidOf(running)) * 2 ** 20) / 1e6
-  return {
-    name: `later: memory without mapped files, ${name}`,
-    value: megabytes,
-    unit: 'MB',
-    atMost: 400,
-  }
+  return { name: `later: resident without mapped files, ${name}`, value: megabytes, unit: 'MB' }
+}
+
+/** Objects and Buffers that are in use. V8 collects all garbage for a snapshot of its heap. */
+async function heldRow({ cluster }: TemporaryCluster, name: string): Promise<Row> {
+  const address = `http://${(await cluster.status()).nodes[0]?.http ?? ''}`
+  await (await fetch(`${address}/debug/heap`)).arrayBuffer()
+  const metrics = await (await fetch(`${address}/metrics`)).text()
+  const sizes = metrics.matchAll(/^nodejs_(?:heap_size_used|external_memory)_bytes\S* (\d+)/gm)
+  const bytes = [...sizes].reduce((sum, [, size]) => sum + Number(size), 0)
+  return { name: `later: in use, ${name}`, value: bytes / 1e6, unit: 'MB' }
 }
 
 async function pidOf({ cluster }: TemporaryCluster): Promise<number> {

@@ -1,12 +1,13 @@
 /**
  * Whether more brokers on a machine cost more for the same records: processor time a GB of a topic on 2, 4 and 8 brokers of one node
- * (`broker.processes`), by turns with the same topic on one of them.
+ * (`broker.processes`), by turns with the same topic on one of them. Then whether they share the work evenly, and take more together.
  */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
 import { remember } from '../leftovers.ts'
-import { childrenOf } from '../proc.ts'
+import { type LoadResult } from '../load/spec.ts'
+import { childrenOf, mainThreadSeconds } from '../proc.ts'
 import { type Row, type Suite } from '../row.ts'
 import { byTurns } from '../turns.ts'
 
@@ -35,16 +36,16 @@ export const processes: Suite = async ({ isQuick }) => {
     await client.admin.createTopic(topic, { assignments, config: { flush: 'interval' } })
     return work(topic)
   }
-  const costOn = async (count: number): Promise<number> =>
+  const produceTo = async (count: number): Promise<LoadResult> =>
     onTopic(count, async (topic) => {
       const work = { type: 'produce', recordBytes, call: 'send-many' } as const
       const timing = { warmUpSeconds: 0.5, seconds: isQuick ? 1.5 : 3 }
-      const brokerPids = pids.slice(0, count)
-      const result = await runLoad({ bootstrap, topic, work, ...timing, brokerPids })
-      return (
-        (result.brokerCpuSeconds * 1e9) / (result.recordsPerSecond * result.seconds * recordBytes)
-      )
+      return runLoad({ bootstrap, topic, work, ...timing, brokerPids: pids.slice(0, count) })
     })
+  const costOn = async (count: number): Promise<number> => {
+    const result = await produceTo(count)
+    return (1000 * result.brokerCpuSeconds) / (megabytesPerSecond(result) * result.seconds)
+  }
   // Each process compiles its own code: a cold broker takes twice as long.
   const warmUpCount = brokerCountMax * (isQuick ? 200_000 : 1_000_000)
   await onTopic(brokerCountMax, async (topic) => fill(client, topic, { recordBytes }, warmUpCount))
@@ -55,6 +56,39 @@ export const processes: Suite = async ({ isQuick }) => {
     const compared = { name, unit: 'CPU s/GB', goal, isLessBetter: true }
     rows.push(await byTurns({ ...compared, ...sides }, isQuick ? 1 : 3))
   }
+  const before = pids.map(mainThreadSeconds)
+  await produceTo(brokerCountMax)
+  const used = pids.map((pid, index) => mainThreadSeconds(pid) - (before[index] ?? 0))
+  rows.push({
+    name: `the busiest of ${brokerCountMax} main threads, beside their mean`,
+    value: (brokerCountMax * Math.max(...used)) / used.reduce((sum, each) => sum + each),
+    unit: '×',
+  })
+  for (const count of [1, 2, 4, brokerCountMax]) {
+    const result = await heldBack(pids.slice(0, count), async () => produceTo(count))
+    const name = `produce 1 KiB to ${count} brokers that run a tenth of the time each`
+    rows.push({ name, value: megabytesPerSecond(result), unit: 'MB/s' })
+  }
   await stop()
   return rows
+}
+
+function megabytesPerSecond({ recordsPerSecond }: LoadResult): number {
+  return (recordsPerSecond * recordBytes) / 1e6
+}
+
+/** Lets each process run in one of ten turns of 5 ms: two cores then stand for a machine with a slow core for each broker. */
+async function heldBack<T>(pids: readonly number[], work: () => Promise<T>): Promise<T> {
+  let turn = 0
+  const timer = setInterval(() => {
+    turn = (turn + 1) % 10
+    for (const [index, pid] of pids.entries())
+      process.kill(pid, index === turn ? 'SIGCONT' : 'SIGSTOP')
+  }, 5)
+  const release = remember(async () => {
+    clearInterval(timer)
+    for (const pid of pids) process.kill(pid, 'SIGCONT')
+    return Promise.resolve()
+  })
+  return work().finally(release)
 }
