@@ -55,7 +55,7 @@ export const kafkaMeanings: Readonly<Record<string, KafkaMeaning>> = {
  */
 const idle = `
   add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms advertised.host.name
-  advertised.port alter.config.policy.class.name alter.log.dirs.replication.quota.window.num
+  advertised.port alter.log.dirs.replication.quota.window.num
   alter.log.dirs.replication.quota.window.size.seconds auto.include.jmx.reporter background.threads
   broker.id.generation.enable client.quota.callback.class compression.gzip.level compression.lz4.level
   compression.zstd.level connections.max.idle.ms control.plane.listener.name controlled.shutdown.enable
@@ -64,7 +64,7 @@ const idle = `
   controller.quorum.append.linger.ms controller.quorum.auto.join.enable
   controller.quorum.election.backoff.max.ms controller.quorum.fetch.max.bytes
   controller.quorum.fetch.snapshot.max.bytes controller.quorum.retry.backoff.ms controller.quota.window.num
-  controller.quota.window.size.seconds controller.socket.timeout.ms create.topic.policy.class.name
+  controller.quota.window.size.seconds controller.socket.timeout.ms
   delete.records.purgatory.purge.interval.requests eligible.leader.replicas.enable
   fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable
   group.consumer.assignment.interval.ms group.consumer.assignors group.consumer.heartbeat.interval.ms

@@ -21,11 +21,21 @@ interface Missing {
 const kafka = 'org.apache.kafka.common.security'
 
 const missing: Readonly<Record<string, Missing>> = {
+  'alter.config.policy.class.name': {
+    idleValues: [''],
+    counts: () => true,
+    instead: 'the right AlterConfigs alone decides who changes settings. Take the setting out',
+  },
   'config.providers': {
     idleValues: [''],
     counts: () => true,
     instead:
       'a password such as ${file:…} would count as it stands. Write it out, or give it as a variable',
+  },
+  'create.topic.policy.class.name': {
+    idleValues: [''],
+    counts: () => true,
+    instead: 'the right Create alone decides who makes topics. Take the setting out',
   },
   'principal.builder.class': {
     idleValues: ['', `${kafka}.authenticator.DefaultKafkaPrincipalBuilder`],

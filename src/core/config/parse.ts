@@ -9,6 +9,7 @@ import { idleKafkaKey, kafkaKeys, kafkaMeanings } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
 import { listenerKeyName, listenerSettingKey, listenerSettingOf } from './listener-settings.ts'
 import { nearestWord } from './nearest.ts'
+import { wrongBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
@@ -95,7 +96,9 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   }
   // Each value was parsed by the declaration of its key, which gives it its type.
   const values = Object.fromEntries(sourced.map(({ key, value }) => [key, value])) as Settings
-  const unmet = layers.map((layer) => unmetIn(layer, values)).find((one) => one !== undefined)
+  const unmet =
+    layers.map((layer) => unmetIn(layer, values)).find((one) => one !== undefined) ??
+    unmetBetweenBrokers(layers, values)
   if (unmet !== undefined) return { ok: false, message: unmet }
   return { ok: true, settings: values, sourced, remarks: layers.flatMap(remarksOn) }
 }
@@ -219,9 +222,8 @@ function unmetIn(
   settings: Settings,
 ): string | undefined {
   for (const [key, value] of Object.entries(values)) {
-    const listener = strayListener(key, settings)
-    if (listener !== undefined)
-      return `Setting ${nameOf(key)} in ${where} is for a listener that there is not: did you mean ${listener}?`
+    const stray = strayListener(key, settings)
+    if (stray !== undefined) return `Setting ${nameOf(key)} in ${where} ${stray}`
     const missing =
       idleKafkaKey(key) === 'security'
         ? missingProtection(key, unquoted(value), settings)
@@ -231,7 +233,20 @@ function unmetIn(
   return undefined
 }
 
-/** The listener that a misspelt one in a key probably stands for; other nodes may have listeners that this one has not. */
+/** A sentence when brokers would call each other by another protocol than the strongest layer asks for. */
+function unmetBetweenBrokers(
+  layers: readonly SettingLayer[],
+  settings: Settings,
+): string | undefined {
+  const key = 'security.inter.broker.protocol'
+  const layer = layers.find(({ values }) => values[key] !== undefined)
+  if (layer === undefined) return undefined
+  const { values, where, nameOf = same } = layer
+  const wrong = wrongBrokerProtocol(settings, unquoted(values[key] ?? '').trim())
+  return wrong === undefined ? undefined : `Setting ${nameOf(key)} in ${where} ${wrong}.`
+}
+
+/** The end of a sentence about a key for a listener that no setting names. The map also names listeners that only other nodes have. */
 function strayListener(key: string, settings: Settings): string | undefined {
   const [, named] = /^listener\.name\.([^.]+)\./.exec(key) ?? []
   if (named === undefined) return undefined
@@ -239,10 +254,11 @@ function strayListener(key: string, settings: Settings): string | undefined {
     ...settings.listeners.map((text) => text.split('://')[0] ?? ''),
     ...settings['listener.security.protocol.map'].map((text) => text.split(':')[0] ?? ''),
     ...settings['controller.listener.names'],
-  ].map(listenerKeyName)
-  return names.includes(listenerKeyName(named))
-    ? undefined
-    : nearestWord(listenerKeyName(named), names)
+  ].map((name) => listenerKeyName(name.trim()))
+  if (names.includes(listenerKeyName(named))) return undefined
+  const near = nearestWord(listenerKeyName(named), names)
+  const hint = near === undefined ? '.' : `: did you mean ${near}?`
+  return `is for a listener that there is not${hint} Take the setting out, or name ${named} in listeners; if only other nodes have it, in listener.security.protocol.map.`
 }
 
 function strange(key: string, { where, nameOf = same }: SettingLayer): string {

@@ -54,6 +54,19 @@ export function wrongProtocolMap(
     : `${key} has no protocol for the listener ${missing}: add ${missing}:PLAINTEXT or ${missing}:SSL`
 }
 
+/** A phrase that says why `security.inter.broker.protocol` does not hold with the value `asked`; undefined when it does. */
+export function wrongBrokerProtocol(
+  settings: Mapped & Pick<Settings, 'inter.broker.listener.name'>,
+  asked: string,
+): string | undefined {
+  const listener = settings['inter.broker.listener.name']
+  const protocol = protocolOf(settings, listener)
+  if (asked === '' || protocolNamed(asked) === protocol) return undefined
+  // Alone, the key names the listener between brokers, also one whose name is no protocol.
+  if (asked === listener && protocolNamed(asked) === undefined) return undefined
+  return `asks for ${asked}, but brokers call each other at the listener ${listener}, which has ${protocol}: take the setting out, or change inter.broker.listener.name or listener.security.protocol.map`
+}
+
 /** As in Kafka, the case of a listener's name does not matter here. */
 function pairOf(entry: string): readonly [name: string, protocol: string] {
   const [name = '', protocol = ''] = entry.split(':').map((word) => word.trim().toUpperCase())

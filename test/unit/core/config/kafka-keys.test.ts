@@ -34,12 +34,15 @@ function fate(key: string, value: string, others: Readonly<Record<string, string
   return isIdle ? 'steers nothing' : 'in force'
 }
 
-test('without security, none keeps a node from starting', () => {
+test('without security, only a policy keeps a node from starting', () => {
   const fates = kafkas.map(({ key, value }) => [key, fate(key, value)])
-  expect(fates.filter(([, one]) => one !== 'in force' && one !== 'steers nothing')).toEqual([])
+  expect(fates.filter(([, one]) => one !== 'in force' && one !== 'steers nothing')).toEqual([
+    ['alter.config.policy.class.name', 'stops the node'],
+    ['create.topic.policy.class.name', 'stops the node'],
+  ])
 })
 
-const mayStop = /^(ssl|sasl|authorizer)\.|^principal\.builder\.class$/
+const mayStop = /^(ssl|sasl|authorizer)\.|^principal\.builder\.class$|\.policy\.class\.name$/
 
 test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
   'with logins and rights: %s…',

@@ -140,20 +140,24 @@ test('settings of Kafka in another unit or under another name count, those witho
 })
 
 test('a listener may have settings of encryption of its own, and the others are the node’s', () => {
+  const listeners = file({ listeners: 'CLIENT://h:1,INSIDE://h:2' })
   const parsed = parseSettings([
     file({ 'ssl.client.auth': 'requested', 'listener.name.Inside.ssl.client.auth': 'REQUIRED' }),
+    listeners,
   ])
   if (!parsed.ok) throw new Error(parsed.message)
   const authOf = (listener: string): string =>
     settingOfListener(parsed.settings, listener, 'ssl.client.auth')
   expect([authOf('INSIDE'), authOf('CLIENT')]).toEqual(['required', 'requested'])
   const { layer } = environmentLayer({ SLUICE_LISTENER_NAME_INSIDE_SSL_CLIENT_AUTH: 'none' }, [])
-  expect(parseSettings([layer])).toMatchObject({
+  expect(parseSettings([layer, listeners])).toMatchObject({
     settings: { 'listener.name.inside.ssl.client.auth': 'none' },
   })
   const wrong = file({ 'listener.name.inside.ssl.client.auth': 'always' })
   expect(messageOf(parseSettings([wrong]))).toMatch(/listener\.name\.inside\..*one of none/)
-  expect(messageOf(parseSettings([file({ 'listener.name.a.ssl.cipher.suites': 'x' })]))).toBe('ok')
+  expect(messageOf(parseSettings([file({ 'listener.name.client.ssl.cipher.suites': 'x' })]))).toBe(
+    'ok',
+  )
 })
 
 test('passwords are taken as they are, and never shown', () => {

@@ -37,6 +37,8 @@ const keys: readonly (readonly [key: string, value: string, isOfNode?: true])[] 
   ['authorizer.class.name', '', true],
   ['super.users', 'User:admin', true],
   ['allow.everyone.if.no.acl.found', 'true', true],
+  ['create.topic.policy.class.name', 'com.example.Topics', true],
+  ['alter.config.policy.class.name', 'com.example.Configs', true],
 ]
 
 const file = (values: Readonly<Record<string, string>>): SettingLayer => ({
@@ -118,6 +120,39 @@ test.each([
   expect(parsed.ok || parsed.message).toContain(meant)
 })
 
+test('one for a listener that no setting names is refused, until the map has that listener', () => {
+  const key = 'listener.name.elsewhere.ssl.client.auth'
+  expect(fate(variables({ [variable(key)]: 'required' }), key, 'required')).toBe('refused')
+  const stray = parseSettings([file({ ...secured, [key]: 'required' })])
+  expect(stray.ok || stray.message).toMatch(/elsewhere.*listener\.security\.protocol\.map/)
+  const mapKey = 'listener.security.protocol.map'
+  const known = { ...secured, [mapKey]: `${secured[mapKey]},ELSEWHERE:SSL`, [key]: 'required' }
+  expect(parseSettings([file(known)])).toMatchObject({ ok: true })
+})
+
+test.each([
+  ['SSL', 'PLAINTEXT', false],
+  ['SASL_SSL', 'SSL', false],
+  ['PLAINTEXT', 'SSL', false],
+  ['SSLL', 'PLAINTEXT', false],
+  ['ssl', 'SSL', true],
+])('brokers that are to speak %s on a listener with %s start: %s', (asked, mapped, isTaken) => {
+  const key = 'security.inter.broker.protocol'
+  const values = {
+    'inter.broker.listener.name': 'CLIENT',
+    'listener.security.protocol.map': `CLIENT:${mapped},CONTROLLER:SSL`,
+    [key]: asked,
+  }
+  const parsed = parseSettings([file(values)])
+  expect(parsed.ok || parsed.message).toEqual(isTaken || expect.stringContaining(key))
+})
+
+test('a protocol between brokers that a stronger source replaces stops no node', () => {
+  const key = 'security.inter.broker.protocol'
+  const layers = [variables({ [variable(key)]: 'SSL' }), file({ [key]: 'PLAINTEXT' })]
+  expect(parseSettings(layers)).toMatchObject({ settings: { 'inter.broker.listener.name': 'SSL' } })
+})
+
 test('what asks for nothing, or for what this node has not, stops no node', () => {
   const plain = {
     'connections.max.reauth.ms': '1000',
@@ -128,7 +163,7 @@ test('what asks for nothing, or for what this node has not, stops no node', () =
     'connections.max.reauth.ms': '0',
     'ssl.protocol': 'TLSv1.3',
     'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-256',
-    'listener.name.elsewhere.ssl.client.auth': 'required',
+    'create.topic.policy.class.name': '',
   }
   expect(parseSettings([file({ ...secured, ...idle })])).toMatchObject({ ok: true })
 })
