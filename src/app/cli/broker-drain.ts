@@ -1,7 +1,7 @@
 /** `sluice broker drain|undrain|decommission`: takes everything off a broker, or off all of a machine, and in the end takes them out of the cluster. */
 import { type Command } from 'commander'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { brokersMeant } from '../../core/metadata/machines.ts'
+import { brokersMeant, type OnMachine, processIndexOf } from '../../core/metadata/machines.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
@@ -65,33 +65,52 @@ async function decommission(
   const shell = Shell.of(command)
   const broker = wholeNumber(id, { what: 'sluice broker decommission' })
   const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
-  const isVoter = await withClient(shell, async (client) => {
+  const voterIds = await withClient(shell, async (client) => {
+    const stop = howToStop((await client.admin.describeCluster()).brokers, broker)
     await empty(shell, client, { broker, wait: true, rate })
     const sinceMs = performance.now()
     const { brokers } = await client.admin.describeCluster()
     const meant = brokersMeant(brokers, broker)
-    const first = brokers.find(({ id }) => id === broker)?.machine
-    const stop =
-      first === undefined
-        ? 'Stop its process now'
-        : `Restart node ${first} with fewer broker.processes now`
     let isTold = false
     while (isInService(await client.admin.describeCluster(), meant)) {
       if (!isTold) shell.note(`Broker ${broker} is empty. ${stop}; this waits for that.`)
       isTold = true
-      const late = `Broker ${broker} is empty and still runs: stop its process, then run this again.`
+      const late = `Broker ${broker} is empty and still runs. ${stop}, then run this again.`
       await pauseLooking(shell, sinceMs, late)
     }
     // The first broker goes last: a command that is cut off finds the others by it.
     for (const id of meant.toReversed()) await client.admin.unregisterBroker(id)
     const { voters } = await client.admin.describeQuorum()
-    return voters.some(({ nodeId }) => nodeId === broker)
+    return meant.filter((id) => voters.some(({ nodeId }) => nodeId === id))
   })
   shell.answer({ broker }, `Broker ${broker} has left the cluster.`)
-  if (isVoter)
+  for (const id of voterIds)
     shell.note(
-      `It still counts as a voter of the quorum, which this ends: sluice quorum remove-voter ${broker}`,
+      `Node ${id} still counts as a voter of the quorum, which this ends: sluice quorum remove-voter ${id}`,
     )
+}
+
+/**
+ * Tells the operator how to stop the brokers that `id` means, and no others. Throws `CommandError` for a further process that is
+ * not the last of its node: a lower `broker.processes` would stop the last one, which still has its partitions.
+ */
+export function howToStop(brokers: readonly OnMachine[], id: number): string {
+  const broker = brokers.find((one) => one.id === id) ?? { id }
+  const index = processIndexOf(broker)
+  if (broker.machine === undefined || index === 0) {
+    const byHand = brokers.filter((one) => one.machine === id && processIndexOf(one) === 0)
+    const ids = byHand.map((one) => one.id).join(', ')
+    return ids === '' ? 'Stop its process now' : `Stop its process now, and that of node ${ids}`
+  }
+  const processes = brokers.filter(
+    (one) => one.machine === broker.machine && processIndexOf(one) > 0,
+  )
+  const last = Math.max(...processes.map((one) => one.id))
+  if (last === id) return `Restart node ${broker.machine} with broker.processes=${index} now`
+  throw new CommandError(
+    'FAILED',
+    `Broker ${id} is not the last process of node ${broker.machine}, and a lower broker.processes stops the last one. Begin with: sluice broker decommission ${last}`,
+  )
 }
 
 /**

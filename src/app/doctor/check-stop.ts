@@ -24,7 +24,7 @@ type LeftOf = (isr: readonly number[]) => number
 export function checkStop(id: number, facts: StopFacts): readonly Finding[] {
   const ids = brokersMeant(facts.brokers, id)
   const leftOf: LeftOf = (isr) => isr.filter((one) => !ids.includes(one)).length
-  return [checkPartitions(leftOf, facts), checkWrites(leftOf, facts), checkQuorum(id, facts)]
+  return [checkPartitions(leftOf, facts), checkWrites(leftOf, facts), checkQuorum(ids, facts)]
 }
 
 function checkPartitions(leftOf: LeftOf, facts: StopFacts): Finding {
@@ -66,12 +66,13 @@ function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {
   return [...new Set(ids)].toSorted((left, right) => left - right).join(', ')
 }
 
-function checkQuorum(id: number, { quorum: { voters } }: StopFacts): Finding {
-  const left = voters.filter(({ nodeId, lagMs }) => nodeId !== id && lagMs <= voterLagMsMax)
-  if (voters.every(({ nodeId }) => nodeId !== id) || left.length > voters.length / 2)
+function checkQuorum(stopping: readonly number[], { quorum: { voters } }: StopFacts): Finding {
+  const others = voters.filter(({ nodeId }) => !stopping.includes(nodeId))
+  const left = others.filter(({ lagMs }) => lagMs <= voterLagMsMax)
+  if (others.length === voters.length || left.length > voters.length / 2)
     return ok('controller', 'A majority of the controllers stays.')
   const why = `Only ${left.length} of ${voters.length} controllers would be left, which is no majority`
-  const away = voters.filter((voter) => voter.nodeId !== id && !left.includes(voter))
+  const away = others.filter((voter) => !left.includes(voter))
   const ids = away.map(({ nodeId }) => nodeId).join(', ')
   const who = ids === '' ? '' : ` Controller ${ids} is away or far behind.`
   return bad('controller', `${why}: nothing could be changed, and nothing would fail over.${who}`)

@@ -1,9 +1,9 @@
 /** Derives the settings of a node's further brokers (`broker.processes`) from the node's own: ids, ports and folders. */
 import { type Settings } from '../../core/config/settings.ts'
+import { processIdStep } from '../../core/metadata/machines.ts'
 import { pathsOf } from '../../engine/node/directories.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 
-const idStep = 1000
 const idMax = 0x7fffffff
 const portMax = 65_535
 
@@ -16,7 +16,7 @@ export function planFurtherBrokers(settings: Settings): readonly Settings[] {
 }
 
 function further(settings: Settings, rank: number): Settings {
-  const id = settings['node.id'] + idStep * rank
+  const id = settings['node.id'] + processIdStep * rank
   if (id > idMax) throw invalid(`would give a broker the id ${id}: choose a smaller node.id`)
   const step = settings['broker.processes.port.step']
   const moved = (listeners: readonly string[]): readonly string[] =>

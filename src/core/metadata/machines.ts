@@ -9,6 +9,15 @@ export interface OnMachine<Id extends number = number> {
   readonly machine?: Id
 }
 
+/** The further processes of a node (`broker.processes`) have the ids `node.id` + 1000, + 2000, …. */
+export const processIdStep = 1000
+
+/** How many processes of its node come before this broker: 2 for broker 2007 of machine 7, and 0 for a node of its own. */
+export function processIndexOf(broker: OnMachine): number {
+  const index = (broker.id - machineOf(broker)) / processIdStep
+  return Number.isInteger(index) && index > 0 ? index : 0
+}
+
 /** The id of the first broker on this broker's machine. */
 export function machineOf<Id extends number>({ id, machine }: OnMachine<Id>): Id {
   return machine ?? id

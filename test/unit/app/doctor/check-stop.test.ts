@@ -46,14 +46,14 @@ test.each<[string, StopFacts, readonly string[]]>([
   ['two are in sync, and one is enough', facts([1, 2], { minIsr: '1' }), []],
   ['it alone is in sync', facts([1]), ['partitions']],
   [
-    'its machine has a second replica',
+    'its machine has a second replica and a second voter',
     { ...facts([1, 2, 3]), brokers: [{ id: 2, machine: 1 }] },
-    ['writes'],
+    ['writes', 'controller'],
   ],
   [
     'its machine has all that are in sync',
     { ...facts([2]), brokers: [{ id: 2, machine: 1 }] },
-    ['partitions'],
+    ['partitions', 'controller'],
   ],
   ['it is a further broker of a machine', { ...facts([2]), brokers: [{ id: 1, machine: 2 }] }, []],
   ['another controller is away', facts([1, 2, 3], { lagMs: 60_000 }), ['controller']],
