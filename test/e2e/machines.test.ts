@@ -1,6 +1,8 @@
 /** Nodes that run several brokers (`broker.processes`), on real processes. */
 import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
 import { Client } from '../../src/app/sdk/index.ts'
 import { type Ended, sluice } from '../processes/command.ts'
@@ -76,6 +78,13 @@ test('both brokers lead partitions, and count as one machine', async () => {
     'orders-0, orders-1, orders-2, orders-3 could be neither read nor written',
   )
   expect((await on('broker', 'drain', '1')).status).toBe(1)
+})
+
+test('log verify reads the directories of both', async () => {
+  const path = join(nodeDirOf(running.dir, 1), 'data')
+  const { status, stdout } = await sluice(['log', 'verify', path])
+  expect(status).toBe(0)
+  expect(stdout).toMatch(/^4 logs, .*, with broker-1001: all as it should be$/m)
 })
 
 test('the metrics of the node have those of both', async () => {

@@ -38,7 +38,9 @@ export function addCommand(program: Command): void {
     })
   log
     .command('verify <path>')
-    .description('check every row, file and batch; status 1 and names when something is wrong')
+    .description(
+      'check every row, file and batch, of further brokers too; status 1 and names when something is wrong',
+    )
     .option(...metadataOption)
     .action(async (path: string, { metadata }: DumpOptions, command: Command) => {
       await verify(Shell.of(command), path, metadata)
@@ -93,11 +95,12 @@ async function verify(shell: Shell, path: string, metadata?: string): Promise<vo
   }
   const verified = await verifyLogDirectory(path, progress, metadata)
   shell.endProgress()
-  const { logCount, extentCount, bytes, journalGroupCount, findings } = verified
+  const { logCount, extentCount, bytes, journalGroupCount, findings, furtherFolders } = verified
   const lines = findings.map(({ what, name, problem }) => `${what} ${name}: ${problem}`)
   const outcome = findings.length === 0 ? 'all as it should be' : `${findings.length} wrong`
   const looked = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
-  const sum = `${looked}: ${outcome}`
+  const further = furtherFolders.length === 0 ? '' : `, with ${furtherFolders.join(', ')}`
+  const sum = `${looked}${further}: ${outcome}`
   shell.answer(verified, [...lines, sum].join('\n'))
   if (findings.length > 0) process.exitCode = exitStatus.failed
 }

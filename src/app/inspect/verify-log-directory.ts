@@ -3,8 +3,11 @@
  * the segment table are there and sound; that the rows of each log have no gap between them; the header of
  * every segment file that a row names; the batch headers of every extent against its row, and the CRC of each
  * batch; that the journal has every answered group that may still be needed; and the snapshots of a metadata log.
+ * The directories of a node's further brokers (`broker.processes`) lie inside its own, and are checked with it.
  */
+import { readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { Defect } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type FileStore } from '../../engine/ports/file-store.ts'
@@ -33,17 +36,58 @@ export interface Verified {
   /** Groups of the journal whose records are not in extents yet. */
   readonly journalGroupCount: number
   readonly findings: readonly Finding[]
+  /** The folders of further brokers that were checked too, such as `broker-1007`. The counts include them. */
+  readonly furtherFolders: readonly string[]
 }
 
+type VerifiedOne = Omit<Verified, 'furtherFolders'>
+type Progress = (doneBytes: number, allBytes: number) => void
+
 /**
- * Checks the directory at `path`. `progress` gets the bytes that are checked and the total; `metadata` is the
- * log with the names of topics.
+ * Checks the directory at `path`, and those of further brokers in it. `progress` gets the bytes that are checked and the total,
+ * for one directory after the other; `metadata` is the log with the names of topics.
  */
 export async function verifyLogDirectory(
   path: string,
-  progress: (doneBytes: number, allBytes: number) => void,
+  progress: Progress,
   metadata = metadataBeside(path),
 ): Promise<Verified> {
+  const all = [await verifyOne(path, progress, metadata)]
+  const furtherFolders = (await readdir(path)).filter((name) => /^broker-\d+$/.test(name)).sort()
+  for (const name of furtherFolders)
+    all.push(await verifyFurther(resolve(path, name), progress, metadata))
+  const sum = (key: Exclude<keyof VerifiedOne, 'findings'>): number =>
+    all.reduce((total, one) => total + one[key], 0)
+  return {
+    logCount: sum('logCount'),
+    extentCount: sum('extentCount'),
+    bytes: sum('bytes'),
+    journalGroupCount: sum('journalGroupCount'),
+    findings: all.flatMap(({ findings }) => findings),
+    furtherFolders,
+  }
+}
+
+/** Each finding names the directory. A directory that cannot be read is a finding too, so that it hides nothing of the others. */
+async function verifyFurther(
+  path: string,
+  progress: Progress,
+  metadata: string,
+): Promise<VerifiedOne> {
+  try {
+    const verified = await verifyOne(path, progress, metadata)
+    const findings = verified.findings.map((one) =>
+      one.name.includes(path) ? one : { ...one, name: `${one.name} in ${path}` },
+    )
+    return { ...verified, findings }
+  } catch (cause) {
+    if (cause instanceof Defect || !(cause instanceof Error)) throw cause
+    const findings = [{ what: 'directory', name: path, problem: cause.message }] as const
+    return { logCount: 0, extentCount: 0, bytes: 0, journalGroupCount: 0, findings }
+  }
+}
+
+async function verifyOne(path: string, progress: Progress, metadata: string): Promise<VerifiedOne> {
   const { files } = storagePorts()
   const tables = await readLogTables(path)
   const { extents, brokenRows, owners } = tables

@@ -1,8 +1,11 @@
 import {
   chmodSync,
+  cpSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   truncateSync,
@@ -96,6 +99,21 @@ test('a flipped bit in a segment is found by name, and only its log suffers', as
   expect(findings[0]?.name).toMatch(/^(a{22}|b{22})-0 offsets \d+ to \d+, file \d+ at \d+$/)
   expect(findings[0]?.problem).toBe('the CRC of a batch is wrong')
   expect((await readable()).toSorted()).toEqual([false, true])
+})
+
+test('the directories of further brokers inside are checked too, and named in findings', async () => {
+  const [copy, further] = [join(path, '..', 'copy'), join(path, 'broker-1001')]
+  cpSync(path, copy, { recursive: true })
+  renameSync(copy, further)
+  expect(await verify()).toMatchObject({ findings: [], logCount: 4 })
+
+  const [file = ''] = segments()
+  truncateSync(file.replace(path, further), 10_000)
+  const unmarked = join(path, 'broker-2001')
+  mkdirSync(unmarked)
+  const { findings } = await verify()
+  expect(findings[0]?.name).toMatch(/^(a{22}|b{22})-0 offsets .* in .*broker-1001$/)
+  expect(findings.at(-1)).toMatchObject({ what: 'directory', name: unmarked })
 })
 
 test('a segment that was cut is found, and its log is refused by name', async () => {
