@@ -126,3 +126,12 @@ async function scrape({ nodes }: LocalClusterStatus): Promise<string> {
     .map(async ({ http }) => (await fetch(`http://${http}/metrics`)).text())
   return (await Promise.all(texts)).join('\n')
 }
+
+test('a legend of the dashboard tells the processes of a node apart, unless its query adds them up', () => {
+  const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
+  const targets = [...dashboard.matchAll(/"expr": "(.*)",\s*"legendFormat": "(.*)"/g)]
+  const single = targets.filter(([, query = '']) => !/\b(sum|max)\b/.test(query))
+  expect(single.length).toBeGreaterThan(0)
+  // Each process has directories of its own.
+  for (const [, , legend] of single) expect(legend).toMatch(/\{\{(process|directory)\}\}/)
+})
