@@ -1,4 +1,7 @@
-/** A controller loses its disk: the operator gives it an empty one, and its vote back, while the others go on. */
+/**
+ * A controller loses its disk: the operator gives it an empty one, and its vote back, while the others go on. Then two of the three
+ * are lost for good, and `sluice quorum recover` goes on with the third.
+ */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -14,7 +17,7 @@ interface Quorum {
   readonly observers: readonly { readonly id: number; readonly directoryId: string }[]
 }
 
-test('a controller whose disk is lost comes back with an empty one and gets its vote again', async () => {
+test('a controller whose disk is lost comes back with an empty one and gets its vote again; the last one left goes on alone', async () => {
   await using running = await startTemporaryCluster()
   const on = async (...args: readonly string[]): Promise<Ended> =>
     sluice([...args, '--bootstrap', running.bootstrap])
@@ -55,4 +58,28 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   await expect
     .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
     .toMatchObject({ hasController: false })
+
+  const recover = ['quorum', 'recover', '--config', configFileOf(nodeDirOf(running.dir, 2))]
+  expect(await sluice([...recover, '--yes']), 'beside its running node').toMatchObject({
+    status: 1,
+  })
+  await running.cluster.kill(2)
+  const unasked = await sluice(recover)
+  expect(unasked.status).toBe(1)
+  expect(unasked.stderr).toMatch(/up to offset \d+, epoch \d+.* The voters were 1, 2, 3\./)
+  expect(unasked.stderr).toContain('What the cluster decided later is lost')
+  expect(unasked.stdout).toMatch(/^Nothing was changed\..*--yes/)
+  const declined = await sluice(recover, { input: 'n\n', isTyped: true })
+  expect(declined).toMatchObject({ status: 1, stdout: unasked.stdout })
+  expect(declined.stderr).toContain('Go on with node 2 alone? [y/N]')
+  const agreed = await sluice([...recover, '--json'], { input: 'y\n', isTyped: true })
+  expect(JSON.parse(agreed.stdout)).toMatchObject({ voters: [1, 2, 3], isRecovered: true })
+  const forced = await sluice([...recover, '--yes'], { isTyped: true })
+  expect(forced.status).toBe(0)
+  expect(forced.stdout).toContain('Node 2 is the only voter now')
+  expect(forced.stderr).not.toContain('[y/N]')
+
+  expect(await running.cluster.start(2)).toBe(true)
+  expect((await quorum()).voters.map(({ id }) => id)).toEqual([2])
+  expect((await on('why', 'controller')).stdout).toContain('most voters were lost')
 }, 200_000)

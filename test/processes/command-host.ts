@@ -9,6 +9,8 @@ import { Readable, Writable } from 'node:stream'
 export interface Call {
   readonly args: readonly string[]
   readonly input: string | Uint8Array
+  /** The input seems to come from a terminal, so the command asks its questions. */
+  readonly isTyped: boolean
   readonly cwd: string
   readonly env: Readonly<Record<string, string>>
 }
@@ -37,13 +39,14 @@ process.on('beforeExit', () => {
   say({ type: 'ended', status })
 })
 
-function run({ args, input, cwd, env }: Call): void {
+function run({ args, input, isTyped, cwd, env }: Call): void {
   phase = 'running'
   process.exitCode = undefined
   process.env = { ...ownEnv, ...env }
   process.argv = [process.execPath, command, ...args]
   process.chdir(cwd)
   const stdin = Readable.from([Buffer.from(input)], { objectMode: false })
+  if (isTyped) Object.assign(stdin, { isTTY: true })
   const streams = { stdin, stdout: output('stdout'), stderr: output('stderr') }
   for (const [name, value] of Object.entries(streams))
     Object.defineProperty(process, name, { value, configurable: true })

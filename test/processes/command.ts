@@ -59,8 +59,11 @@ const idle: ChildProcess[] = []
  * Runs `sluice` with arguments in a process that may have run others before, which takes a tenth of the time; resolves
  * when the command has ended. `sluiceProcess` is for what concerns the process itself.
  */
-export async function sluice(args: readonly string[], options: Options = {}): Promise<Ended> {
-  const { input = '', cwd = process.cwd(), env = {}, limitMs = 60_000 } = options
+export async function sluice(
+  args: readonly string[],
+  options: Options & Partial<Pick<Call, 'isTyped'>> = {},
+): Promise<Ended> {
+  const { input = '', isTyped = false, cwd = process.cwd(), env = {}, limitMs = 60_000 } = options
   const startedAtMs = performance.now()
   const host = idle.pop() ?? startHost()
   const texts = { stdout: '', stderr: '' }
@@ -73,7 +76,7 @@ export async function sluice(args: readonly string[], options: Options = {}): Pr
       else resolve(said.status)
     })
     host.on('exit', resolve)
-    host.send({ args, input, cwd, env } satisfies Call)
+    host.send({ args, input, isTyped, cwd, env } satisfies Call)
   })
   clearTimeout(limit)
   await nextTurn() // for a log that came with the last message
