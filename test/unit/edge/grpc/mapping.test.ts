@@ -20,6 +20,18 @@ test.each(apiNames)('every field of a %s request and response survives the wire'
   survives(api)
 })
 
+test.each([
+  ['add-partitions-to-transaction', 'AddPartitionsToTransactionRequest'],
+  ['add-offsets-to-transaction', 'AddOffsetsToTransactionRequest'],
+  ['end-transaction', 'EndTransactionRequest'],
+] as const)('a %s request with a negative producer id is refused', (api, message) => {
+  const { serialize } = messageCodec<object, object>('transactions', message)
+  const read = (producerId: number): unknown =>
+    mappings[api].readRequest(serialize({ transactionalId: 'billing', producerId }))
+  expect(read(5)).toMatchObject({ producerId: 5 })
+  expect(() => read(-5)).toThrow('a producer id')
+})
+
 test('every field of a Hello survives the wire', () => {
   fc.assert(
     fc.property(hello, (value) => {
