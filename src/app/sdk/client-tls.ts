@@ -4,8 +4,8 @@ import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
 import { withDefaults } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import type { Clock } from '../../engine/ports/clock.ts'
-import type { Telemetry } from '../../engine/ports/telemetry.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
+import { type Telemetry } from '../../engine/ports/telemetry.ts'
 
 /** Certificates and keys are the text of PEM files: `readFileSync('ca.pem')`. */
 export interface TlsOptions {

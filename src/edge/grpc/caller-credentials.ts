@@ -6,7 +6,7 @@
  * grpc-js 1.14 hands a new socket to the credentials of its channel and has no option for this. Should another version
  * not do so, programs have to close their clients, and encrypted connections fail with less clear sentences.
  */
-import type { Socket } from 'node:net'
+import { type Socket } from 'node:net'
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js'
 import { encrypt, type HandshakeOptions } from '../tls/caller.ts'
 

@@ -3,7 +3,7 @@
  * made by protobufjs, but the readers of Go and buf refuse them: type names are relative, the entries of maps
  * are named after their field, and optional fields look like fields of a oneof. This file mends all three.
  */
-import type { MessageTypeDefinition } from '@grpc/proto-loader'
+import { type MessageTypeDefinition } from '@grpc/proto-loader'
 import { present } from '../../base/assert.ts'
 import { codecIn, pathOf, serviceFiles } from './proto.ts'
 import { loadWith } from './proto-files.ts'

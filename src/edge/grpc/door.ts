@@ -10,9 +10,9 @@ import {
   type ServerDuplexStream,
   type UntypedHandleCall,
 } from '@grpc/grpc-js'
-import type { ApiName } from '../../core/api/apis.ts'
+import { type ApiName } from '../../core/api/apis.ts'
 import { apiNames } from '../../core/api/operations.ts'
-import type { Service } from '../listener/dispatch.ts'
+import { type Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
 import { type CallFrame, readCall } from './codec/frame.ts'
 import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
@@ -26,7 +26,7 @@ import {
 import { registerLogin } from './login/login-handler.ts'
 import { loginService } from './login/login-messages.ts'
 import { ServerLogins } from './login/server-logins.ts'
-import type { Mapping } from './mapping/mapping.ts'
+import { type Mapping } from './mapping/mapping.ts'
 import { mappings } from './mapping/table.ts'
 import { openPlainDoor, type PlainDoor, type PlainDoorOptions } from './plain/door.ts'
 import { reflectionServices, registerReflection } from './reflection.ts'

@@ -7,13 +7,13 @@
  * the stream, so that the peer's window fills and holds the peer back. A peer that takes none of its
  * answers for a long time loses the stream, so that they are not held for good.
  */
-import type { ServerDuplexStream } from '@grpc/grpc-js'
-import type { ApiName, Apis } from '../../core/api/apis.ts'
+import { type ServerDuplexStream } from '@grpc/grpc-js'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
-import type { Hello } from '../../core/api/hello.ts'
+import { type Hello } from '../../core/api/hello.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
 import { answerFrame, type CallFrame, helloAnswerFrame } from './codec/frame.ts'
-import type { WireMessage } from './codec/wire-bytes.ts'
+import { type WireMessage } from './codec/wire-bytes.ts'
 import { Deadlines } from './deadlines.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
 import type { GrpcService } from './service.ts'

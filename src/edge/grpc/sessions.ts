@@ -2,12 +2,12 @@
  * The gRPC connections of a listener: raises their windows, and closes those that take
  * a port for something else (garbage, or silence) without harm to the rest.
  */
-import type {
-  Http2Server,
-  Http2Session,
-  IncomingHttpHeaders,
-  ServerHttp2Session,
-  ServerHttp2Stream,
+import {
+  type Http2Server,
+  type Http2Session,
+  type IncomingHttpHeaders,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
 } from 'node:http2'
 import type { Clock } from '../../engine/ports/clock.ts'
 import { type FlowControl, type Inflow, newInflow } from './flow-control.ts'

@@ -5,10 +5,10 @@
  */
 import { createConnection } from 'node:net'
 import { RecentMap } from '../../base/recent-map.ts'
-import type { ApiName, Apis } from '../../core/api/apis.ts'
-import type { Outcome } from '../../core/api/error-code.ts'
-import type { HelloAnswer } from '../../core/api/hello.ts'
-import type { Clock } from '../../engine/ports/clock.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { type HelloAnswer } from '../../core/api/hello.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import type { LogLevel, Telemetry } from '../../engine/ports/telemetry.ts'
 import type {
@@ -18,7 +18,7 @@ import type {
   RequestOptions,
   Transport,
 } from '../../engine/ports/transport.ts'
-import type { CallerTls } from '../tls/caller.ts'
+import { type CallerTls } from '../tls/caller.ts'
 import { Connection } from './connection.ts'
 import type { CallerLogin } from './login/caller-login.ts'
 import { OutgoingFrames } from './outgoing-frames.ts'

@@ -5,11 +5,11 @@ import {
   type ServerUnaryCall,
   type UntypedHandleCall,
 } from '@grpc/grpc-js'
-import type { ApiName, Apis } from '../../core/api/apis.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
-import type { Hello } from '../../core/api/hello.ts'
+import { type Hello } from '../../core/api/hello.ts'
 import { helloAnswerBytes, malformedMessage, outcomeMessage, readHello } from './codec/frame.ts'
-import type { WireMessage } from './codec/wire-bytes.ts'
+import { type WireMessage } from './codec/wire-bytes.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
 import type { GrpcService } from './service.ts'
 import { greet } from './introduction.ts'

@@ -2,7 +2,7 @@
  * Opens the HTTP port. Serves `/livez` and `/readyz` for orchestrators, which answer 200, or 503 with the reason, `/metrics` for
  * Prometheus, and profiles below `/debug/`; every other path goes to the program's door. Callers with and without TLS share the port.
  */
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createPort, type Socket } from 'node:net'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'

@@ -7,12 +7,12 @@ import type { Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { letGo } from '../../base/lent-memory.ts'
 import { setInt32 } from '../../base/fields.ts'
-import type { ApiName, Apis } from '../../core/api/apis.ts'
-import type { Outcome } from '../../core/api/error-code.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
 import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
-import type { Asks, Step } from '../../core/wire/apis/step.ts'
+import { type Asks, type Step } from '../../core/wire/apis/step.ts'
 import {
   type RequestHeader,
   readRequestHeader,

@@ -3,9 +3,9 @@
  * nothing moves.
  */
 import type { Socket } from 'node:net'
-import type { TopicNames } from '../../core/api/topic-names.ts'
+import { type TopicNames } from '../../core/api/topic-names.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
-import type { Service } from '../listener/dispatch.ts'
+import { type Service } from '../listener/dispatch.ts'
 import { principalOf } from '../tls/entrance.ts'
 import type { Holdings } from '../listener/holdings.ts'
 import { KafkaConnection } from './connection.ts'

@@ -8,7 +8,7 @@
  */
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { errorFields, errorNumber } from '../../core/wire/apis/step.ts'
-import type { Read, Written } from '../../core/wire/schema.ts'
+import { type Read, type Written } from '../../core/wire/schema.ts'
 import type { RequestHeader } from '../../core/wire/header.ts'
 import { apiVersionsApi } from '../../core/wire/schemas/cluster.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../core/wire/schemas/security.ts'

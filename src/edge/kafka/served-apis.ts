@@ -2,13 +2,13 @@
  * The Kafka APIs that a listener serves, with their versions. ApiVersions tells clients of them, and other
  * requests are refused.
  */
-import type { ApiName } from '../../core/api/apis.ts'
-import type { TopicNames } from '../../core/api/topic-names.ts'
+import { type ApiName } from '../../core/api/apis.ts'
+import { type TopicNames } from '../../core/api/topic-names.ts'
 import { errorNumbers } from '../../core/wire/error-numbers.ts'
 import { isFlexible } from '../../core/wire/codecs.ts'
 import type { RequestHeader } from '../../core/wire/header.ts'
 import { apiVersionsApi } from '../../core/wire/schemas/cluster.ts'
-import type { KafkaApi, ServedVersions } from '../../core/wire/apis/step.ts'
+import { type KafkaApi, type ServedVersions } from '../../core/wire/apis/step.ts'
 import { kafkaApis } from '../../core/wire/apis/table.ts'
 
 /** An API in the version of one request. */

@@ -4,7 +4,7 @@
  */
 import { lookup } from 'node:dns/promises'
 import { createServer, isIP, type Server, type Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
+import { type TLSSocket } from 'node:tls'
 import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type EntranceTls, peerOf, TlsEntrance } from '../tls/entrance.ts'

@@ -2,9 +2,9 @@
  * Opens the addresses of a node: the port `Listeners`. Each has a door for gRPC and, where topics are served, one
  * for Kafka clients. The memory that their connections hold is counted for all listeners together.
  */
-import type { Socket } from 'node:net'
+import { type Socket } from 'node:net'
 import { present } from '../../base/assert.ts'
-import type { Endpoint } from '../../core/api/endpoint.ts'
+import { type Endpoint } from '../../core/api/endpoint.ts'
 import { isEncrypted } from '../../core/config/security-protocol.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'

@@ -2,7 +2,7 @@
  * The context of one request on the server's side, and its end. The abort signal is made only when the
  * handler looks at it: an AbortController a request costs as much as reading a small request does.
  */
-import type { BrokerHello, Hello } from '../../core/api/hello.ts'
+import { type BrokerHello, type Hello } from '../../core/api/hello.ts'
 import { anonymous, type RequestContext } from '../../core/api/request-context.ts'
 
 /** The facts that all requests of one caller share. */

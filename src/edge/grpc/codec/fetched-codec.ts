@@ -2,8 +2,8 @@
  * Shared by the answers to clients' and to followers' fetches: a list of partitions, each with its id, an
  * error and its records. The fields that only one kind has stand in between.
  */
-import type { ItemError } from '../../../core/api/error-code.ts'
-import type { PartitionIndex, TopicId } from '../../../base/id.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { letGo } from '../../../base/lent-memory.ts'
 import { readItemError, refusalMessage } from './refusal-codec.ts'
 import { readPartition, readTopicId } from './named.ts'

@@ -2,8 +2,8 @@
  * The envelopes: frames of a stream, and the outcome of a unary call. All streams use the same field
  * numbers, all unary answers as well, so that one reader serves every operation.
  */
-import type { ApiName, Apis } from '../../../core/api/apis.ts'
-import type { Outcome } from '../../../core/api/error-code.ts'
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
 import { type Hello, hello, type HelloAnswer, helloAnswer } from '../../../core/api/hello.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import type { Mapping } from '../mapping/mapping.ts'

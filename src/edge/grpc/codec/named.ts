@@ -2,13 +2,13 @@
  * Checks ids and numbers of messages that are read by hand: what does not fit is `MalformedBytesError`, which is
  * answered with INVALID_REQUEST. Everything behind this file trusts them.
  */
-import type {
-  BrokerEpoch,
-  Epoch,
-  NodeId,
-  Offset,
-  PartitionIndex,
-  TopicId,
+import {
+  type BrokerEpoch,
+  type Epoch,
+  type NodeId,
+  type Offset,
+  type PartitionIndex,
+  type TopicId,
 } from '../../../base/id.ts'
 import {
   brokerEpoch,

@@ -6,7 +6,7 @@ import type {
   ProduceRequest,
   ProduceResponse,
 } from '../../../core/api/produce.ts'
-import type { ItemError } from '../../../core/api/error-code.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
 import { readItemError, refusalMessage } from './refusal-codec.ts'
 import { readOffset, readPartition, readTopicId } from './named.ts'

@@ -1,5 +1,5 @@
 /** Serves the service Login on a listener. */
-import type { sendUnaryData, Server, ServerUnaryCall } from '@grpc/grpc-js'
+import { type sendUnaryData, type Server, type ServerUnaryCall } from '@grpc/grpc-js'
 import { failureOf } from '../../listener/dispatch.ts'
 import type { GrpcService } from '../service.ts'
 import { overStatus } from '../status.ts'

@@ -1,6 +1,6 @@
 /** The login of a node at the listeners of others that ask for one. */
 import { hasLogin, protocolOf } from '../../../core/config/security-protocol.ts'
-import type { Settings } from '../../../core/config/settings.ts'
+import { type Settings } from '../../../core/config/settings.ts'
 import { readNodeLogin } from '../../../core/security/node-login.ts'
 import { type CallerLogin, PasswordLogin } from './caller-login.ts'
 

@@ -1,6 +1,6 @@
 /** The fields that a message of the .proto files says in another way, by message and name of the field in `core/api`. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import type { NodeId } from '../../../base/id.ts'
+import { type NodeId } from '../../../base/id.ts'
 import type { DeletionBound } from '../../../core/api/delete-records.ts'
 import type { CommittedOffset, FetchOffsetsRequest } from '../../../core/api/group-offsets.ts'
 import type { OffsetQuestion } from '../../../core/api/list-offsets.ts'

@@ -1,8 +1,8 @@
 /** The mapping of an operation between `core/api` and its bytes, and how one follows from its shapes. */
 import { type ApiName, type Apis, apis } from '../../../core/api/apis.ts'
 import { operationOf } from '../../../core/api/operations.ts'
-import type { Kind } from '../../../core/api/shape.ts'
-import type { WireMessage } from '../codec/wire-bytes.ts'
+import { type Kind } from '../../../core/api/shape.ts'
+import { type WireMessage } from '../codec/wire-bytes.ts'
 import { fileOf, type ServiceFile } from '../proto.ts'
 import { shapeCodec } from './shape-codec.ts'
 

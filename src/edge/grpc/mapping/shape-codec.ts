@@ -1,5 +1,5 @@
 /** Writes and reads the message of a shape, through proto-loader's codec. */
-import type { Kind } from '../../../core/api/shape.ts'
+import { type Kind } from '../../../core/api/shape.ts'
 import { messageCodec, type ServiceFile } from '../proto.ts'
 import { translationOf } from './translation.ts'
 import { wireTypesOf } from './wire-types.ts'

@@ -1,5 +1,5 @@
 /** The mapping of every operation. */
-import type { ApiName } from '../../../core/api/apis.ts'
+import { type ApiName } from '../../../core/api/apis.ts'
 import { apiNames } from '../../../core/api/operations.ts'
 import {
   fetchRequestMessage,

@@ -11,7 +11,7 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
-import type { ErrorCode, ItemError } from '../../../core/api/error-code.ts'
+import { type ErrorCode, type ItemError } from '../../../core/api/error-code.ts'
 import { type Fields, type Kind, readId, readNumber } from '../../../core/api/shape.ts'
 import type { Refusal } from '../messages.ts'
 import { errorIn, errorOut } from './errors.ts'

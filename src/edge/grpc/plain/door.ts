@@ -3,7 +3,12 @@
  * want single records and no batches. It translates to the operations of core/api and goes through the
  * node's own handler, or to the broker that leads; whatever is refused there is refused here.
  */
-import type { sendUnaryData, Server, ServerUnaryCall, ServerWritableStream } from '@grpc/grpc-js'
+import {
+  type sendUnaryData,
+  type Server,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+} from '@grpc/grpc-js'
 import { type Refusal, refuse } from '../../../core/api/error-code.ts'
 import { anonymous, type RequestContext } from '../../../core/api/request-context.ts'
 import type { Clock, Timer } from '../../../engine/ports/clock.ts'
