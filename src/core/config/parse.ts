@@ -9,7 +9,7 @@ import { idleKafkaKey, kafkaKeys, kafkaMeanings } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
 import { listenerKeyName, listenerSettingKey, listenerSettingOf } from './listener-settings.ts'
 import { nearestWord } from './nearest.ts'
-import { wrongBrokerProtocol } from './security-protocol.ts'
+import { protocolNamed, wrongBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
@@ -257,6 +257,8 @@ function strayListener(key: string, settings: Settings): string | undefined {
   ].map((name) => listenerKeyName(name.trim()))
   if (names.includes(listenerKeyName(named))) return undefined
   const near = nearestWord(listenerKeyName(named), names)
+  // A listener that is named after its protocol needs no map, and may be another node's.
+  if (near === undefined && protocolNamed(named) !== undefined) return undefined
   const hint = near === undefined ? '.' : `: did you mean ${near}?`
   return `is for a listener that there is not${hint} Take the setting out, or name ${named} in listeners; if only other nodes have it, in listener.security.protocol.map.`
 }

@@ -54,16 +54,18 @@ export function wrongProtocolMap(
     : `${key} has no protocol for the listener ${missing}: add ${missing}:PLAINTEXT or ${missing}:SSL`
 }
 
-/** A phrase that says why `security.inter.broker.protocol` does not hold with the value `asked`; undefined when it does. */
+/** A phrase that says why `security.inter.broker.protocol` does not hold with the value `asked`; undefined when the listener has that protection or more. */
 export function wrongBrokerProtocol(
   settings: Mapped & Pick<Settings, 'inter.broker.listener.name'>,
   asked: string,
 ): string | undefined {
   const listener = settings['inter.broker.listener.name']
   const protocol = protocolOf(settings, listener)
-  if (asked === '' || protocolNamed(asked) === protocol) return undefined
+  const wanted = protocolNamed(asked)
+  if (asked === '' || wanted === 'PLAINTEXT' || wanted === protocol) return undefined
+  if (wanted !== undefined && protocol === 'SASL_SSL') return undefined
   // Alone, the key names the listener between brokers, also one whose name is no protocol.
-  if (asked === listener && protocolNamed(asked) === undefined) return undefined
+  if (asked === listener && wanted === undefined) return undefined
   return `asks for ${asked}, but brokers call each other at the listener ${listener}, which has ${protocol}: take the setting out, or change inter.broker.listener.name or listener.security.protocol.map`
 }
 
@@ -73,6 +75,6 @@ function pairOf(entry: string): readonly [name: string, protocol: string] {
   return [name, protocol]
 }
 
-function protocolNamed(name: string | undefined): SecurityProtocol | undefined {
+export function protocolNamed(name: string | undefined): SecurityProtocol | undefined {
   return securityProtocols.find((protocol) => protocol === name?.toUpperCase())
 }

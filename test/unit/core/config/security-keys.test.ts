@@ -128,12 +128,15 @@ test('one for a listener that no setting names is refused, until the map has tha
   const mapKey = 'listener.security.protocol.map'
   const known = { ...secured, [mapKey]: `${secured[mapKey]},ELSEWHERE:SSL`, [key]: 'required' }
   expect(parseSettings([file(known)])).toMatchObject({ ok: true })
+  const ofBrokers = { 'listener.name.sasl_ssl.ssl.client.auth': 'required' }
+  expect(parseSettings([file({ ...secured, ...ofBrokers })])).toMatchObject({ ok: true })
 })
 
 test.each([
   ['SSL', 'PLAINTEXT', false],
   ['SASL_SSL', 'SSL', false],
-  ['PLAINTEXT', 'SSL', false],
+  ['PLAINTEXT', 'SSL', true],
+  ['SSL', 'SASL_SSL', true],
   ['SSLL', 'PLAINTEXT', false],
   ['ssl', 'SSL', true],
 ])('brokers that are to speak %s on a listener with %s start: %s', (asked, mapped, isTaken) => {
