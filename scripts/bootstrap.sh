@@ -7,7 +7,12 @@ if [ -L node_modules ]; then
 fi
 if [ ! -x node_modules/node/bin/node ] || [ ! -e "$installed" ] || [ package-lock.json -nt "$installed" ]; then
   echo 'Installing dependencies (npm ci) …' >&2
-  npm ci --no-audit --no-fund --loglevel=error >&2
+  (
+    # npm prefers a shrinkwrap to the lock file.
+    trap 'rm -f npm-shrinkwrap.json' EXIT
+    node scripts/entry/locate-packages.js "$(npm config get registry)" > npm-shrinkwrap.json
+    npm ci --no-audit --no-fund --loglevel=error --maxsockets=40 >&2
+  )
   touch "$installed"
   # npm has done this only if its own Node is new enough.
   node_modules/node/bin/node scripts/entry/compile.js > /dev/null 2>&1 &

@@ -1,6 +1,6 @@
 /**
- * The package as users install it, in an empty project beside nothing of ours. npm makes it here from a git URL, which runs
- * the same script as a publication and leaves its tarball.
+ * The package as users install it, in an empty project beside nothing of ours. The gate packs a copy of the checkout, as
+ * a publication does. `npm run interop` has npm make it from a git URL, which installs the build tools and runs the same script.
  */
 import { execFileSync } from 'node:child_process'
 import {
@@ -10,6 +10,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,6 +20,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 const root = new URL('../..', import.meta.url).pathname
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
 const checkout = join(scratch, 'checkout')
+const isFromGit = process.env['INTEROP'] === 'all'
 const bundler = 'esbuild@0.28.2'
 const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
 
@@ -54,10 +56,6 @@ function run(cwd: string, command: string, args: readonly string[]): string {
   })
 }
 
-/**
- * Commits the files of this checkout to a new repository, with only the build tools as dependencies: the
- * others take minutes to install.
- */
 beforeAll(() => {
   mkdirSync(checkout)
   const listed = run(root, 'git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'])
@@ -67,6 +65,18 @@ beforeAll(() => {
   const archive = join(scratch, 'files.tar')
   run(root, 'tar', ['--ignore-failed-read', '-cf', archive, ...names])
   run(checkout, 'tar', ['-xf', archive])
+  if (isFromGit) commit()
+  else borrowPackages()
+})
+
+/** Without `postpack`, which would make the link of the command anew while other tests use it. */
+function borrowPackages(): void {
+  run(checkout, 'npm', ['pkg', 'delete', 'scripts.postpack'])
+  symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
+}
+
+/** Commits the copy to a new repository, with only the build tools as dependencies: the others take minutes to install. */
+function commit(): void {
   const path = join(checkout, 'package.json')
   const fields = JSON.parse(readFileSync(path, 'utf8')) as {
     devDependencies: Record<string, string>
@@ -85,14 +95,15 @@ beforeAll(() => {
   run(checkout, 'git', ['add', '--all'])
   const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
   run(checkout, 'git', [...author, 'commit', '--quiet', '--no-verify', '--message', 'as it is'])
-})
+}
 
 afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test('made from a git URL, without optional packages, the README’s program runs imported, required and bundled', async () => {
-  run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', `git+file://${checkout}`])
+test('installed without optional packages, the README’s program runs imported, required and bundled', async () => {
+  const origin = isFromGit ? `git+file://${checkout}` : checkout
+  run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin])
   const project = join(scratch, 'project') // an empty project with the package in it
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), '{ "private": true }')

@@ -1,6 +1,6 @@
 /**
- * Logs dumped as segments of Kafka are read clean by Kafka's own DumpLogSegments. Runs where Kafka has
- * been fetched (`npm run bench -- --against kafka` does it) and is skipped by name elsewhere.
+ * Logs dumped as segments of Kafka are read clean by Kafka's own DumpLogSegments. Only by `npm run interop`, where Kafka has
+ * been fetched. The gate holds the same format against bytes that Kafka wrote (`golden/`).
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -30,8 +30,8 @@ const topics = [
   },
 ]
 
-test.skipIf(kafka === undefined)(
-  'Kafka’s DumpLogSegments reads our logs, all codecs, sent and repacked (skipped without Kafka)',
+test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
+  'Kafka’s DumpLogSegments reads our logs, all codecs, sent and repacked (only by `npm run interop`)',
   async () => {
     await using running = await startTemporaryCluster({ nodeCount: 1 })
     const target = await mkdtemp(join(tmpdir(), 'sluice-segments-'))
