@@ -4,6 +4,7 @@
  */
 import { Command } from 'commander'
 import { commands } from './commands.ts'
+import { ownEntry } from '../../base/own-entry.ts'
 import { CommandError } from './failure.ts'
 
 /** A command or subcommand: the words that lead to it, and those that may follow. */
@@ -39,7 +40,7 @@ export function addCommand(program: Command): void {
     .description('Print a script with which the shell completes commands and options.')
     .addHelpText('after', help)
     .action(async (shell: string) => {
-      const script = scripts[shell]
+      const script = ownEntry(scripts, shell)
       if (script === undefined)
         throw new CommandError('USAGE', `Say bash, zsh or fish, not '${shell}'.`)
       const whole = new Command('sluice')

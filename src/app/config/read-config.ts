@@ -114,12 +114,12 @@ async function readYaml(text: string, path: string): Promise<Readonly<Record<str
     const sentence = `The file ${path} is not YAML: ${reason.replace(/:$/, '')}`
     throw new StartFailure('INVALID_CONFIG', sentence, { cause })
   }
-  const values: Record<string, string> = {}
+  const values = new Map<string, string>()
   const isEmpty = document === null || document === undefined || document === ''
   if (!isEmpty && (typeof document !== 'object' || Array.isArray(document)))
     throw invalid(`The file ${path} holds no YAML of the form key: value.`)
   if (!isEmpty) flatten(document, [], values)
-  return values
+  return Object.fromEntries(values)
 }
 
 function checkUnique(keys: readonly string[]): void {
@@ -131,7 +131,7 @@ function checkUnique(keys: readonly string[]): void {
 }
 
 /** Joins nested keys by dots, and items of sequences by what separates them in that setting. */
-function flatten(node: unknown, path: readonly string[], values: Record<string, string>): void {
+function flatten(node: unknown, path: readonly string[], values: Map<string, string>): void {
   const key = path.join('.')
   if (path.length > depthMax)
     throw invalid(`Setting ${path.slice(0, 3).join('.')}… is nested in itself.`)
@@ -139,12 +139,12 @@ function flatten(node: unknown, path: readonly string[], values: Record<string, 
     if (node.some((item) => typeof item === 'object' && item !== null))
       throw invalid(`Setting ${key} takes a list of texts.`)
     // Names from certificates have commas.
-    values[key] = node.map(String).join(key === 'super.users' ? ';' : ',')
+    values.set(key, node.map(String).join(key === 'super.users' ? ';' : ','))
   } else if (typeof node === 'object' && node !== null) {
     for (const [name, child] of Object.entries(node)) flatten(child, [...path, name], values)
   } else {
     const text = typeof node === 'string' ? node : ''
-    values[key] = /^(~|null)$/i.test(text) ? '' : text
+    values.set(key, /^(~|null)$/i.test(text) ? '' : text)
   }
 }
 

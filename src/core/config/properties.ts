@@ -13,12 +13,7 @@ const entry = new RegExp(
 )
 
 export function readProperties(text: string): Readonly<Record<string, string>> {
-  const values: Record<string, string> = {}
-  for (const line of logicalLines(text)) {
-    const [, key = '', value = ''] = entry.exec(line) ?? []
-    if (key !== '') values[unescape(key)] = unescape(value)
-  }
-  return values
+  return Object.fromEntries(entriesIn(text).map(([key, value]) => [unescape(key), unescape(value)]))
 }
 
 /** One `key=value` line each. */
@@ -29,6 +24,14 @@ export function writeProperties(values: Readonly<Record<string, string>>): strin
       return `${name}=${escape(value).replace(/^ /, '\\ ')}\n`
     })
     .join('')
+}
+
+/** Keys and values with their escapes. */
+function entriesIn(text: string): readonly (readonly [string, string])[] {
+  return logicalLines(text).flatMap((line) => {
+    const [, key = '', value = ''] = entry.exec(line) ?? []
+    return key === '' ? [] : [[key, value] as const]
+  })
 }
 
 function logicalLines(text: string): readonly string[] {

@@ -206,7 +206,7 @@ export class S3Store implements ObjectStore {
         throw new ObjectStoreFault(`${this.url} lacks what ${what} needs: ${message}`, 'unfit')
       const said = message.replace(/\.$/, '')
       const why = name === 'Error' ? said : `${name}, ${said}`
-      const next = advice[name] === undefined ? '' : `: ${advice[name]}`
+      const next = Object.hasOwn(advice, name) ? `: ${advice[name]}` : ''
       throw new ObjectStoreFault(`${what} in ${this.url} failed (${why})${next}`)
     }
   }

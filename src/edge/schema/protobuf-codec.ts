@@ -5,6 +5,7 @@ import { type SchemaImport } from '../../core/api/schemas.ts'
 import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
 import { isBuiltIn } from '../../core/schema/protobuf/file.ts'
 import { linkProto } from '../../core/schema/protobuf/link.ts'
+import { ownEntry } from '../../base/own-entry.ts'
 import { parseProto } from '../../core/schema/protobuf/parse.ts'
 import { descriptorOf } from '../../core/schema/protobuf/write-descriptor.ts'
 import {
@@ -45,7 +46,7 @@ export function textCodec<T>(
     text: source,
     imports: parseProto(source).imports.flatMap(({ path: next }) => {
       if (isBuiltIn(next)) return []
-      const imported = texts[next]
+      const imported = ownEntry(texts, next)
       if (imported === undefined)
         throw new Error(`it imports ${next}: give its text, { imports: { '${next}': text } }`)
       if (path.includes(next)) throw new Error(`${next} imports itself`)

@@ -1,4 +1,5 @@
 /** Checks whether a config of a topic, a broker or the cluster may be set, and gives its canonical text. */
+import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
@@ -42,7 +43,9 @@ export function settingOf(
   key: string,
 ): { readonly ok: true; readonly setting: Setting } | Refusal {
   if (resource.type === 'topic') {
-    const setting = isTopicSettingKey(key) ? settings[topicSettings[key]] : idleTopicSettings[key]
+    const setting = isTopicSettingKey(key)
+      ? settings[topicSettings[key]]
+      : ownEntry(idleTopicSettings, key)
     return setting === undefined
       ? refuseUnknown(`topic ${resource.name}`, key, topicSettingKeys)
       : { ok: true, setting }
@@ -73,7 +76,7 @@ function settingIn(
   key: string,
   of: string,
 ): ReturnType<typeof settingOf> {
-  const setting = Object.hasOwn(table, key) ? table[key] : undefined
+  const setting = ownEntry(table, key)
   return setting === undefined ? refuseUnknown(of, key, Object.keys(table)) : { ok: true, setting }
 }
 

@@ -3,6 +3,7 @@
  * the number of records between two syncs. Here a record is synced before its answer (`flush=ack`), as with
  * `flush.messages=1`, or soon after.
  */
+import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type Setting } from '../../config/define.ts'
 import { groupSettings } from '../../config/group-settings.ts'
@@ -95,7 +96,7 @@ export function isList(type: ResourceType, key: string): boolean {
 }
 
 function settingOf(type: ResourceType, key: string): Setting | undefined {
-  if (type === 'group') return groupSettings[key]
+  if (type === 'group') return ownEntry(groupSettings, key)
   if (type !== 'topic') return isSettingKey(key) ? settings[key] : undefined
-  return isTopicSettingKey(key) ? settings[topicSettings[key]] : idleTopicSettings[key]
+  return isTopicSettingKey(key) ? settings[topicSettings[key]] : ownEntry(idleTopicSettings, key)
 }

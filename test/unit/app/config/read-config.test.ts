@@ -87,3 +87,13 @@ test('what Kafka concludes from its listeners is concluded here', async () => {
     'advertised.listeners': ['PLAINTEXT://one:9092', 'CONTROLLER://one:9093'],
   })
 })
+
+test.each(['constructor', '__proto__', 'toString', 'listener.name.client.constructor'])(
+  '%s is refused as any unknown key is',
+  async (key) => {
+    const refusal = { code: 'INVALID_CONFIG', message: expect.stringContaining(key) as unknown }
+    await expect(read(`${key}=1`)).rejects.toMatchObject(refusal)
+    await expect(read(`${key}: 1`, 'node.yaml')).rejects.toMatchObject(refusal)
+    await expect(readConfig({ set: [`${key}=1`] })).rejects.toMatchObject(refusal)
+  },
+)
