@@ -139,7 +139,7 @@ function inWindows<K, A>(
   const sizeMs = isSession ? undefined : window.sizeMs
   const bucketMs = readMs(window)
   const shape = { name: options.store, key, value, sizeMs, retentionMs, bucketMs, isFinal }
-  const store = windowStore(shape)
+  const store = windowStore({ ...shape, starts: startsOf(window) })
   const rows = windowPlan(store, { isSession, value })
   const windowed = windowedSerde(key, sizeMs)
   const common = { store, plan: rows, value, isFinal, windowed }
@@ -158,6 +158,12 @@ function inWindows<K, A>(
       return operator
     },
   }
+}
+
+/** Two programs with equal texts make the same windows: an offset of one whole advance moves none. */
+function startsOf(window: TimeWindow | SessionWindow): string | undefined {
+  if (window.type === 'session' || window.type === 'sliding') return undefined
+  return `every ${window.advanceMs} ms from ${window.offsetMs % window.advanceMs}`
 }
 
 /** The span of time in which one record may change windows: a row of the store holds as much. */

@@ -11,6 +11,7 @@ import { crc32c } from '../../../base/crc32c.ts'
 import { around, type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change } from '../record.ts'
+import { heldData } from '../stores/held-data.ts'
 import { textFromBytes } from '../stores/order-text.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, identityOf } from '../stores/row-cache.ts'
@@ -132,7 +133,7 @@ export function subscriptions<K, KO>(
   return {
     name,
     isOrdered: true,
-    holds: 'subscriptions',
+    holds: heldData('subscriptions', { key }),
     retentionMs: undefined,
     open,
     written: { key, value: foreignKey },

@@ -93,7 +93,7 @@ export function joinStore<K, V>(
   const spanMs = window.beforeMs + window.afterMs
   const open = (rows: OpenRows): JoinStore<K, V> =>
     new JoinStore(rows, { ...shape, bucketMs: spanMs + 1 })
-  const holds = heldData(`records of a join within ${spanMs} ms`, shape.value)
+  const holds = heldData(`records of a join within ${spanMs} ms`, shape)
   const retentionMs = spanMs + window.graceMs + 1
   const bucketLifeMs = retentionMs + spanMs + 1
   const isOrdered = shape.keepsLonely

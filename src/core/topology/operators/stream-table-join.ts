@@ -115,6 +115,6 @@ export function recordBuffer<K, V>(
   value: Serde<V>,
 ): StoreSpec<RecordBuffer<K, V>> {
   const open = (rows: OpenRows): RecordBuffer<K, V> => new RecordBuffer(rows, key, value)
-  const holds = heldData('records that wait', value)
+  const holds = heldData('records that wait', { key, value })
   return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
 }

@@ -87,7 +87,7 @@ export function changeBuffer<K, V>(
   value: Serde<V>,
 ): StoreSpec<ChangeBuffer<K, V>> {
   const open = (rows: OpenRows): ChangeBuffer<K, V> => new ChangeBuffer(rows, key, value)
-  const holds = heldData('changes that wait', value)
+  const holds = heldData('changes that wait', { key, value })
   return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
 }
 

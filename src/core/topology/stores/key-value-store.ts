@@ -84,7 +84,7 @@ export function keyValueStore<K, V>(
   value: Serde<V>,
 ): StoreSpec<KeyValueStore<K, V>> {
   const open = (rows: OpenRows): KeyValueStore<K, V> => new KeyValueStore(rows, key, value)
-  const holds = heldData('entries of a processor', value)
+  const holds = heldData('entries of a processor', { key, value })
   const serdes = storeSerdes(key, value)
   return { name, isOrdered: true, holds, retentionMs: undefined, open, serdes }
 }

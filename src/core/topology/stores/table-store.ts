@@ -74,7 +74,7 @@ export function tableStore<K, V>(
   value: Serde<V>,
 ): StoreSpec<TableStore<K, V>> {
   const open = (rows: OpenRows): TableStore<K, V> => new TableStore(rows, key, value)
-  const holds = heldData('rows', value)
+  const holds = heldData('rows', { key, value })
   const serdes = storeSerdes(key, value)
   return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes }
 }

@@ -123,7 +123,7 @@ export function versionedStore<K, V>(
 ): StoreSpec<VersionedStore<K, V>> {
   const open = (rows: OpenRows): VersionedStore<K, V> => new VersionedStore(rows, shape)
   const serdes = storeSerdes(shape.key, shape.value)
-  const holds = heldData(`versions of ${shape.historyMs} ms`, shape.value)
+  const holds = heldData(`versions of ${shape.historyMs} ms`, shape)
   const bucketLifeMs = shape.historyMs + bucketMsOf(shape)
   return { name, isOrdered: false, holds, retentionMs: undefined, bucketLifeMs, open, serdes }
 }

@@ -19,6 +19,8 @@ export interface WindowStoreShape<K, V> {
   readonly value: Serde<V>
   /** Windows of one length; absent for sessions. */
   readonly sizeMs: number | undefined
+  /** Where windows start, in words; absent where the records decide that. */
+  readonly starts?: string | undefined
   readonly retentionMs: number
   /**
    * Each row holds the windows that start within this time. It is as long as the ranges that are read, so
@@ -197,7 +199,7 @@ export function windowStore<K, V>(shape: WindowStoreShape<K, V>): StoreSpec<Wind
   const { sizeMs, bucketMs } = shape
   // A row has the windows of `bucketMs`: another length leads to another row.
   const kind = sizeMs === undefined ? 'sessions' : `windows of ${sizeMs} ms`
-  const holds = heldData(`${kind} in rows of ${bucketMs} ms`, shape.value)
+  const holds = heldData(`${kind} in rows of ${bucketMs} ms`, shape)
   // The newest window begins at most its size before the stream time.
   const bucketLifeMs = retentionMs + (sizeMs ?? 0) + Math.max(1, bucketMs)
   const serdes = storeSerdes(shape.key, shape.value)

@@ -9,45 +9,59 @@ import {
 } from '../../../../src/app/streams/index.ts'
 import { fitsHeld } from '../../../../src/core/topology/stores/held-data.ts'
 
-const texts = topic('texts', { key: serde.string, value: serde.string })
+type Key = typeof serde.string
+const textsBy = (key: Key) => topic('texts', { key, value: serde.string })
+const texts = textsBy(serde.string)
 const store = 's'
 const value = serde.int64
 type Texts = KStream<string | undefined, string>
 const minute = (sizeMs: number, graceMs = 0) => windows.tumbling({ sizeMs, graceMs })
 
-const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder) => unknown>> = {
-  'a count': (from) => from.groupByKey().count({ store }),
-  'a table of texts': (_, builder) => builder.table(texts, { store }),
-  'a table of JSON': (from) => from.mapValues(() => 1).toTable({ store, value: serde.json() }),
-  'a table with a history': (_, builder) => builder.table(texts, { store, historyMs: 1000 }),
-  minutes: (from) => from.groupByKey().windowedBy(minute(60_000)).count({ store }),
-  'five minutes': (from) => from.groupByKey().windowedBy(minute(300_000)).count({ store }),
-  'sliding minutes': (from) =>
-    from
-      .groupByKey()
-      .windowedBy(windows.sliding({ differenceMs: 60_000, graceMs: 0 }))
-      .count({ store }),
-  sessions: (from) =>
-    from
-      .groupByKey()
-      .windowedBy(windows.session({ gapMs: 60_000, graceMs: 0 }))
-      .count({ store }),
-  'longer sessions': (from) =>
-    from
-      .groupByKey()
-      .windowedBy(windows.session({ gapMs: 90_000, graceMs: 0 }))
-      .count({ store }),
-  'a store of a processor': (from, builder) =>
-    from.process(() => () => undefined, {
-      stores: [builder.store(store, { key: serde.string, value })],
-    }),
-  'changes that wait': (from) =>
-    from.groupByKey().count({ store: 'c' }).suppress({ store, untilMs: 1000 }),
-}
+const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key: Key) => unknown>> =
+  {
+    'a count': (from) => from.groupByKey().count({ store }),
+    'a table of texts': (_, builder, key) => builder.table(textsBy(key), { store }),
+    'a table of JSON': (from) => from.mapValues(() => 1).toTable({ store, value: serde.json() }),
+    'a table with a history': (_, builder, key) =>
+      builder.table(textsBy(key), { store, historyMs: 1000 }),
+    minutes: (from) => from.groupByKey().windowedBy(minute(60_000)).count({ store }),
+    'five minutes': (from) => from.groupByKey().windowedBy(minute(300_000)).count({ store }),
+    'minutes from the half': (from) =>
+      from
+        .groupByKey()
+        .windowedBy(windows.tumbling({ sizeMs: 60_000, offsetMs: 30_000, graceMs: 0 }))
+        .count({ store }),
+    'hopping minutes': (from) =>
+      from
+        .groupByKey()
+        .windowedBy(windows.hopping({ sizeMs: 60_000, advanceMs: 30_000, graceMs: 0 }))
+        .count({ store }),
+    'sliding minutes': (from) =>
+      from
+        .groupByKey()
+        .windowedBy(windows.sliding({ differenceMs: 60_000, graceMs: 0 }))
+        .count({ store }),
+    sessions: (from) =>
+      from
+        .groupByKey()
+        .windowedBy(windows.session({ gapMs: 60_000, graceMs: 0 }))
+        .count({ store }),
+    'longer sessions': (from) =>
+      from
+        .groupByKey()
+        .windowedBy(windows.session({ gapMs: 90_000, graceMs: 0 }))
+        .count({ store }),
+    'a store of a processor': (from, builder, key) =>
+      from.process(() => () => undefined, {
+        stores: [builder.store(store, { key, value })],
+      }),
+    'changes that wait': (from) =>
+      from.groupByKey().count({ store: 'c' }).suppress({ store, untilMs: 1000 }),
+  }
 
-function heldBy(kind: string): string {
+function heldBy(kind: string, key = serde.string): string {
   const builder = new StreamsBuilder()
-  kinds[kind]?.(builder.stream(texts), builder)
+  kinds[kind]?.(builder.stream(textsBy(key)), builder, key)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
   return specs.find(({ name }) => name === store)?.holds ?? ''
 }
@@ -55,6 +69,21 @@ function heldBy(kind: string): string {
 test.each(Object.keys(kinds))('%s takes the place of no other kind', (kind) => {
   const fitting = Object.keys(kinds).filter((other) => fitsHeld(heldBy(kind), heldBy(other)))
   expect(fitting).toEqual([kind])
+})
+
+test.each(Object.keys(kinds))('%s does not read keys of another format', (kind) => {
+  expect(fitsHeld(heldBy(kind), heldBy(kind, serde.json<string>()))).toBe(false)
+  expect(fitsHeld(heldBy(kind), heldBy(kind, { ...serde.string }))).toBe(true)
+})
+
+test.each([
+  ['rows with int64', ['a count']],
+  [
+    'windows of 60000 ms in rows of 60000 ms with int64',
+    ['minutes', 'minutes from the half', 'hopping minutes'],
+  ],
+])('a store that says only "%s" opens with any keys and starts', (held, fitting) => {
+  expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(fitting)
 })
 
 test('what does not change the rows may change: the grace of windows, a serde that nobody has named', () => {
