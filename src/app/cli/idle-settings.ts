@@ -1,5 +1,6 @@
-/** Commands that set one of Kafka's settings which steers nothing here say so. */
+/** Commands that set one of Kafka's settings which steers nothing here, or is kept in another form, say so. */
 import { isIdleAtRunTime } from '../../core/config/kafka-keys.ts'
+import { topicConfigOf } from '../../core/config/kafka-names.ts'
 import { remoteTopicSettings } from '../../core/config/remote-settings.ts'
 import { idleTopicSettings } from '../../core/config/topic-settings.ts'
 import { type Shell } from './shell.ts'
@@ -17,4 +18,9 @@ export function noteIdleSettings(
   const keys = Object.keys(changes).filter((key) => changes[key] !== undefined && isIdle(key))
   if (keys.length > 0)
     shell.note(`Kept for tools of Kafka, and without effect here: ${keys.join(', ')}.`)
+  if (type !== 'topic') return
+  for (const [key, value] of Object.entries(changes)) {
+    const [keptKey, kept] = topicConfigOf(key, value)
+    if (kept !== value) shell.note(`${key}=${value ?? ''} is kept as ${keptKey}=${kept ?? ''}.`)
+  }
 }

@@ -19,6 +19,7 @@ import {
 import { brokerResource, clusterResource, topicResource } from '../../config/effective-config.ts'
 import { refuseExtension } from '../../metadata/features.ts'
 import { groupResource } from '../../config/group-settings.ts'
+import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { plainAddress } from '../../security/address.ts'
@@ -32,6 +33,7 @@ import { refuseCompactingDefault, refuseRemote } from './remote.ts'
 import { refuseSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
+type Change = ResourceChange['changes'][number]
 type Altered = AlterConfigsResponse['resources'][number]
 
 /** Kafka's limit, too: names of users and client ids are texts with 16 bits of length. */
@@ -62,7 +64,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
   const present = (isQuotaEntity(resource) ? image.quotas : image.configs).get(key) ?? {}
   const records: ConfigRecord[] = []
   const after: Record<string, string | undefined> = { ...present }
-  for (const change of changes) {
+  for (const change of resource.type === 'topic' ? changes.map(topicChangeOf) : changes) {
     const checked =
       change.value === undefined
         ? settingOf(resource, change.key)
@@ -99,6 +101,11 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined
+}
+
+function topicChangeOf(change: Change): Change {
+  const [key, value] = topicConfigOf(change.key, change.value)
+  return { key, ...(value !== undefined && { value }) }
 }
 
 function refuseResource(image: MetadataImage, resource: ConfigResource): Refusal | undefined {

@@ -6,6 +6,7 @@ import {
 } from '../../api/cluster-admin.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { dynamicSetting, isCordoned, topicResource } from '../../config/effective-config.ts'
+import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { countMachines } from '../../metadata/machines.ts'
 import { checkConfig, refuseLosing, refuseTogether } from '../config/check.ts'
@@ -57,7 +58,8 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
     refuseRequestSize(facts.addedCount + partitionCount)
   if (refusal !== undefined) return refusal
   const configs: ConfigRecord[] = []
-  for (const [key, text] of Object.entries(topic.configs)) {
+  const given = Object.entries(topic.configs).map(([key, text]) => topicConfigOf(key, text))
+  for (const [key, text] of new Map(given)) {
     const checked = checkConfig({ type: 'topic', name: topic.name }, key, text)
     if (!checked.ok) return checked
     configs.push({

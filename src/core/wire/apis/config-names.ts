@@ -7,6 +7,7 @@ import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type Setting } from '../../config/define.ts'
 import { groupSettings } from '../../config/group-settings.ts'
+import { namesOf } from '../../config/kafka-names.ts'
 import { settings } from '../../config/settings.ts'
 import {
   idleTopicSettings,
@@ -23,36 +24,6 @@ const greatest = String(Number.MAX_SAFE_INTEGER)
 
 /** Settings without a limit at -1, for which Kafka takes no negative number. */
 const unlimited = /(timestamp\.before\.max|max\.compaction\.lag)\.ms$/
-
-/** Kafka's name of a setting that has another one here: of topics, and of nodes. */
-const namesOfTopics = new Map([['flush', 'flush.messages']])
-const namesOfNodes = new Map([
-  ['log.flush', 'log.flush.interval.messages'],
-  ['file.delete.delay.ms', 'log.segment.delete.delay.ms'],
-])
-
-function namesOf(type: ResourceType): ReadonlyMap<string, string> {
-  return type === 'topic' ? namesOfTopics : namesOfNodes
-}
-
-interface NamedConfig {
-  readonly name: string
-  readonly value: string | null
-}
-
-/** Gives a config of a Kafka client our name and value. */
-export function fromKafka<C extends NamedConfig>(type: ResourceType, config: C): C {
-  const name = [...namesOf(type)].find(([, kafkas]) => kafkas === config.name)?.[0] ?? config.name
-  return { ...config, name, value: config.value === null ? null : valueFrom(name, config.value) }
-}
-
-function valueFrom(name: string, value: string): string {
-  if (name === 'flush' || name === 'log.flush') return value === '1' ? 'ack' : 'interval'
-  // Kafka has wider bounds for these two. The nearest size that there is here is taken, and shown from then on.
-  if (name !== 'segment.bytes' && name !== 'max.message.bytes') return value
-  const { min, max } = settings[topicSettings[name]]
-  return /^\d{1,10}$/.test(value) ? String(Math.min(max, Math.max(min, Number(value)))) : value
-}
 
 /** Gives a config the name and value that Kafka's clients know. */
 export function toKafka(

@@ -6,6 +6,7 @@ import {
   type ConfigResource,
   type DescribeConfigsResponse,
 } from '../../api/cluster-admin.ts'
+import { fromKafka } from '../../config/kafka-names.ts'
 import { type Written } from '../schema.ts'
 import {
   alterConfigsApi,
@@ -15,7 +16,7 @@ import {
 } from '../schemas/configs.ts'
 import { hidden } from '../../config/value.ts'
 import { byItem } from './by-item.ts'
-import { fromKafka, isList, isShown, toKafka, typeOf } from './config-names.ts'
+import { isList, isShown, toKafka, typeOf } from './config-names.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './step.ts'
 
 interface NamedResource {

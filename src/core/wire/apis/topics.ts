@@ -9,6 +9,7 @@ import {
   type NewTopic,
 } from '../../api/cluster-admin.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
+import { fromKafka } from '../../config/kafka-names.ts'
 import { type Read, type Written } from '../schema.ts'
 import {
   createPartitionsApi,
@@ -17,7 +18,6 @@ import {
   electLeadersApi,
 } from '../schemas/topics.ts'
 import { byItem } from './by-item.ts'
-import { fromKafka } from './config-names.ts'
 import { unknownTopic } from './by-partition.ts'
 import { createdConfigs } from './created-configs.ts'
 import { groupByTopic } from './group-by-topic.ts'

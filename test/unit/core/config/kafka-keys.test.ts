@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { checkConfig } from '../../../../src/core/controller/config/check.ts'
-import { fromKafka } from '../../../../src/core/wire/apis/config-names.ts'
+import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 
 const golden = new URL('../../../golden/config/broker-of-kafka-4.3.txt', import.meta.url)
 const kafkas = readFileSync(golden, 'utf8')

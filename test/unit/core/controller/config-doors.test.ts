@@ -4,7 +4,9 @@ import {
   type ConfigResource,
   type CreateTopicsRequest,
 } from '../../../../src/core/api/cluster-admin.ts'
-import { fromKafka, isList, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
+import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
+import { settings } from '../../../../src/core/config/settings.ts'
+import { isList, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
 import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 import { planned } from '../wire/planned.ts'
@@ -70,4 +72,31 @@ test.each(inherited)('a topic may be named %s', (name) => {
   const clerk = withTopic()
   clerk.create(name, { configs: { 'retention.ms': '5' } })
   expect(clerk.image().configs.get(`topic/${name}`)).toEqual({ 'retention.ms': '5' })
+})
+
+test.each([
+  ['flush.messages', '1', { flush: 'ack' }],
+  ['flush.messages', '9223372036854775807', { flush: 'interval' }],
+  ['flush', 'ack', { flush: 'ack' }],
+  ['flush.ms', '1000', { 'flush.ms': '1000' }],
+  ['segment.bytes', '14', { 'segment.bytes': String(settings['log.segment.bytes'].min) }],
+  [
+    'max.message.bytes',
+    '2147483647',
+    { 'max.message.bytes': String(settings['message.max.bytes'].max) },
+  ],
+])('a topic takes %s=%s by every door', (name, value, stored) => {
+  for (const door of doors) {
+    const clerk = withTopic()
+    expect(create(clerk, door, name, value)).toBe('ok')
+    expect(alter(clerk, door, 'topic', { name, value })).toBe('ok')
+    expect(clerk.image().configs.get('topic/new')).toEqual(stored)
+    expect(clerk.image().configs.get('topic/t')).toEqual(stored)
+    expect(alter(clerk, door, 'topic', { name, value: null })).toBe('ok')
+    expect(clerk.image().configs.get('topic/t') ?? {}).toEqual({})
+  }
+})
+
+test.each(doors)('a word that means nothing does not turn syncs off, by %s', (door) => {
+  expect(create(withTopic(), door, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
 })

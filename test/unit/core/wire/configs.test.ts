@@ -7,7 +7,7 @@ import {
 } from '../../../../src/core/config/effective-config.ts'
 import { checkConfig } from '../../../../src/core/controller/config/check.ts'
 import { createdConfigs } from '../../../../src/core/wire/apis/created-configs.ts'
-import { fromKafka } from '../../../../src/core/wire/apis/config-names.ts'
+import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 import { describeConfigs, incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
 import { planned } from './planned.ts'
