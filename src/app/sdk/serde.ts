@@ -169,9 +169,10 @@ export const serde = {
   /** UTF-8 text. */
   string: plain.string,
   /**
-   * JSON, checked by a Standard Schema validator when one is given. What JSON cannot hold, such as a `Set`, is refused
-   * with its place. Dates are written as text, and whole numbers beyond 2^53 are read rounded: give those as text. Keys
-   * go to one partition only if their fields come in one order.
+   * JSON, checked by a Standard Schema validator when one is given. What JSON cannot hold, such as a `Set`, `Headers`
+   * or an invalid `Date`, is refused with its place. An object with a `toJSON` is read back as what that returned: a
+   * `Date` as text, a `Buffer` as `{ type: 'Buffer', data: [1, 2] }`. Whole numbers beyond 2^53 are read rounded: give
+   * those as text. Keys go to one partition only if their fields come in one order.
    *
    * `serde.json(schema, { registry: true })` registers the schema and writes its id before each value. `schema` is a JSON
    * Schema then, or a validator that can describe itself as one, such as Zod's.

@@ -40,11 +40,13 @@ function isPlain(value: unknown): boolean {
     return true
   }
   if (Object.getPrototypeOf(value) !== Object.prototype) return false
+  let hasFields = false
   for (const name in value) {
     const field = (value as Readonly<Record<string, unknown>>)[name]
     if (field !== undefined && !isPlain(field)) return false
+    hasFields = true
   }
-  return true
+  return hasFields || !isIterable(value)
 }
 
 interface UnfitPlace {
@@ -59,6 +61,8 @@ function unfitPlaceIn(value: unknown, depth: number): UnfitPlace | undefined {
   if (typeof value === 'function') return { path: '', what: 'a function' }
   if (typeof value !== 'object')
     return { path: '', what: typeof value === 'undefined' ? 'undefined' : `a ${typeof value}` }
+  if (value instanceof Date && Number.isNaN(value.getTime()))
+    return { path: '', what: 'an invalid Date' }
   if (depth > depthMax || ('toJSON' in value && typeof value.toJSON === 'function'))
     return undefined
   if (Array.isArray(value)) return unfitItemOf(value, depth)
@@ -84,10 +88,16 @@ function unfitItemOf(list: readonly unknown[], depth: number): UnfitPlace | unde
 
 /** Names the kind of an object whose contents are not in its fields; undefined for others. */
 function kindOf(value: object): string | undefined {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype || prototype === null) return undefined
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return 'bytes'
   if (value instanceof Error) return 'an Error'
   const kind = [Set, Map, RegExp, WeakMap, WeakSet, Promise].find((each) => value instanceof each)
-  return kind === undefined ? undefined : `a ${kind.name}`
+  if (kind !== undefined) return `a ${kind.name}`
+  // A user's class that has its items in a field is written by its fields, as any other class is.
+  return isIterable(value) && Object.keys(value).length === 0
+    ? 'an iterable and no array'
+    : undefined
+}
+
+function isIterable(value: object): boolean {
+  return Symbol.iterator in value || Symbol.asyncIterator in value
 }

@@ -103,17 +103,30 @@ test.each([
   ])
 })
 
-/** Equal after writing and reading, but for what every user of JSON knows: absent fields and the sign of zero. */
+/** Equal after writing and reading, but for what every user of JSON knows: absent fields, the sign of zero, dates and buffers. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain)
   if (typeof value === 'number') return value + 0 === 0 ? 0 : value
   if (typeof value !== 'object' || value === null) return value
+  if (value instanceof Date) return value.toISOString()
+  if (Buffer.isBuffer(value)) return { type: 'Buffer', data: [...value] }
+  if (Symbol.iterator in value) return value
   const fields = Object.entries(value).filter(([, field]) => field !== undefined)
   return Object.fromEntries(fields.map(([name, field]) => [name, plain(field)]))
 }
 
 test('what serde.json writes is read as it was, and anything else is refused with its place', () => {
+  const rare = fc.constantFrom<unknown>(
+    new Date(Number.NaN),
+    Buffer.from('ab'),
+    new URLSearchParams('a=b'),
+    new Headers({ a: 'b' }),
+    new Set([1]).values(),
+    { [Symbol.iterator]: () => [1].values() },
+  )
   const anything = fc.anything({
+    values: [fc.boolean(), fc.double(), fc.string(), fc.constantFrom(null, undefined), rare],
+    withDate: true,
     withBigInt: true,
     withMap: true,
     withSet: true,
@@ -142,6 +155,9 @@ test.each([
   [{ n: 10n }, 'n is a bigint'],
   [[Number.NaN], '[0] is NaN'],
   [new Uint8Array(2), 'the value is bytes'],
+  [{ at: new Date('never') }, 'at is an invalid Date'],
+  [{ query: new URLSearchParams('a=b') }, 'query is an iterable and no array'],
+  [[new Headers({ a: 'b' })], '[0] is an iterable and no array'],
   [{ why: new Error('x') }, 'why is an Error'],
 ])('serde.json names what JSON cannot hold: %o', (value, message) => {
   expect(codeOf(() => serde.json().serialize(value))).toContain(
