@@ -9,6 +9,8 @@ import { dueOf } from './later.ts'
 import { type HeadersInput, type ProducerRecord } from './records.ts'
 import { type TopicHandle } from './topic-handle.ts'
 
+type HeaderPair = readonly [string, string | Uint8Array | undefined]
+
 const noHeaders: readonly RecordHeader[] = []
 
 /**
@@ -116,10 +118,7 @@ function serialized<T>(
 function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
   const list = isHeaderList(headers)
     ? headers
-    : (isMap(headers) ? [...headers] : Object.entries(headers)).map(([name, value]) => ({
-        name,
-        value: typeof value === 'string' ? utf8(value) : value,
-      }))
+    : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
   for (const { name, value } of list as readonly { name: unknown; value: unknown }[]) {
     if (typeof name === 'string' && (value === undefined || value instanceof Uint8Array)) continue
     const message = `a record for ${topic}: the value of header ${String(name)} is not bytes`
@@ -135,12 +134,20 @@ function withAdded(
   return [...own, ...added.filter(({ name }) => own.every((header) => header.name !== name))]
 }
 
-function isMap(
-  headers: HeadersInput,
-): headers is ReadonlyMap<string, string | Uint8Array | undefined> {
-  return headers instanceof Map
+function headerOf(item: HeaderPair | RecordHeader): RecordHeader {
+  if (!isPair(item)) return item
+  const [name, value] = item
+  return { name, value: typeof value === 'string' ? utf8(value) : value }
+}
+
+function isPair(item: unknown): item is HeaderPair {
+  return Array.isArray(item)
+}
+
+function isIterable(headers: HeadersInput): headers is Iterable<HeaderPair> {
+  return typeof headers === 'object' && Symbol.iterator in headers
 }
 
 function isHeaderList(headers: HeadersInput): headers is readonly RecordHeader[] {
-  return Array.isArray(headers)
+  return Array.isArray(headers) && !headers.some(isPair)
 }

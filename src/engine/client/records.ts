@@ -4,10 +4,10 @@ import { type CompressionName } from '../../core/record/compression.ts'
 import { type RecordHeader } from '../../core/record/batch-writer.ts'
 import { type Offset, type PartitionIndex } from '../../base/id.ts'
 
-/** Headers by name, or in order (names may repeat then). */
+/** Headers by name, or in order (names may repeat then): a list, or pairs such as those of a `Map` or of `Headers`. */
 export type HeadersInput =
   | Readonly<Record<string, string | Uint8Array | undefined>>
-  | ReadonlyMap<string, string | Uint8Array | undefined>
+  | Iterable<readonly [string, string | Uint8Array | undefined]>
   | readonly RecordHeader[]
 
 /** `T`, which TypeScript infers from the topic and not from values of this type. */

@@ -1,5 +1,6 @@
 /** One bad record costs only itself: if a broker refuses a batch for any reason, its other records are stored. */
 import { expect, test } from 'vitest'
+import { type HeadersInput } from '../../../../src/engine/client/records.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { type ErrorCode } from '../../../../src/core/api/error-code.ts'
@@ -200,11 +201,16 @@ test('sendMany takes all records but those that make no sense, and says how many
   expect(await keysIn(client, 't', 96)).toHaveLength(96)
 })
 
-test('headers may be a map', async () => {
+test.each<[string, HeadersInput]>([
+  ['a map', new Map([['a', 'b']])],
+  ['those of fetch', new Headers({ a: 'b' })],
+  ['a list of pairs', [['a', 'b']]],
+  ['an iterator', new Map([['a', 'b']]).entries()],
+])('headers may be %s', async (_, given) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
-  await client.producer().send('t', { value: 'x', headers: new Map([['a', 'b']]) })
+  await client.producer().send('t', { value: 'x', headers: given })
   for await (const { headers } of client.consumer({ from: 'earliest' }).subscribe('t')) {
     expect(headers).toEqual([{ name: 'a', value: utf8('b') }])
     break
