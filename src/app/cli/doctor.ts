@@ -93,7 +93,7 @@ async function migrate(
   const { gatherSource, gatherTarget } = await import('../doctor/gather-migrate.ts')
   const chosen = parseChoice({ ...options, groups: '.*' })
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
-  const source = await gatherSource(sourceAccessOf(options), chosen)
+  const source = await gatherSource(sourceAccessOf(options, shell), chosen)
   if (source instanceof Error)
     throw new CommandError('FAILED', `The source cannot be asked: ${source.message}.`)
   tell(

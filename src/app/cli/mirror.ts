@@ -96,7 +96,7 @@ async function start(options: StartOptions, command: Command): Promise<void> {
   const { topics, except, groups, acls: copiesAcls, throttle = 'none' } = options
   const rate = throttleRate(throttle)
   const mirror = {
-    ...sourceAccessOf(options),
+    ...sourceAccessOf(options, shell),
     topics,
     groups,
     copiesAcls,

@@ -9,13 +9,14 @@ import {
   sourceMechanisms,
   type SourceTls,
 } from '../../core/api/mirrors.ts'
-import { readProperties } from '../../core/config/properties.ts'
+import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
 import { readLoginOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
 import { decodeText } from '../input/encoding.ts'
 import { CommandError } from './failure.ts'
+import { type Shell } from './shell.ts'
 
 export interface SourceOptions {
   readonly from?: string
@@ -36,8 +37,13 @@ type Properties = Readonly<Record<string, string | undefined>>
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const kafkaPort = 9092
 
-export function sourceAccessOf({ from: given, fromConfig }: SourceOptions): SourceAccess {
-  const properties: Properties = fromConfig === undefined ? {} : readProperties(textIn(fromConfig))
+export function sourceAccessOf(
+  { from: given, fromConfig }: SourceOptions,
+  shell: Pick<Shell, 'note'>,
+): SourceAccess {
+  const text = fromConfig === undefined ? '' : textIn(fromConfig)
+  for (const remark of remarksOnEscapes(text, fromConfig ?? '')) shell.note(remark)
+  const properties: Properties = readProperties(text)
   const addresses = given ?? properties['bootstrap.servers']
   if (addresses === undefined) throw usage('Name the source: --from HOST:PORT.')
   const from = addresses

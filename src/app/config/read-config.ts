@@ -9,7 +9,7 @@ import {
   type SettingLayer,
   type SourcedSetting,
 } from '../../core/config/parse.ts'
-import { readProperties } from '../../core/config/properties.ts'
+import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { decodeText } from '../input/encoding.ts'
@@ -53,7 +53,8 @@ export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
   ]
   const remarks = strangers.map((name) => `${name} in the environment is no setting.`)
   if (input.file !== undefined) {
-    const layer = await fileLayer(input.file)
+    const { layer, remarks: onFile } = await fileLayer(input.file)
+    remarks.push(...onFile)
     if (Object.keys(layer.values).length === 0) remarks.push(`The file ${input.file} sets nothing.`)
     layers.push(layer)
   }
@@ -74,12 +75,16 @@ export function pairOf(text: string): readonly [string, string] {
   return [text.slice(0, at).trim(), text.slice(at + 1)]
 }
 
-async function fileLayer(path: string): Promise<SettingLayer> {
+async function fileLayer(
+  path: string,
+): Promise<{ readonly layer: SettingLayer; readonly remarks: readonly string[] }> {
   const decoded = decodeText(await bytesOf(path))
   if (!decoded.ok) throw invalid(`The file ${path} ${decoded.reason}.`)
   const text = decoded.text.replaceAll(/\r\n?/g, '\n') // in YAML, a lone carriage return does not end a comment
-  const values = /\.ya?ml$/i.test(path) ? await readYaml(text, path) : readProperties(text)
-  return { source: 'file', where: path, values }
+  const isYaml = /\.ya?ml$/i.test(path)
+  const values = isYaml ? await readYaml(text, path) : readProperties(text)
+  const remarks = isYaml ? [] : remarksOnEscapes(text, path)
+  return { layer: { source: 'file', where: path, values }, remarks }
 }
 
 async function bytesOf(path: string): Promise<Uint8Array> {

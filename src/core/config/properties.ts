@@ -16,6 +16,24 @@ export function readProperties(text: string): Readonly<Record<string, string>> {
   return Object.fromEntries(entriesIn(text).map(([key, value]) => [unescape(key), unescape(value)]))
 }
 
+/** Any other key may be the rest of a password whose line was broken. */
+const shownKey = /^[a-z]+(\.[a-z0-9_-]+)+$/
+
+/**
+ * A sentence for each key with a `\u` that four hex digits do not follow, as in `C:\users`. Java refuses such a file;
+ * nodes of earlier versions start with it, so it is read. Values may be passwords, and are not shown.
+ */
+export function remarksOnEscapes(text: string, path: string): readonly string[] {
+  const isMalformed = (part: string): boolean =>
+    /\\u(?![0-9a-fA-F]{4})/.test(part.replaceAll('\\\\', '.'))
+  return entriesIn(text)
+    .filter((parts) => parts.some(isMalformed))
+    .map(
+      ([key]) =>
+        `${shownKey.test(key) ? key : 'A line'} in ${path} has a \\u without four hex digits, which is read as u, and which Kafka refuses: write a backslash as \\\\.`,
+    )
+}
+
 /** One `key=value` line each. */
 export function writeProperties(values: Readonly<Record<string, string>>): string {
   return Object.entries(values)

@@ -12,6 +12,18 @@ export interface NodeLogin {
 const part =
   /\s*(?:([^\s="';]+)\s*=\s*(?:"((?:[^"\\\r\n]|\\.)*)"|'((?:[^'\\\r\n]|\\.)*)'|([^\s;"'][^\s;"]*))|[^\s="';]+)(?=[\s;]|$)/y
 
+/** A comment, as the first group, or a text in quotes, within which none begins. */
+const commentOrQuoted = new RegExp(
+  [
+    /(\/\*[^]*?\*\/|(?<=^|[\s;"'])(?:\/\/[^\r\n]*|\/\*[^]*)|(?<!:)\/\/[^\r\n]*(?=[\r\n][^]*;))/,
+    /"(?:[^"\\\r\n]|\\.)*"/,
+    /(?<=[\s=/])'(?:[^'\\\r\n]|\\.)*'/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'g',
+)
+
 /**
  * Reads Kafka's text: `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin"
  * password="secret";`. Undefined when it is malformed, or names no user with a password.
@@ -24,7 +36,11 @@ export function readNodeLogin(text: string): NodeLogin | undefined {
 }
 
 /** All `name=value` of such a text; undefined when it is malformed. */
-export function readLoginOptions(text: string): ReadonlyMap<string, string> | undefined {
+export function readLoginOptions(whole: string): ReadonlyMap<string, string> | undefined {
+  // `password=ab//cd;` has no comment: one would take the semicolon along, so Kafka has no reading of that text.
+  const text = whole.replaceAll(commentOrQuoted, (found, comment: string | undefined) =>
+    comment === undefined ? found : ' ',
+  )
   const options = new Map<string, string>()
   let end = 0
   for (;;) {

@@ -13,7 +13,7 @@ afterAll(() => {
 function accessOf(content: string | Uint8Array): unknown {
   const fromConfig = join(dir, 'client.properties')
   writeFileSync(fromConfig, content)
-  return sourceAccessOf({ fromConfig })
+  return sourceAccessOf({ fromConfig }, { note: () => undefined })
 }
 
 const head = 'bootstrap.servers=a:9092,b:9092\nsecurity.protocol=SASL_PLAINTEXT\n'

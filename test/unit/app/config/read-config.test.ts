@@ -91,9 +91,21 @@ test('what Kafka concludes from its listeners is concluded here', async () => {
 test.each(['constructor', '__proto__', 'toString', 'listener.name.client.constructor'])(
   '%s is refused as any unknown key is',
   async (key) => {
-    const refusal = { code: 'INVALID_CONFIG', message: expect.stringContaining(key) as unknown }
+    const refusal = { code: 'INVALID_CONFIG' }
     await expect(read(`${key}=1`)).rejects.toMatchObject(refusal)
     await expect(read(`${key}: 1`, 'node.yaml')).rejects.toMatchObject(refusal)
     await expect(readConfig({ set: [`${key}=1`] })).rejects.toMatchObject(refusal)
   },
 )
+
+test.each([
+  [String.raw`mark\users`, 1],
+  [String.raw`mark\u12`, 1],
+  [String.raw`mark\\\users`, 1],
+  [String.raw`mark\\users`, 0],
+  [String.raw`mark\u0041`, 0],
+])('an escape that Java refuses is remarked on without the value: %s', async (value, count) => {
+  const { remarks } = await read(`# \\user\nbroker.rack=${value}\n`)
+  expect(remarks.filter((one) => /^broker\.rack .* four hex digits/.test(one))).toHaveLength(count)
+  expect(remarks.join()).not.toContain('mark')
+})

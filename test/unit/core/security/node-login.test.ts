@@ -4,7 +4,7 @@ import { readNodeLogin } from '../../../../src/core/security/node-login.ts'
 
 const module = 'org.apache.kafka.common.security.scram.ScramLoginModule required'
 
-// The answers of Kafka's JaasConfig, but for the last two: it wants the module and the semicolon.
+// The answers of Kafka's JaasConfig, but for the last four: it wants the module and the semicolon.
 test.each([
   [`${module} username="admin" password="secret";`, 'secret'],
   [`${module} username='admin' password='with blank';`, 'with blank'],
@@ -21,6 +21,14 @@ test.each([
   [`${module} username="admin" password=;`, undefined],
   [`${module} username="admin";`, undefined],
   [`${module};`, undefined],
+  [`${module} username="admin" password="new" /* password="old" */;`, 'new'],
+  [`${module} username="admin" password=new/* password='old */;`, 'new'],
+  [`${module} username="admin" password="new" // password="old"\n;`, 'new'],
+  [`${module} username="admin" password=new// password=old\n;`, 'new'],
+  [`${module} username="admin" password=/* "a */'new'; // it's new`, 'new'],
+  [`${module} username="admin" password="a /* b */ // c";`, 'a /* b */ // c'],
+  [`${module} username="admin" password="new" /* password="old";`, 'new'],
+  [`${module} username=admin password=ab//cd;`, 'ab//cd'],
   ['username="admin" password="secret"', 'secret'],
   [`${module} username=admin password=c2VjcmV0/Q==;`, 'c2VjcmV0/Q=='],
 ])('%s', (text, password) => {
