@@ -14,7 +14,7 @@ export type StoreHandle<K, V> = StoreSpec<KeyValueStore<K, V>>
 
 /**
  * A record that a processor sends. Its time and headers are those of the record that is being processed,
- * unless it has its own.
+ * unless it has its own. Its own time is in whole milliseconds; a record more than an hour ahead is left out.
  */
 export interface Forwarded<K, V> {
   readonly key: K
@@ -74,11 +74,19 @@ export function process<K, V, K2, V2>(
     let timestampMs = 0
     let headers = noHeaders
     const forward = (record: Forwarded<K2, V2>, child?: string): void => {
+      const ownMs = record.timestampMs ?? timestampMs
+      if (ownMs !== timestampMs && !(Number.isSafeInteger(ownMs) && ownMs >= 0))
+        throw new RangeError(`it forwarded the time ${String(ownMs)}, not whole milliseconds`)
+      // The time of the record that is being processed has passed its source, however far ahead it lies.
+      if (ownMs > timestampMs && context.isTooFarAhead(ownMs)) {
+        context.drop('their time lies too far ahead')
+        return
+      }
       const full: StreamRecord<K2, V2> = {
         // The processor may go on with the record after it was sent.
         key: copyOf(record.key),
         value: copyOf(record.value),
-        timestampMs: record.timestampMs ?? timestampMs,
+        timestampMs: ownMs,
         headers: record.headers === undefined ? headers : copyOf(record.headers),
       }
       if (child === undefined) context.forward(full)

@@ -34,18 +34,7 @@ const key = 'they have no key'
 const value = 'they have no value'
 const late = 'they came too late'
 
-test.each([
-  ['count', [key, value]],
-  ['count in windows', [key, late]],
-  ['count in sliding windows', [key, value, late]],
-  ['count in sessions', [key, late]],
-  ['join of streams', [key, value, late]],
-  ['join with a table', [key, value]],
-  ['table', [key]],
-  ['repartition', [key]],
-])('%s leaves out records: %s', (name, expected) => {
-  const builder = new StreamsBuilder()
-  operators[name]?.(builder.stream(texts), builder)
+function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly told: Set<string> } {
   const told = new Set<string>()
   const task = new Task(
     {
@@ -60,10 +49,49 @@ test.each([
     },
     0,
   )
+  return { task, told }
+}
+
+test.each([
+  ['count', [key, value]],
+  ['count in windows', [key, late]],
+  ['count in sliding windows', [key, value, late]],
+  ['count in sessions', [key, late]],
+  ['join of streams', [key, value, late]],
+  ['join with a table', [key, value]],
+  ['table', [key]],
+  ['repartition', [key]],
+])('%s leaves out records: %s', (name, expected) => {
+  const builder = new StreamsBuilder()
+  operators[name]?.(builder.stream(texts), builder)
+  const { task, told } = taskOf(builder)
   const record = { key: utf8('a'), value: utf8('x'), timestampMs: 10 * dayMs, headers: [] }
   task.process('texts', record, 0)
   task.process('texts', { ...record, key: undefined }, 0)
   task.process('texts', { ...record, value: undefined }, 0)
   task.process('texts', { ...record, timestampMs: 0 }, 0)
   expect([...told].sort()).toEqual([...expected].sort())
+})
+
+test('a time that a processor forwards is checked as that of a source is', () => {
+  const builder = new StreamsBuilder()
+  const seen: number[] = []
+  builder
+    .stream(texts)
+    .process<string | undefined, string | undefined>(({ forward }) => (record) => {
+      forward({ ...record, timestampMs: Number(record.value) })
+    })
+    .process(() => ({ timestampMs }) => {
+      seen.push(timestampMs)
+    })
+  const { task, told } = taskOf(builder)
+  const forward = (timeMs: number) => () => {
+    const record = { key: utf8('a'), value: utf8(String(timeMs)), timestampMs: dayMs, headers: [] }
+    task.process('texts', record, dayMs)
+  }
+  for (const timeMs of [dayMs * 1000, dayMs + 1, 0]) forward(timeMs)()
+  for (const timeMs of [Number.NaN, 0.5, -5])
+    expect(forward(timeMs)).toThrow('not whole milliseconds')
+  expect(seen).toEqual([dayMs + 1, 0])
+  expect([...told]).toEqual(['their time lies too far ahead'])
 })

@@ -17,18 +17,26 @@ const hourMs = 3_600_000
 const visits = (name: string) => topic(name, { key: serde.string, value: serde.json<Visit>() })
 const byEvent = { timestamp: ({ at }: Visit) => at }
 
-test.each([
-  ['clicks', 'buys'],
-  ['buys', 'clicks'],
-])('the same events meet, whether %s or %s were loaded first', async (...names) => {
+/** All orders in which so many clicks (c) and buys (b) can be loaded. */
+function loadOrders(clicks: number, buys: number): readonly string[] {
+  if (clicks === 0 || buys === 0) return ['c'.repeat(clicks) + 'b'.repeat(buys)]
+  return [
+    ...loadOrders(clicks - 1, buys).map((rest) => `c${rest}`),
+    ...loadOrders(clicks, buys - 1).map((rest) => `b${rest}`),
+  ]
+}
+
+const hourCount = 2
+
+test.each(loadOrders(hourCount, hourCount))('the same events meet, loaded as %s', async (order) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer()
-  for (const name of names) {
-    await client.admin.createTopic(name, { partitions: 1 })
-    for (let hour = 1; hour <= 5; hour++) {
-      await producer.send(visits(name), { key: 'ann', value: { at: hour * hourMs } })
-    }
+  const hours = { clicks: 0, buys: 0 }
+  for (const name of Object.keys(hours)) await client.admin.createTopic(name, { partitions: 1 })
+  for (const letter of order) {
+    const name = letter === 'c' ? 'clicks' : 'buys'
+    await producer.send(visits(name), { key: 'ann', value: { at: ++hours[name] * hourMs } })
   }
   const builder = new StreamsBuilder()
   const buys = builder.stream(visits('buys'), byEvent)
@@ -42,9 +50,9 @@ test.each([
   buys.join(users, (buy, user) => `${buy.at - user.at}`).foreach((pair) => seen.push(pair))
   const app = new StreamsApp(client, builder.build(), { applicationId: 'pairs' })
   await app.start()
-  await cluster.waitUntil(() => app.metrics()[0]?.recordCount === 10)
+  await cluster.waitUntil(() => app.metrics()[0]?.recordCount === order.length)
   const pairs = Array.from(
-    { length: 5 },
+    { length: hourCount },
     (_, hour) => `${(hour + 1) * hourMs} ${(hour + 1) * hourMs}`,
   )
   expect(seen.filter((pair) => pair.includes(' '))).toEqual(pairs)
