@@ -10,6 +10,7 @@ import { changelogTopic, type Subtopology, type Topology } from '../../core/topo
 import { type Admin } from '../client/admin.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { SluiceError } from '../client/errors.ts'
+import { requireRights } from '../client/group/rights-of-run.ts'
 import { awaitTopic } from '../client/topic-lookup.ts'
 import { type Deadline } from '../client/waiting.ts'
 import { mapBounded } from '../runtime/gate.ts'
@@ -81,11 +82,14 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
   const found = new Map<string, TaskTopic>()
   const { subtopologies, globals } = topology
   const all = [...subtopologies, ...(globals === undefined ? [] : [globals])]
-  const named = new Set(
-    all.flatMap(({ sourceTopics, sinkTopics }) => [...sourceTopics, ...sinkTopics]),
-  )
-  for (const name of named) {
-    if (!internal.has(name)) found.set(name, await findTopic(name, name, parts))
+  const ofUser = (side: 'sourceTopics' | 'sinkTopics'): readonly string[] =>
+    [...new Set(all.flatMap((part) => part[side]))].filter((name) => !internal.has(name))
+  const named = { topics: ofUser('sourceTopics'), sinks: ofUser('sinkTopics') }
+  // Transactional ids end in a member id, which is not known yet.
+  const used = { group: applicationId, deadLetter: parts.deadLetter, transactionalId: undefined }
+  await requireRights(parts.cluster, { ...named, ...used }, parts.deadline.signal)
+  for (const name of new Set([...named.topics, ...named.sinks])) {
+    found.set(name, await findTopic(name, name, parts))
   }
   if (parts.deadLetter !== undefined) await findTopic(parts.deadLetter, parts.deadLetter, parts)
   const counts = new Map([...found].map(([name, { partitionCount }]) => [name, partitionCount]))

@@ -17,6 +17,8 @@ export interface UsedByRun {
   readonly group: string
   readonly transactionalId: string | undefined
   readonly deadLetter: string | undefined
+  /** The topics to which a topology writes. */
+  readonly sinks?: readonly string[]
   /** A queue writes it and reads it. */
   readonly retryTopic?: string
 }
@@ -48,10 +50,12 @@ function rightsFor({
   group,
   transactionalId,
   deadLetter,
+  sinks = [],
   retryTopic,
 }: UsedByRun): CheckRightsRequest['rights'] {
   return [
     ...topics.map((name) => ({ operation: 'read', resourceType: 'topic', name }) as const),
+    ...sinks.map((name) => ({ operation: 'write', resourceType: 'topic', name }) as const),
     ...(retryTopic === undefined
       ? []
       : (['read', 'write'] as const).map(

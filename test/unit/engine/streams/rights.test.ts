@@ -1,0 +1,28 @@
+/** An application hears at its start of all rights that it lacks on its users' topics and its group. */
+import { expect, test } from 'vitest'
+import { type CheckRightsRequest } from '../../../../src/core/api/security.ts'
+import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
+import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
+import { clientBehind, startCluster } from '../client/start-cluster.ts'
+
+const texts = (name: string) => topic(name, { key: serde.string, value: serde.string })
+
+test('all missing rights are named at once', async () => {
+  await using cluster = await startCluster(1)
+  await using client = clientBehind(cluster, async (api, ask, request) => {
+    if (api !== 'check-rights') return ask()
+    const results = (request as CheckRightsRequest).rights.map(({ operation, name }) => ({
+      error: { code: 'TOPIC_AUTHORIZATION_FAILED', message: `${operation} ${name}` },
+    }))
+    return { ok: true, value: { results } }
+  })
+  const builder = new StreamsBuilder()
+  builder.stream(texts('in')).repartition({ name: 'spread' }).to(texts('out'))
+  const options = { applicationId: 'billing', onError: { deadLetter: 'dead' } }
+  await expect(new StreamsApp(client, builder.build(), options).start()).rejects.toMatchObject({
+    code: 'TOPIC_AUTHORIZATION_FAILED',
+    message: 'read in\nwrite out\nread billing\nwrite dead',
+  })
+})
