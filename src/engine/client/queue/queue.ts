@@ -1,4 +1,5 @@
 /** A topic as a queue of jobs, as users see it. */
+import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { keepAlive } from '../../runtime/background.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
@@ -113,10 +114,10 @@ export class Queue<K, V> {
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const used: string[] = []
-    const use = async (name: string): Promise<void> => {
+    const use = async (name: string): Promise<TopicDescription> => {
       cluster.use(name)
       used.push(name)
-      await awaitTopic(cluster, name, { atMs: Infinity, signal })
+      return awaitTopic(cluster, name, { atMs: Infinity, signal })
     }
     let member: ShareMember | undefined
     let producer: Producer | undefined
@@ -157,7 +158,7 @@ export class Queue<K, V> {
     how: {
       readonly retryTopic: string
       readonly deadLetter: string | undefined
-      readonly use: (name: string) => Promise<void>
+      readonly use: (name: string) => Promise<TopicDescription>
       readonly signal: AbortSignal
     },
   ): Promise<readonly SharedTopic<K, V>[]> {
@@ -169,10 +170,10 @@ export class Queue<K, V> {
     await meetCluster(cluster, signal)
     const rights = { topics: [topic.name], group, deadLetter, transactionalId: undefined }
     await requireRights(cluster, { ...rights, ...(isNeeded && { retryTopic }) }, signal)
-    await use(topic.name)
+    const source = await use(topic.name)
     if (deadLetter !== undefined) await use(deadLetter)
     const deadline = { atMs: Infinity, signal }
-    if (!(await prepareRetryTopic(cluster, { name: retryTopic, isNeeded }, deadline)))
+    if (!(await prepareRetryTopic(cluster, { name: retryTopic, isNeeded, source }, deadline)))
       return [{ topic, from }]
     await use(retryTopic)
     return [

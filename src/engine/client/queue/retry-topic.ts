@@ -5,6 +5,8 @@
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../base/id.ts'
+import { type NewTopic } from '../../../core/api/cluster-admin.ts'
+import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
 import { encodeBatch } from '../../../core/record/batch-writer.ts'
 import { askAnyBroker } from '../ask-any-broker.ts'
@@ -67,17 +69,54 @@ export function originalOf<K, V>(
  */
 export async function prepareRetryTopic(
   cluster: ClusterView,
-  { name, isNeeded }: { readonly name: string; readonly isNeeded: boolean },
+  wish: { readonly name: string; readonly isNeeded: boolean; readonly source: TopicDescription },
   deadline: Deadline,
 ): Promise<boolean> {
+  const { name, isNeeded, source } = wish
   const lookup = { topics: [name], createsNothing: true } as const
   const { topics } = await askAnyBroker(cluster, 'metadata', lookup, { deadline })
   const isThere = topics[0]?.id !== undefined
   if (isThere || !isNeeded) return isThere
-  const request = { topics: [{ name, configs: {} }], validateOnly: false }
+  const asked = { resources: [{ type: 'topic', name: source.name }] } as const
+  const [described] = (await askAnyBroker(cluster, 'describe-configs', asked, { deadline }))
+    .resources
+  const configs = new Map(described?.entries.map(({ key, value }) => [key, value]))
+  const request = { topics: [{ name, ...asSafeAs(source, configs) }], validateOnly: false }
   const { error } =
     (await askAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
+  if (error === undefined && described?.error !== undefined) {
+    const reason = `Topic ${name} keeps its records for ever and has the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${described.error.message}`
+    cluster.ports.telemetry.log('warn', 'retry-topic-unbounded', { topic: name, reason })
+  }
   if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return true
   const message = `waits of more than a minute need the topic ${name}, which cannot be made: ${error.message} Make it, or name another as retry.topic.`
   throw new SluiceError(error.code, message)
+}
+
+/**
+ * Plans a topic that keeps a record as safely and as long as `source` does: a job is accepted in `source` once its retry
+ * is written, so the defaults of the cluster must not lose it. Without `configs` of the source, nothing is ever deleted.
+ */
+function asSafeAs(
+  { partitions }: TopicDescription,
+  configs: ReadonlyMap<string, string>,
+): Omit<NewTopic, 'name'> {
+  const deletes = configs.get('cleanup.policy')?.includes('delete') === true
+  const bound = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
+  // The limit counts for each partition, and all retries may go to one.
+  const bytes = Math.min(bound('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
+  const copied = ['min.insync.replicas', 'unclean.leader.election.enable']
+  return {
+    replicationFactor: partitions.reduce(
+      (count, { replicas, addingReplicas = [] }) =>
+        Math.max(count, replicas.length - addingReplicas.length),
+      1,
+    ),
+    configs: {
+      ...Object.fromEntries([...configs].filter(([key]) => copied.includes(key))),
+      'cleanup.policy': 'delete',
+      'retention.ms': String(bound('retention.ms')),
+      'retention.bytes': String(Math.max(-1, bytes)),
+    },
+  }
 }
