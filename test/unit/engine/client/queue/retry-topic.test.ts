@@ -1,7 +1,8 @@
 /** The retry topic loses no job: not by the defaults of its cluster, and not by a death on the way there. */
 import { expect, test } from 'vitest'
+import { refuse } from '../../../../../src/core/api/error-code.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
-import { group, jobs } from './jobs.ts'
+import { fill, group, jobs, numbers } from './jobs.ts'
 
 const retry = { attempts: 3, backoff: { initialMs: 122_000, maxMs: 122_000 } }
 const forEver = { 'retention.ms': '-1', 'retention.bytes': '-1' }
@@ -57,3 +58,56 @@ test.each([
     expect(warnings).toEqual(isHidden ? [expect.stringMatching(/for ever.*no right/)] : [])
   },
 )
+
+test.each([
+  ['the worker', 'before'],
+  ['the worker', 'after'],
+  ['the leader of jobs', 'after'],
+  ['the leader of __scheduled', 'before'],
+  ['the leader of __scheduled', 'after'],
+])('no job is lost when %s dies just %s the write of a retry', async (who, when) => {
+  await using cluster = await startCluster(3)
+  const quietly = { logger: warningsTo(() => undefined) }
+  await using client = cluster.client(quietly)
+  await fill(client, numbers(3))
+  let [hasStruck, isDead] = [false, false]
+  const death = new AbortController()
+  const strike = async (): Promise<void> => {
+    hasStruck = true
+    isDead = who === 'the worker'
+    if (isDead) death.abort()
+    else await cluster.kill(await cluster.leaderOf(who.replace('the leader of ', '')))
+  }
+  const gone = refuse('BROKER_NOT_AVAILABLE', 'gone')
+  await using first = clientBehind(
+    cluster,
+    async (api, ask) => {
+      if (api === 'produce' && when === 'before' && !hasStruck) await strike()
+      const answer = isDead ? gone : await ask()
+      if (api === 'produce' && answer.ok && !hasStruck) await strike()
+      return isDead ? gone : answer
+    },
+    quietly,
+  )
+  // Every try of the first minute fails, and by then each job is accepted in `jobs`: only its retry can get it done.
+  const idsOf = { failed: new Set<string>(), done: new Set<string>() }
+  const untilMs = cluster.nowMs() + 60_000
+  const work = ({ id }: { id: string }): void => {
+    const isEarly = cluster.nowMs() < untilMs
+    idsOf[isEarly ? 'failed' : 'done'].add(id)
+    if (isEarly) throw new Error('not yet')
+  }
+  const options = { ...group, lockMs: 3000, stopTimeoutMs: 0 }
+  const runs = [first.queue(jobs, options).run(work, { retry, signal: death.signal })]
+  await cluster.waitUntil(() => hasStruck)
+  const queue = client.queue(jobs, options)
+  runs.push(queue.run(work, { retry }))
+  await cluster.advance(untilMs - cluster.nowMs())
+  const { partitions } = await client.admin.groups.describe('g')
+  expect(partitions.find(({ topic }) => topic === 'jobs')).toMatchObject({ lag: 0 })
+  await cluster.advance(60_000)
+  await cluster.waitUntil(() => idsOf.done.size === 3)
+  expect(idsOf.done).toEqual(idsOf.failed)
+  death.abort()
+  await Promise.all([queue.close(), ...runs])
+})
