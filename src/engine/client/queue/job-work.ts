@@ -167,7 +167,7 @@ export class JobWork<K, V> {
     try {
       await this.#failures.giveUp(record, failure, writer)
     } catch (cause) {
-      if (!(cause instanceof LetterTooLarge)) throw cause
+      if (!(cause instanceof LetterTooLarge)) throw withWayOut(cause, failure)
       await this.#failures.giveUp(record, { ...failure, isLetterShort: true }, writer)
     }
   }
@@ -191,6 +191,14 @@ export class JobWork<K, V> {
     const original = this.#isRetry(job) ? originalOf(record, this.#parts.topic) : undefined
     return original ?? { id: `${topicId}:${partition}:${record.offset}`, record, triedCount: 0 }
   }
+}
+
+/** An error of the program may be one record's after all, and then that record ends the run of one worker after the other. */
+function withWayOut(cause: unknown, { error, blame }: RecordFailure): unknown {
+  const isStop = cause instanceof SluiceError && cause.code === 'HANDLER_FAILED'
+  if (!isStop || blame !== 'program') return cause
+  const message = `${cause.message.replace(/\.$/, '')}. The record stays in the queue, and ends the next run too. If it alone is to blame, as when it names a topic that is missing or forbidden, catch the error in the handler, or have onFailure return 'dead-letter' or 'skip'.`
+  return new SluiceError('HANDLER_FAILED', message, { cause: error })
 }
 
 /** The broker counts deliveries and not how they ended, so the reason names both ways to get beyond the last try. */

@@ -140,3 +140,40 @@ test('a worker that waits for the schema registry keeps no records: they lose no
   expect(seen.sort()).toEqual(['0/1', '1/1'])
   expect(warnings.join()).toContain('no registry')
 })
+
+test.each(['onFailure', 'catch'])(
+  'a record that names a missing topic ends the run, which names it and the way out: %s',
+  async (way) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client(quietly)
+    await fill(client, ['absent', 'replies'])
+    await client.admin.createTopic('replies', { partitions: 1 })
+    const producer = client.producer()
+    const reply = async ({ value }: { value: string }): Promise<unknown> =>
+      producer.send(value, { value: 'done' })
+    const queue = client.queue(jobs, group)
+    const options = { deadLetter: 'dead', retry: { attempts: 1 } }
+    await expect(queue.run(reply, options)).rejects.toMatchObject({
+      code: 'HANDLER_FAILED',
+      message: expect.stringMatching(/jobs-0 at offset 0.*catch the error.*onFailure/) as unknown,
+      cause: { code: 'UNKNOWN_TOPIC_OR_PARTITION' },
+    })
+    const blamed = (): never => {
+      throw new Error('no such replyTo')
+    }
+    const running =
+      way === 'catch'
+        ? queue.run(async (record) => reply(record).catch(blamed), options)
+        : queue.run(reply, { ...options, onFailure: () => 'dead-letter' })
+    await using consumer = client.consumer({ from: 'earliest' })
+    for await (const { value } of consumer.subscribe({ ...jobs, name: 'dead' })) {
+      expect(value).toBe('absent')
+      break
+    }
+    await cluster.advance(2000)
+    await queue.close()
+    await running
+    const { partitions } = await client.admin.groups.describe('g')
+    expect(partitions).toMatchObject([{ lag: 0, shared: { dead: 1 } }])
+  },
+)
