@@ -14,10 +14,12 @@ import { type BeforeGap, fillGap } from '../../core/tiered/fill-gap.ts'
 import {
   deletedName,
   groupsFolder,
+  manifestName,
   partitionPrefix,
   schemasPrefix,
   type TopicPlace,
   topicPrefix,
+  writerEpoch,
 } from '../../core/tiered/keys.ts'
 import {
   endOf,
@@ -32,7 +34,7 @@ import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { cutRun, greater, indexOfBatch, lesser } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
-import { StoredPartition } from '../tiered/stored-partition.ts'
+import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
 
 /** One topic in a bucket. */
 export interface TopicBackup extends TopicPlace {
@@ -41,7 +43,7 @@ export interface TopicBackup extends TopicPlace {
   readonly manifests: ReadonlyMap<number, Manifest>
   /** Absent unless its cluster has deleted it. */
   readonly deletedAtMs?: number
-  /** The partitions whose manifests are damaged. */
+  /** The partitions whose manifests are damaged, or gone from beside their objects. */
   readonly damaged: readonly Damage[]
 }
 
@@ -213,7 +215,7 @@ export class Backups {
     return found instanceof ProducerState ? found : new ProducerState(offset(0), true)
   }
 
-  /** Undefined when no partition has a manifest, or the topic has left the store. Rejects when all its manifests are damaged. */
+  /** Undefined when the topic has nothing in the store, or is leaving it. Rejects when all its manifests are damaged or gone. */
   async #topic(place: TopicPlace): Promise<TopicBackup | undefined> {
     const prefix = topicPrefix(place)
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
@@ -221,13 +223,23 @@ export class Backups {
       .filter((name) => /^\d{1,9}\/$/.test(name))
       .map((name) => parseInt(name))
     const damaged: Damage[] = []
+    let goneCount = 0
     const loaded = await mapBounded(togetherMax, partitions, async (partition) => {
-      const found = await this.#orDamage(async () => this.#partition(place, partition).load())
-      if (typeof found === 'object') return [[partition, found.manifest] as const]
-      if (found !== undefined) damaged.push({ partition, reason: found })
+      const stored = this.#partition(place, partition)
+      const found = await this.#orDamage(async () => this.#manifestOf(stored))
+      if (found === undefined) return []
+      if (typeof found === 'string') damaged.push({ partition, reason: found })
+      else if ('manifest' in found) return [[partition, found.manifest] as const]
+      else {
+        goneCount += 1
+        damaged.push({ partition, reason: found.lack })
+      }
       return []
     })
     const manifests = new Map(loaded.flat())
+    // A cluster that removes a deleted topic takes the manifests first.
+    if (manifests.size === 0 && goneCount === damaged.length && names.includes(deletedName))
+      return undefined
     if (manifests.size === 0 && damaged[0] !== undefined)
       throw new ObjectStoreFault(damaged[0].reason, 'damaged')
     const all = [...manifests.values()].map(({ topic }) => topic)
@@ -246,6 +258,19 @@ export class Backups {
       damaged,
       ...(deletedAtMs !== undefined && { deletedAtMs }),
     }
+  }
+
+  /** A leader writes its manifest before any object, so objects without a manifest show that the store has lost it. */
+  async #manifestOf(
+    stored: StoredPartition,
+  ): Promise<StoredManifest | { readonly lack: string } | undefined> {
+    const found = await stored.load()
+    if (found !== undefined) return found
+    const names = await this.#bucket.list(stored.prefix)
+    if (names.every((name) => writerEpoch(name) === undefined)) return undefined
+    const lack = `${this.#bucket.url} has objects in ${stored.prefix}, and no ${manifestName}`
+    // The first leader may have written both since the first look.
+    return (await stored.load()) ?? { lack }
   }
 
   async #idsBelow(prefix: string): Promise<readonly string[]> {

@@ -316,6 +316,30 @@ test('a damaged manifest costs its partition, and damaged positions their groups
   })
 })
 
+test('a manifest that is gone from beside its objects is damage, unless its deleted topic is being removed', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1])
+    await stage.admin.createPartitions('t', 2)
+    await stage.send(0, 5)
+    await stage.leftBrokers([1], 5)
+    await stage.admin.deleteTopic('t')
+    await stage.on.until(() => stage.keys('deleted.json').length === 1)
+    const { backups } = await stage.found()
+    const lose = (end: string): boolean =>
+      stage.store.objects.delete(present(stage.keys(end)[0], end))
+    lose('/0/manifest.json')
+    await expect(restore(stage)).rejects.toThrow(
+      /^all records of partition 0: .*no manifest\.json$/,
+    )
+    const { skipped } = await restore(stage, { onSkipped: () => undefined })
+    expect(skipped).toMatchObject([{ partition: 0 }])
+    lose('/1/manifest.json')
+    expect((await backups.list()).unreadable).toEqual([])
+    lose('deleted.json')
+    expect((await backups.list()).unreadable).toEqual([expect.stringContaining('no manifest.json')])
+  })
+})
+
 test('limits for producers do not hold a restore up, and records keep the times of their first append', async () => {
   let times: readonly number[] = []
   const timesIn = async (stage: TieredStage): Promise<readonly number[]> => {
