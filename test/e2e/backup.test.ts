@@ -125,6 +125,27 @@ test('list and restore name the partitions that a copy lacks, and restore says w
   expect(stderr).toMatch(/several topics halved, and this was .*, which was deleted/)
 })
 
+test('list says how old the newest records of the partitions are, however recent their upload is', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  await client.admin.createTopic('behind', {
+    partitions: 2,
+    config: { 'remote.storage.enable': 'true' },
+  })
+  const times = [5, 3].map((hours) => Date.now() - hours * 3_600_000)
+  for (const [partition, timestampMs] of times.entries())
+    await client.producer().send('behind', { value: 'old', partition, timestampMs })
+  const list = async (...flags: readonly string[]): Promise<string> =>
+    (await sluice(['backup', 'list', '--store', url, ...flags])).stdout
+  const table = await until(
+    'the store has both records',
+    60_000,
+    async () => /behind .* 2 +2 .*/.exec(await list())?.[0],
+  )
+  expect(table).toMatch(/ s ago +3 hours to 5 hours ago/)
+  expect(await list('--json')).toMatch(new RegExp(`"newestRecordAtMs": ?${times[0]}`))
+  await client.admin.deleteTopic('behind')
+})
+
 test('a damaged topic does not keep the next from its restore, and is finished with --skip-damaged', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const objectOf = async (name: string): Promise<string> => {

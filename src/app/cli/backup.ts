@@ -61,7 +61,7 @@ export function addCommand(program: Command): void {
     .description('Topics in an object store.')
     .addHelpText('after', help)
   withStore(backup.command('list'))
-    .description('topics in the store, and how old their newest copy is; needs no cluster')
+    .description('topics in the store, and how old their newest records are; needs no cluster')
     .action(list)
   withStore(backup.command('restore [topics...]'))
     .description('make topics again, by name or id, with offsets, settings, groups and schemas')
@@ -107,12 +107,23 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
   const ago = (atMs: number | null): string =>
     atMs === null ? 'none' : `${roughTime(Math.max(0, Date.now() - atMs))} ago`
   await shell.answerTable(rows, {
-    head: ['TOPIC', 'ID', 'CLUSTER', 'PARTITIONS', 'OFFSETS', 'SIZE', 'NEWEST COPY', 'REMARK'],
+    head: [
+      'TOPIC',
+      'ID',
+      'CLUSTER',
+      'PARTITIONS',
+      'OFFSETS',
+      'SIZE',
+      'NEWEST COPY',
+      'NEWEST RECORD',
+      'REMARK',
+    ],
     rows: rows.map((row) => [
       ...[row.name, row.id, row.clusterId, String(row.partitions.length)],
       String(row.partitions.reduce((sum, { start, end }) => sum + end - start, 0)),
       roughBytes(row.bytes),
       ago(row.copiedAtMs),
+      newestRecordsIn(row),
       [
         ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
         ...(lackingIn(row) === '' ? [] : [`no copy of ${lackingIn(row)}`]),
@@ -138,7 +149,10 @@ interface BackupSummary {
   readonly clusterId: string
   readonly config: Readonly<Record<string, string>>
   readonly bytes: number
+  /** The last upload of any partition. It is recent, too, while uploads are hours behind. */
   readonly copiedAtMs: number | null
+  /** The greatest timestamp of a record in the store. */
+  readonly newestRecordAtMs: number | null
   readonly deletedAtMs: number | null
   readonly hasSetAside: boolean
   /** Partitions that have no manifest: their leaders never reached the store, or it has lost or damaged them. */
@@ -147,6 +161,7 @@ interface BackupSummary {
     readonly start: number
     readonly end: number
     readonly copiedAtMs: number | null
+    readonly newestRecordAtMs: number | null
   }[]
 }
 
@@ -159,26 +174,44 @@ function summaryOf({
 }: TopicBackup): BackupSummary {
   const all = [...manifests.values()]
   const indexes = Array.from({ length: facts.partitionCount }, (_, partition) => partition)
-  const newestOf = (some: typeof all): number | null => {
-    const atMs = some.reduce((newest, { copiedAtMs }) => Math.max(newest, copiedAtMs), -1)
-    return atMs < 0 ? null : atMs
-  }
+  const timesOf = (some: typeof all): Pick<BackupSummary, 'copiedAtMs' | 'newestRecordAtMs'> => ({
+    copiedAtMs: latestOf(some.map(({ copiedAtMs }) => copiedAtMs)),
+    newestRecordAtMs: latestOf(
+      some.flatMap(({ objects }) => objects.map(({ maxTimestampMs }) => maxTimestampMs)),
+    ),
+  })
   return {
     name: facts.name,
     id: topicId,
     clusterId,
     config: facts.configs,
     bytes: bytesOf(all.flatMap(({ objects }) => objects)),
-    copiedAtMs: newestOf(all),
+    ...timesOf(all),
     deletedAtMs: deletedAtMs ?? null,
     hasSetAside: all.some(({ setAside }) => setAside.length > 0),
     partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
     partitions: indexes.map((partition) => {
       const manifest = manifests.get(partition)
-      if (manifest === undefined) return { start: 0, end: 0, copiedAtMs: null }
-      return { start: manifest.start, end: endOf(manifest), copiedAtMs: newestOf([manifest]) }
+      if (manifest === undefined) return { start: 0, end: 0, ...timesOf([]) }
+      return { start: manifest.start, end: endOf(manifest), ...timesOf([manifest]) }
     }),
   }
+}
+
+/** Null when there is no time; -1 stands for none. */
+function latestOf(timesMs: readonly number[]): number | null {
+  const atMs = timesMs.reduce((latest, one) => Math.max(latest, one), -1)
+  return atMs < 0 ? null : atMs
+}
+
+/** Such as `5 s to 3 hours ago`: one partition that is up to date must not hide another that is behind. */
+function newestRecordsIn({ partitions }: BackupSummary): string {
+  const nowMs = Date.now()
+  const ages = partitions
+    .flatMap(({ newestRecordAtMs }) => newestRecordAtMs ?? [])
+    .toSorted((one, other) => other - one)
+    .map((atMs) => roughTime(Math.max(0, nowMs - atMs)))
+  return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
 }
 
 /** Such as `partitions 1, 4`; empty when the store has all. */
