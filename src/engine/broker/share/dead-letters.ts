@@ -1,7 +1,7 @@
 /**
  * Writes the dead letters of Kafka's share consumers (KIP-1191), into the topic that the group's settings name. A record
- * stays open until its letter is safe, so after a crash a letter may be written twice, but never not at all. Workers of
- * the SDK write their own.
+ * stays open until its letter is safe, so after a crash a letter may be written twice, and none is dropped without a warning.
+ * Workers of the SDK write their own.
  */
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../base/id.ts'
@@ -76,6 +76,8 @@ async function writeSome(
   if (batch === undefined) return read.error
   const range = { first: due.first, last: offset(Math.min(due.last, lastOffset(batch, 0))) }
   const topic = config()['errors.deadletterqueue.topic.name']
+  // The operator has unset the topic while these letters waited.
+  if (topic === '') share.tellGivenUp({ ...due, ...range })
   const contents = topic === '' ? [] : await contentsOf(parts, batch, range)
   for (const [at, content] of contents) {
     const headers = headersOf(share, due, at)

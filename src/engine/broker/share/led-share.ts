@@ -16,7 +16,11 @@ import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
 import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
-import { SharePartition, type ShareRules } from '../../../core/replica/share/share-partition.ts'
+import {
+  type SetAside,
+  SharePartition,
+  type ShareRules,
+} from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Bell } from '../../runtime/bell.ts'
 import { Gate } from '../../runtime/gate.ts'
@@ -141,7 +145,7 @@ export class LedShare {
   /** To be called after each change of `state` from outside. */
   touched(): void {
     if (!this.isLed()) return
-    this.#tellExhausted()
+    for (const exhausted of this.state.takeExhausted()) this.tellGivenUp(exhausted)
     if (this.hasRecords('uncommitted')) this.#ring()
     this.#arm()
     this.#claimed.tend(this)
@@ -281,13 +285,12 @@ export class LedShare {
     else this.touched()
   }
 
-  #tellExhausted(): void {
+  /** Logs that these records get no dead letter. */
+  tellGivenUp({ first, last, deliveryCount }: SetAside): void {
     const { groupId, hosted } = this
-    for (const { first, last, deliveryCount } of this.state.takeExhausted()) {
-      const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
-      const reason = `Share group ${groupId} gave up ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, give the group errors.deadletterqueue.topic.name.`
-      this.#parts.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
-    }
+    const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
+    const reason = `Share group ${groupId} gave up ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, give the group errors.deadletterqueue.topic.name.`
+    this.#parts.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
   }
 }
 

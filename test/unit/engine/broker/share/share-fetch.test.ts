@@ -13,7 +13,7 @@ import {
 import { verifyBatch } from '../../../../../src/core/record/batch-header.ts'
 import { readRecords } from '../../../../../src/core/record/batch-reader.ts'
 import { ShareMember } from '../../../../../src/engine/client/queue/share-member.ts'
-import { startCluster } from '../../client/start-cluster.ts'
+import { startCluster, warningsTo } from '../../client/start-cluster.ts'
 
 type Wish = Partial<ShareFetchRequest> & { readonly words?: readonly Acknowledgement[] }
 type Fetch = (
@@ -157,6 +157,26 @@ test('released records wait as the group says, and those that run out of deliver
   ])
   const { partitions } = await client.admin.groups.describe('g')
   expect(partitions).toMatchObject([{ committed: 2, lag: 0, shared: { dead: 2 } }])
+})
+
+test('letters that wait when their topic is unset are given up with a warning', async () => {
+  const warnings: string[] = []
+  const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))
+  await using cluster = await startCluster(1, { logger })
+  await using client = cluster.client()
+  await client.admin.createTopic('dlq', {
+    config: { 'errors.deadletterqueue.group.enable': 'true' },
+  })
+  const key = 'errors.deadletterqueue.topic.name'
+  const fetch = await prepare(cluster, client, { values: ['0', '1'], config: { [key]: 'dlq' } })
+  await client.admin.deleteTopic('dlq')
+  await fetch('ann')
+  await fetch('ann', word('reject', 0, 1))
+  await client.admin.alterConfig({ type: 'group', name: 'g' }, { [key]: undefined })
+  await cluster.advance(3000)
+  expect(warnings.filter((line) => line.includes('share-records-given-up'))).toEqual([
+    expect.stringContaining('jobs-0 at offsets 0 to 1'),
+  ])
 })
 
 test('records that were deleted while they were open are passed over, and are no lag', async () => {
