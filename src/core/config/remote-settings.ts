@@ -114,12 +114,12 @@ export const remoteTopicSettings = {
 
 /**
  * The cluster has a config `remote.log.deleted.TOPIC-ID=NAME` for each deleted topic that may still have objects. The controller sets it
- * with the deletion, and the broker that has removed the objects takes it away.
+ * with the deletion, and the broker that has removed the objects takes it away. A topic that turns the store off has the line from then on.
  */
 export const deletedTopicPrefix = 'remote.log.deleted.'
 
 export const deletedTopicSetting = text(
   'dynamic',
   '',
-  'A deleted topic whose objects go after remote.log.keep.after.delete.ms; without this line they stay for ever.',
+  'A deleted topic whose objects go after remote.log.keep.after.delete.ms, or one that has turned the store off; without this line they stay for ever.',
 )

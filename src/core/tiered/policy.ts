@@ -1,6 +1,12 @@
 /** Says what a topic's settings ask of the object store, with Kafka's meanings (KIP-405, KIP-950). */
 import { isInternalTopic } from '../api/internal-topics.ts'
-import { dynamicSetting, topicResource, type ConfigViewer } from '../config/effective-config.ts'
+import {
+  clusterResource,
+  dynamicSetting,
+  topicResource,
+  type ConfigViewer,
+} from '../config/effective-config.ts'
+import { deletedTopicPrefix } from '../config/remote-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { knowsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
@@ -31,19 +37,27 @@ export function asksForStore(image: MetadataImage, topicName: string): boolean {
   return image.configs.get(topicResource(topicName))?.['remote.storage.enable'] === 'true'
 }
 
+/** Whether the cluster remembers that a topic has turned the store off. */
+function hasLeftStore(image: MetadataImage, topicName: string): boolean {
+  const id = image.topicIds.get(topicName)
+  return (
+    id !== undefined && image.configs.get(clusterResource)?.[deletedTopicPrefix + id] !== undefined
+  )
+}
+
 /** Undefined for a topic that has nothing to do with the object store. */
 export function tierPolicy(
   image: MetadataImage,
   viewer: ConfigViewer,
   { name, config }: { readonly name: string; readonly config: TopicConfig },
 ): TierPolicy | undefined {
-  const own = image.configs.get(topicResource(name))
-  if (own === undefined || isInternalTopic(name) || !knowsExtensions(image)) return undefined
+  const own = image.configs.get(topicResource(name)) ?? {}
+  if (isInternalTopic(name) || !knowsExtensions(image)) return undefined
   const total = config['cleanup.policy'].includes('delete')
     ? { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
     : { retentionMs: -1, retentionBytes: -1 }
   if (!asksForStore(image, name)) {
-    const isEmptied = own['remote.log.delete.on.disable'] === 'true'
+    const isEmptied = own['remote.log.delete.on.disable'] === 'true' || hasLeftStore(image, name)
     return isEmptied ? { mode: 'emptying', local: total, total } : undefined
   }
   if (isCompacted(config)) return undefined

@@ -39,7 +39,7 @@ export class DeletedTopics {
     for (const [key, topic] of Object.entries(image.configs.get(clusterResource) ?? {})) {
       const topicId = key.slice(deletedTopicPrefix.length)
       if (!key.startsWith(deletedTopicPrefix) || !isUuid(topicId)) continue
-      // An operator can set such a config, too.
+      // A topic that has turned the store off has such a config, too; its leaders empty it.
       if (image.topics.has(topicIdOf(topicId))) continue
       const prefix = topicPrefix({ clusterId, topicId })
       const atMs = this.#deletedAtMs.get(topicId) ?? (await this.#noted(prefix))

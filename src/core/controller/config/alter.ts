@@ -29,7 +29,7 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
 import { refuseGroup, refuseGroupChanges } from './group.ts'
-import { refuseCompactingDefault, refuseRemote } from './remote.ts'
+import { leftStoreRecords, refuseCompactingDefault, refuseRemote } from './remote.ts'
 import { refuseSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
@@ -98,6 +98,8 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
     after,
   )
   if (ofSchemas !== undefined) return ofSchemas
+  if (resource.type === 'topic')
+    records.push(...leftStoreRecords(draft.view(), { name: resource.name, after }))
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined

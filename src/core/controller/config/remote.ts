@@ -98,6 +98,27 @@ export function deletedTopicRecords(
   return [{ type: 'config', resource: clusterResource, key, value: topic.name }]
 }
 
+/**
+ * The record by which the cluster remembers that a topic has turned the store off, or forgets that when it is turned on again. The topic's own
+ * settings cannot say it: `remote.log.delete.on.disable` may be unset before the objects are gone.
+ */
+export function leftStoreRecords(
+  { image, viewer }: ClusterView,
+  { name, after }: { readonly name: string; readonly after: Configs },
+): readonly ConfigRecord[] {
+  const id = image.topicIds.get(name)
+  const wasOn = image.configs.get(topicResource(name))?.[enable] === 'true'
+  if (id === undefined || wasOn === (after[enable] === 'true')) return []
+  const record = {
+    type: 'config',
+    resource: clusterResource,
+    key: `${deletedTopicPrefix}${id}`,
+  } as const
+  if (!wasOn) return record.key in (image.configs.get(clusterResource) ?? {}) ? [record] : []
+  const isUsed = viewer.settings['remote.log.storage.url'] !== '' && knowsExtensions(image)
+  return isUsed ? [{ ...record, value: name }] : []
+}
+
 /** Whether a topic asks for the object store, or is being restored from one. */
 export function usesObjectStore(image: MetadataImage): boolean {
   return [...image.topics.values()].some(({ name }) => {

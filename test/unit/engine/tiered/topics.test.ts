@@ -164,6 +164,40 @@ test('a topic that leaves the store and comes back keeps the records that its br
   })
 })
 
+test('a topic that leaves the store leaves no objects, even if all its settings are unset at once', async () => {
+  await onTiers(
+    1,
+    async (stage) => {
+      const remembered = async () =>
+        (await stage.admin.describeConfig({ type: 'cluster', name: '' })).filter(({ key }) =>
+          key.startsWith('remote.log.deleted.'),
+        )
+      const off = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+      const unset = Object.fromEntries(
+        Object.keys({ ...tiered, ...off }).map((key) => [key, undefined]),
+      )
+      await stage.admin.createTopic('never', { partitions: 1, config: off })
+      await stage.alter(unset, 'never')
+      await stage.create([1])
+      await stage.alter(off)
+      await stage.alter(tiered)
+      expect(await remembered()).toEqual([])
+      await stage.send(0, 5)
+      await stage.leftBrokers([1], 5)
+      const { id } = await stage.admin.describeTopic('t')
+      await stage.alter(off)
+      await stage.alter(unset)
+      await stage.on.sleep(3000)
+      expect(stage.keys('.records')).toEqual([])
+      await stage.admin.deleteTopic('t')
+      await stage.on.sleep(3000)
+      expect(stage.keys('').filter((key) => key.includes(id))).toEqual([])
+      expect(await remembered()).toEqual([])
+    },
+    { 'remote.log.keep.after.delete.ms': '1000' },
+  )
+})
+
 test('an empty cleanup.policy keeps all records in the store, whatever the retention says', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'cleanup.policy': '', 'retention.ms': '1', 'retention.bytes': '1' })
