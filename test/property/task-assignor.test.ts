@@ -149,3 +149,26 @@ test('no more tasks move than even shares need', () => {
     }
   }
 })
+
+test('members that come back in any order get the tasks of their large stores, and copy none', () => {
+  for (let seed = 0; seed < 200; seed++) {
+    const random = seededRandom(`back-${seed}`)
+    const memberCount = 2 + random.below(5)
+    const sources = [{ id: '0', taskCount: memberCount * (1 + random.below(3)), isStateful: true }]
+    const ownerOf = (partition: number): string => `m${partition % memberCount}`
+    const away = Array.from({ length: memberCount }, (_, index) => ownerOf(index))
+    let members: TaskMember[] = []
+    while (away.length > 0) {
+      const [id = ''] = away.splice(random.below(away.length), 1)
+      members.push({ id, processId: id, target: new Map() })
+      // Of a store that nobody has yet, nobody knows how large it is.
+      const lagOf: TaskAssignorInput['lagOf'] = (memberId, { partition }) =>
+        memberId === ownerOf(partition) || away.includes(ownerOf(partition)) ? 0 : 100
+      const input = { sources, members, standbyCount: 0, lagOf, recoveryLagMax }
+      members = withTargets(members, assignTasks(input))
+    }
+    for (const { id, target } of members)
+      for (const { role, partition } of tasksIn(target))
+        expect([seed, role, id]).toEqual([seed, 'active', ownerOf(partition)])
+  }
+})

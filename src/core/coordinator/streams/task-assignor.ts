@@ -63,6 +63,7 @@ export function assignTasks(input: TaskAssignorInput): Assignment {
   const holders = holdersOf(members, tasks)
   const isStateful = ({ source }: PlacedTask): boolean => source.isStateful
   shareOut(tasks.filter(isStateful), holders, { ...input, isOfKind: isStateful })
+  swapColdTasks(holders, input)
   const isStateless = ({ source }: PlacedTask): boolean => !source.isStateful
   shareOut(tasks.filter(isStateless), holders, { ...input, isOfKind: isStateless })
   const give = (role: TaskRole, { id }: TaskMember, task: Task): void => {
@@ -204,6 +205,33 @@ function giveUp(
   assert(given !== undefined, 'a member that has too many tasks has some')
   holder.tasks.splice(holder.tasks.indexOf(given), 1)
   return given
+}
+
+/**
+ * Members that start together join one by one, and one may get a task before the member with its stores is there. Two members that
+ * would both have to warm up exchange tasks, if one of them then need not.
+ */
+function swapColdTasks(
+  holders: readonly AssignedMember[],
+  { lagOf, recoveryLagMax }: TaskAssignorInput,
+): void {
+  const isCold = ({ member }: AssignedMember, task: PlacedTask): boolean =>
+    task.source.isStateful && lagOf(member.id, task) > recoveryLagMax
+  const swap = (holder: AssignedMember, task: PlacedTask, at: number): boolean => {
+    if (!isCold(holder, task)) return false
+    for (const other of holders) {
+      if (isCold(other, task)) continue
+      const given = other.tasks.find((own) => isCold(other, own))
+      if (given === undefined) continue
+      other.tasks[other.tasks.indexOf(given)] = task
+      holder.tasks[at] = given
+      return true
+    }
+    return false
+  }
+  // Each exchange leaves one cold task less.
+  for (let hasSwapped = true; hasSwapped;)
+    hasSwapped = holders.some((holder) => holder.tasks.some((task, at) => swap(holder, task, at)))
 }
 
 /** The member that processes a task for now: its holder, or another one while the holder's stores lack much. */

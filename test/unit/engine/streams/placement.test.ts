@@ -25,8 +25,8 @@ test('processes that start again get the tasks whose stores are on their disks',
     const client = newClient()
     await newTopics(client)
     const newest = follow(client)
-    // As many as tasks have stores: with fewer, the order in which they join decides who gets one more.
-    const disks = [1, 2, 3, 4].map(() => cluster.clientPorts().stores)
+    // Two: among more, the order in which they join may move stores as small as these.
+    const disks = [1, 2].map(() => cluster.clientPorts().stores)
     const start = async (disk: number): Promise<StreamsApp> => {
       const stores = disks[disk]
       const ports: Partial<ClientPorts> = stores === undefined ? {} : { stores }
@@ -35,8 +35,8 @@ test('processes that start again get the tasks whose stores are on their disks',
       await app.start()
       return app
     }
-    const apps = [await start(0), await start(1), await start(2), await start(3)]
-    await until(() => apps.every((app) => app.taskIds().length >= 2))
+    const apps = [await start(0), await start(1)]
+    await until(() => apps.every((app) => app.taskIds().length === 4))
     await write(client, words)
     await until(() => words.every((word) => newest.get(word) === 1))
     await sleep(2000)
@@ -44,8 +44,8 @@ test('processes that start again get the tasks whose stores are on their disks',
     expect(before.flat().sort()).toEqual(['1_0', '1_1', '1_2', '1_3'])
     expect(await typeOf(client)).toBe('streams')
     for (const app of apps) await app.close()
-    const again = await Promise.all([start(0), start(1), start(2), start(3)])
-    await until(() => again.every((app) => app.taskIds().length >= 2))
+    const again = await Promise.all([start(0), start(1)])
+    await until(() => again.every((app) => app.taskIds().length === 4))
     expect(again.map((app) => [...storesOf(app)].sort())).toEqual(
       before.map((ids) => [...ids].sort()),
     )
