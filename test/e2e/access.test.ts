@@ -348,7 +348,10 @@ test('every change and every refusal is a line in the audit topic', async () => 
   await admin.admin.acls.add([
     { principal: 'User:ann', resourceType: 'topic', name: 'traced', operation: 'delete' },
   ])
-  await ann.admin.deleteTopic('traced')
+  // Ann's broker may learn of the entry later than the one that answered the admin.
+  await expect
+    .poll(async () => codeOf(ann.admin.deleteTopic('traced')), { timeout: 30_000 })
+    .toBe('done')
   const wanted = [
     {
       principal: 'User:ann',
