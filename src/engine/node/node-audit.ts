@@ -137,7 +137,7 @@ export class NodeAudit {
     return { ...context, ...(signal && { signal }), connection, onTopicMade }
   }
 
-  /** Of a topic that it may describe and not create, a caller hears only that there is none. */
+  /** Writes a line for each missing topic that the caller may describe and not create. Its answer only says that the topic is missing. */
   #tellUnmade({ topics, createsNothing }: MetadataRequest, caller: Caller): void {
     const access = this.#authority?.authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined || typeof topics === 'string' || createsNothing === true) return
