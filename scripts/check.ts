@@ -1,21 +1,17 @@
 /**
  * The whole gate (`npm run check`); `--static` leaves the tests out. Tests of real processes and clocks wait much, so the static
  * steps and the tests that only compute run beside them, at the lowest priority. The last line is `N passed, N failed`, each
- * static step counted as one.
+ * static step counted as one. What failed stands once more right above it, for whoever sees only the end of the output.
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { add, describeOutcome, type Outcome, outcomeOfReport } from './gate-outcome.ts'
 
 interface Step {
   readonly name: string
   readonly command: readonly string[]
-}
-
-interface Count {
-  readonly passed: number
-  readonly failed: number
 }
 
 /** In the background a program has the lowest priority, and its output is kept for later. */
@@ -56,11 +52,11 @@ async function main(): Promise<void> {
   const total = process.argv.includes('--static') ? await runAll(steps) : await runEverything()
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
   process.stdout.write(`\nThe gate took ${seconds} s.\n`)
-  process.stdout.write(`${total.passed} passed, ${total.failed} failed\n`)
-  process.exitCode = total.failed === 0 ? 0 : 1
+  process.stdout.write(describeOutcome(total))
+  process.exitCode = total.failures.length === 0 ? 0 : 1
 }
 
-async function runEverything(): Promise<Count> {
+async function runEverything(): Promise<Outcome> {
   const waiting = runTests('!computing', 'foreground')
   const checked = await runAll(steps)
   const computed = await runTests('computing', 'background')
@@ -70,32 +66,33 @@ async function runEverything(): Promise<Count> {
 }
 
 /** Two at a time: the machine that runs the gate may have two cores only. */
-async function runAll(all: readonly Step[]): Promise<Count> {
+async function runAll(all: readonly Step[]): Promise<Outcome> {
   let next = 0
-  let total: Count = { passed: 0, failed: 0 }
+  let total: Outcome = { passed: 0, failures: [] }
   const lane = async (): Promise<void> => {
     for (let step = all[next++]; step !== undefined; step = all[next++]) {
-      const count = await runStep(step)
-      total = add(total, count)
+      const outcome = await runStep(step)
+      total = add(total, outcome)
     }
   }
   await Promise.all([lane(), lane()])
   return total
 }
 
-async function runStep(step: Step): Promise<Count> {
+async function runStep(step: Step): Promise<Outcome> {
   const startedAtMs = performance.now()
   const { status, output } = await run(step.command, 'background')
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1)
   process.stdout.write(`${status === 0 ? '✓' : '✗'} ${step.name} (${seconds} s)\n`)
-  if (status !== 0) process.stdout.write(`${output.trimEnd()}\n`)
-  return status === 0 ? { passed: 1, failed: 0 } : { passed: 0, failed: 1 }
+  if (status === 0) return { passed: 1, failures: [] }
+  process.stdout.write(`${output.trimEnd()}\n`)
+  return { passed: 0, failures: [{ name: step.name, why: output }] }
 }
 
 async function runTests(
   project: string,
   ground: Ground,
-): Promise<Count & { readonly output: string }> {
+): Promise<Outcome & { readonly output: string }> {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
   const report = join(folder, 'report.json')
   try {
@@ -108,30 +105,13 @@ async function runTests(
       ],
       ground,
     )
-    const { passed, failed } = readReport(report)
-    return { passed, failed: status === 0 ? failed : Math.max(1, failed), output }
+    const { passed, failures } = outcomeOfReport(readFileSync(report, 'utf8'), root)
+    if (status === 0 || failures.length > 0) return { passed, failures, output }
+    const why = `Vitest ended with status ${status} though no test failed: see "Unhandled Errors" above.`
+    return { passed, failures: [{ name: `the project ${project}`, why }], output }
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
-}
-
-/** Failed suites (a file that does not load) count as well as failed tests. */
-function readReport(path: string): Count {
-  const report: unknown = JSON.parse(readFileSync(path, 'utf8'))
-  const read = (key: string): number => {
-    const value: unknown =
-      typeof report === 'object' && report !== null ? Reflect.get(report, key) : undefined
-    return typeof value === 'number' ? value : 0
-  }
-  const failed = read('numFailedTests')
-  return {
-    passed: read('numPassedTests'),
-    failed: failed === 0 ? read('numFailedTestSuites') : failed,
-  }
-}
-
-function add(one: Count, other: Count): Count {
-  return { passed: one.passed + other.passed, failed: one.failed + other.failed }
 }
 
 async function run(
