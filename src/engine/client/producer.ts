@@ -24,7 +24,7 @@ import {
   type ScheduledResult,
   type SendResult,
 } from './records.ts'
-import { putterOf, type TakenCount } from './send-many.ts'
+import { type PutHost, RecordsOfCall } from './send-many.ts'
 import { handleOf, type TopicHandle } from './topic-handle.ts'
 import { TopicLines, type TopicLine } from './topic-lines.ts'
 import { Transactions, type Transaction } from './transaction.ts'
@@ -74,6 +74,13 @@ export class Producer {
   readonly #why = (): unknown => this.#cluster.waits.reason()
   readonly #old: OldRecords
   readonly #later: LaterRecords
+  readonly #putHost: PutHost = {
+    wallMs: () => this.#cluster.ports.clock.wallMs(),
+    encode: (topic, record, wallMs) => this.#encode(topic, record, wallMs),
+    append: (queues, input, partition) => this.#append(queues, input, partition, undefined),
+    spend: (bytes) => (this.#turnBytes += bytes),
+    isTurnOver: () => this.#turnBytes >= turnBytesMax,
+  }
   #turnBytes = 0
   #turnWallMs: number | undefined
   #isTurnDue = false
@@ -194,8 +201,8 @@ export class Producer {
     this.#checkWritable()
     const handle = this.#lines.schemas.bound(handleOf<K, V>(topic))
     const line = this.#lines.of(handle.name)
-    const taken: TakenCount = { count: 0, refusedCount: 0, refusal: undefined }
-    const proceed = afterIds(handle.awaited, this.#putter(handle, iteratorOf(records), taken))
+    const taken = new RecordsOfCall(this.#putHost, handle, iteratorOf(records))
+    const proceed = afterIds(handle.awaited, (queues) => taken.proceed(queues))
     try {
       await this.#handOver(line, proceed, options)
     } catch (cause) {
@@ -337,16 +344,20 @@ export class Producer {
   ): void {
     this.#checkWritable()
     const handle = this.#lines.schemas.bound(handleOf<K, V>(topic))
-    const wallMs = this.#wallMs()
-    const added = this.#cluster.ports.diagnostics?.sending(handle.name, record)
-    const input = encodeRecord(handle, record, wallMs, added)
-    this.#old.saw(handle.name, input.timestampMs, wallMs)
+    const input = this.#encode(handle, record, this.#wallMs())
     const line = this.#lines.of(handle.name)
     const { awaited } = handle
     if (line.queues !== undefined && line.waiting.size === 0 && awaited === undefined) {
       if (this.#append(line.queues, input, record.partition, delivery)) return
     }
     this.#enterLater(line, input, { partition: record.partition, awaited }, delivery)
+  }
+
+  #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
+    const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
+    const input = encodeRecord(topic, record, atMs, added)
+    this.#old.saw(topic.name, input.timestampMs, atMs)
+    return input
   }
 
   /** The time, looked at once for all records of one turn: that is a twentieth of what a record costs. */
@@ -405,28 +416,6 @@ export class Producer {
     const how = accumulator.append({ topic: queues, partition }, input, nowMs, delivery)
     if (how === 'opened') this.#sender.pumpSoon()
     return how !== 'full'
-  }
-
-  /** Returns the function that hands over a call's records, bit by bit, and counts those that were taken. */
-  #putter<K, V>(
-    topic: TopicHandle<K, V>,
-    records: Iterator<ProducerRecord<K, V>>,
-    taken: TakenCount,
-  ): WaitingCall['proceed'] {
-    const { diagnostics } = this.#cluster.ports
-    return putterOf(records, taken, {
-      encode: (record) => {
-        const wallMs = this.#wallMs()
-        const input = encodeRecord(topic, record, wallMs, diagnostics?.sending(topic.name, record))
-        this.#old.saw(topic.name, input.timestampMs, wallMs)
-        return input
-      },
-      append: (queues, input, partition) => this.#append(queues, input, partition, undefined),
-      spend: (bytes) => {
-        this.#turnBytes += bytes
-      },
-      isTurnOver: () => this.#turnBytes >= turnBytesMax,
-    })
   }
 
   #wait(line: TopicLine, call: WaitingCall): void {

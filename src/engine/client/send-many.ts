@@ -4,19 +4,17 @@ import { type RecordInput } from '../../core/client/partition-queue.ts'
 import { type Delivery } from './deliveries.ts'
 import { type SluiceError, sluiceErrorOf } from './errors.ts'
 import { type ProducerRecord } from './records.ts'
-import { type WaitingCall } from './waiting-calls.ts'
+import { type TopicHandle } from './topic-handle.ts'
+import { type Progress } from './waiting-calls.ts'
 
-/** Counts the records of one `sendMany` that were taken, and those that were refused. */
-export interface TakenCount {
-  count: number
-  refusedCount: number
-  /** Why the first of them was refused. */
-  refusal: SluiceError | undefined
-}
-
-/** The functions of the producer that a call needs. */
-interface PutHost<K, V> {
-  readonly encode: (record: ProducerRecord<K, V>) => RecordInput
+/** The functions of the producer that a call needs. They are made once a producer: V8 inlines a function that is always the same. */
+export interface PutHost {
+  readonly wallMs: () => number
+  readonly encode: <K, V>(
+    topic: TopicHandle<K, V>,
+    record: ProducerRecord<K, V>,
+    wallMs: number,
+  ) => RecordInput
   /** False when there is no memory. */
   readonly append: (
     queues: TopicQueues<Delivery>,
@@ -31,36 +29,50 @@ interface PutHost<K, V> {
 /** Stands for the bytes of a record that was refused, so that many of them end the turn too. */
 const refusedBytes = 1024
 
-/** Returns the function that goes on with the call each time that it is called. */
-export function putterOf<K, V>(
-  records: Iterator<ProducerRecord<K, V>>,
-  taken: TakenCount,
-  { encode, append, spend, isTurnOver }: PutHost<K, V>,
-): WaitingCall['proceed'] {
+/** The records of one `sendMany`, and how far they have come. */
+export class RecordsOfCall<K, V> {
+  /** Records that were taken. */
+  count = 0
+  refusedCount = 0
+  /** Why the first of the refused ones was refused. */
+  refusal: SluiceError | undefined
+  readonly #host: PutHost
+  readonly #topic: TopicHandle<K, V>
+  readonly #records: Iterator<ProducerRecord<K, V>>
   /** The record for which there was no memory. */
-  let held: { readonly input: RecordInput; readonly partition: number | undefined } | undefined
-  return (queues) => {
-    if (held !== undefined) {
-      if (!append(queues, held.input, held.partition)) return 'no-memory'
-      taken.count += 1
-      held = undefined
+  #held: { readonly input: RecordInput; readonly partition: number | undefined } | undefined
+
+  constructor(host: PutHost, topic: TopicHandle<K, V>, records: Iterator<ProducerRecord<K, V>>) {
+    this.#host = host
+    this.#topic = topic
+    this.#records = records
+  }
+
+  /** Hands over as many as memory and the present turn of the event loop allow. */
+  proceed(queues: TopicQueues<Delivery>): Progress {
+    const host = this.#host
+    if (this.#held !== undefined) {
+      if (!host.append(queues, this.#held.input, this.#held.partition)) return 'no-memory'
+      this.count += 1
+      this.#held = undefined
     }
-    while (!isTurnOver()) {
-      const next = records.next()
+    const wallMs = host.wallMs()
+    while (!host.isTurnOver()) {
+      const next = this.#records.next()
       if (next.done === true) return 'done'
       try {
-        const input = encode(next.value)
+        const input = host.encode(this.#topic, next.value, wallMs)
         const { partition } = next.value
-        spend(input.bytesMax)
-        if (!append(queues, input, partition)) {
-          held = { input, partition }
+        host.spend(input.bytesMax)
+        if (!host.append(queues, input, partition)) {
+          this.#held = { input, partition }
           return 'no-memory'
         }
-        taken.count += 1
+        this.count += 1
       } catch (cause) {
-        taken.refusal ??= sluiceErrorOf(cause, 'sending')
-        taken.refusedCount += 1
-        spend(refusedBytes)
+        this.refusal ??= sluiceErrorOf(cause, 'sending')
+        this.refusedCount += 1
+        host.spend(refusedBytes)
       }
     }
     return 'turn-over'
