@@ -127,6 +127,8 @@ export const streamsGroupHeartbeat = {
     statuses: list(streamsStatus),
     /** All tasks that the member may have; absent when nothing changed. It must let go of any others. */
     assignment: optional(taskSets),
+    /** How long the member may be silent before others get its tasks. */
+    sessionTimeoutMs: optional(count),
   }),
 }
 export type StreamsGroupHeartbeatRequest = Value<typeof streamsGroupHeartbeat.request>

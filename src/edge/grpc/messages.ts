@@ -367,6 +367,7 @@ export interface StreamsGroupHeartbeatResponse {
   readonly statuses: readonly StreamsStatus[]
   readonly assignment: TaskSets | null
   readonly recoveryLagMax: number
+  readonly sessionTimeoutMs?: number
 }
 
 /** Something that keeps tasks from running, or that the member has to do something about. */

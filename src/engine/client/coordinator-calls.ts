@@ -45,6 +45,8 @@ export interface Asking extends Deadline {
    * anew, in other words. Default: false.
    */
   readonly endsWhenUnsure?: boolean
+  /** Hears of each failed try at once, before the pause that follows it. */
+  readonly tryFailed?: () => void
 }
 
 /** The line to one coordinator. */
@@ -99,7 +101,10 @@ export class CoordinatorCalls {
       last = outcome
       const why = new SluiceError(outcome.code, outcome.message)
       const sinceMs = (this.#failingSinceMs ??= clock.nowMs())
-      if (!isGivenUp) this.#cluster.waits.failed({ what, why, sinceMs })
+      if (!isGivenUp) {
+        this.#cluster.waits.failed({ what, why, sinceMs })
+        deadline.tryFailed?.()
+      }
       await sleep(clock, Math.min(backoff.nextMs(), leftMs(clock, deadline)), deadline.signal)
       if (isUnsure && deadline.endsWhenUnsure === true) return outcome
     }

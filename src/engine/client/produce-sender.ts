@@ -68,10 +68,13 @@ interface ProduceRequest {
 }
 
 /**
- * Resolves when the records still are the sender's to write. It is called after a request that got no answer: the
- * sender may have been cut off for long, and nothing is sent, nor sent again, before it resolves.
+ * Says whether the records still are the sender's to write. While that is not sure, and after a request that got no answer,
+ * the sender may have been cut off for long: nothing is sent, nor sent again, before `confirm` resolves.
  */
-export type ConfirmRight = (signal: AbortSignal) => Promise<void>
+export interface RightToWrite {
+  readonly isSure: () => boolean
+  readonly confirm: (signal: AbortSignal) => Promise<void>
+}
 
 /** Sends the records of one producer. */
 export class ProduceSender {
@@ -81,7 +84,7 @@ export class ProduceSender {
   readonly #cluster: ClusterView
   readonly #options: FullProducerOptions
   readonly #lifecycle: Lifecycle
-  readonly #confirm: ConfirmRight | undefined
+  readonly #right: RightToWrite | undefined
   #isConfirming = false
   #writing: WritingProducer | undefined
   readonly #requests = new InFlight<ProduceRequest>()
@@ -103,12 +106,12 @@ export class ProduceSender {
   constructor(
     cluster: ClusterView,
     options: FullProducerOptions,
-    { lifecycle, confirm }: { readonly lifecycle: Lifecycle; readonly confirm?: ConfirmRight },
+    { lifecycle, right }: { readonly lifecycle: Lifecycle; readonly right?: RightToWrite },
   ) {
     this.#cluster = cluster
     this.#options = options
     this.#lifecycle = lifecycle
-    this.#confirm = confirm
+    this.#right = right
     this.#packer = new FramePacker(options.compression, cluster.ports.compressor)
     this.accumulator = new Accumulator({
       batchBytesMax: options.batchBytesMax,
@@ -232,6 +235,7 @@ export class ProduceSender {
   }
 
   #pumpBroker(broker: NodeId, nowMs: number): void {
+    if (this.#right?.isSure() === false) this.#holdUntilConfirmed()
     if (this.#isConfirming) return
     for (;;) {
       const frame = this.accumulator.drain(broker, nowMs, this.#pressCount > 0)
@@ -266,11 +270,11 @@ export class ProduceSender {
   }
 
   #holdUntilConfirmed(): void {
-    const confirm = this.#confirm
-    if (confirm === undefined || this.#isConfirming || this.#isStopped) return
+    const right = this.#right
+    if (right === undefined || this.#isConfirming || this.#isStopped) return
     this.#isConfirming = true
     this.#lifecycle.spawn('confirm', async (signal) => {
-      await confirm(signal)
+      await right.confirm(signal)
       this.#isConfirming = false
       this.pump()
     })

@@ -14,7 +14,7 @@ import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.
 import { partlyDone, partlyRefused, SluiceError, sluiceErrorOf } from './errors.ts'
 import { LaterRecords } from './later.ts'
 import { OldRecords } from './old-records.ts'
-import { type ConfirmRight, ProduceSender } from './produce-sender.ts'
+import { ProduceSender, type RightToWrite } from './produce-sender.ts'
 import {
   type CallOptions,
   type FullProducerOptions,
@@ -42,7 +42,7 @@ const closeStallMs = 10_000
 export interface ProducerUse {
   /** Made by the producer whose transactions it writes, one after the other. */
   readonly isForTransactions?: boolean
-  readonly confirm?: ConfirmRight
+  readonly right?: RightToWrite
 }
 
 let made: Delivery
@@ -90,7 +90,7 @@ export class Producer {
   constructor(
     cluster: ClusterView,
     options: FullProducerOptions,
-    { isForTransactions = false, confirm }: ProducerUse = {},
+    { isForTransactions = false, right }: ProducerUse = {},
   ) {
     this.#cluster = cluster
     this.#options = options
@@ -109,7 +109,7 @@ export class Producer {
     const lifecycle = new Lifecycle(cluster.ports.telemetry)
     this.#lifecycle = lifecycle
     this.#old = new OldRecords(cluster)
-    this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(confirm && { confirm }) })
+    this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(right && { right }) })
     this.#lines = new TopicLines(cluster, {
       sender: this.#sender,
       waiting: this.#waiting,

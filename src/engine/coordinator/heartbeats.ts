@@ -105,8 +105,7 @@ export class Heartbeats {
     const outcome = await this.#hear(request, context, (view, again) =>
       decideConsumerGroupHeartbeat(view, again ?? request, caller),
     )
-    const sessionTimeoutMs = this.#parts.configOf(request.groupId)['consumer.session.timeout.ms']
-    return outcome.ok ? { ok: true, value: { ...outcome.value, sessionTimeoutMs } } : outcome
+    return this.#withSession(request.groupId, outcome)
   }
 
   /** Answers a heartbeat of the streams protocol. */
@@ -124,7 +123,7 @@ export class Heartbeats {
     const isMissing = ({ type }: StreamsStatus): boolean => type === 'missing-internal-topics'
     if (outcome.ok && outcome.value.statuses.some(isMissing))
       this.#makeTopics(request.groupId, context)
-    return outcome
+    return this.#withSession(request.groupId, outcome)
   }
 
   /** Answers a heartbeat of a share group. */
@@ -140,6 +139,11 @@ export class Heartbeats {
     return this.#hear(report, context, (view, again) =>
       decideShareGroupHeartbeat(view, again ?? request, { ...caller, heartbeatIntervalMs }),
     )
+  }
+
+  #withSession<A>(groupId: string, outcome: Outcome<A>): Outcome<A> {
+    const sessionTimeoutMs = this.#parts.configOf(groupId)['consumer.session.timeout.ms']
+    return outcome.ok ? { ok: true, value: { ...outcome.value, sessionTimeoutMs } } : outcome
   }
 
   /** Makes a decision about a heartbeat. If the member may wait, and there is no news, it waits for that. */

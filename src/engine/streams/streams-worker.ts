@@ -147,8 +147,8 @@ export class StreamsWorker {
       this.#transactions = new TransactionalWriter(client.producer(how))
       this.#outputs = new Outputs(this.#transactions, client.admin)
     } else {
-      const confirm = async (signal: AbortSignal): Promise<void> => this.#group.confirm(signal)
-      this.#plain = new PlainWriter(() => new Producer(cluster, writing, { confirm }))
+      const { right } = this.#group
+      this.#plain = new PlainWriter(() => new Producer(cluster, writing, { right }))
       this.#outputs = new Outputs(this.#plain, client.admin)
     }
     const isOver = (): boolean => this.#lifecycle.isClosing
@@ -240,14 +240,14 @@ export class StreamsWorker {
     await this.#transactions?.abort()
     for (const task of this.#tasks.values()) await task.close()
     this.#tasks.clear()
+    await this.#plain?.close().catch(() => undefined) // while its tasks run nowhere else
     await this.#group.leave()
     await this.#standbys.close()
     const readings = [this.#reading, this.#restoring, this.#mailReading]
     await Promise.all(readings.map(async ({ fetcher }) => fetcher.close()))
     await this.#lifecycle.close()
-    for (const producer of [this.#transactions, this.#plain, this.#mailProducer]) {
+    for (const producer of [this.#transactions, this.#mailProducer])
       await producer?.close().catch(() => undefined)
-    }
     this.changed.ring()
   }
 

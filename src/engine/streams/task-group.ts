@@ -19,6 +19,7 @@ import { ConsumerTalk, type MemberHost } from '../client/group/consumer-talk.ts'
 import { Membership } from '../client/group/membership.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../client/group/transactional-offsets.ts'
+import { type RightToWrite } from '../client/produce-sender.ts'
 import { Bell } from '../runtime/bell.ts'
 import {
   type ProcessOptions,
@@ -142,9 +143,9 @@ export class TaskGroup implements TaskHolder {
     return this.#lossCount
   }
 
-  /** Resolves when the group has said, asked after this call, that this process is in it; see `lost`. */
-  async confirm(signal: AbortSignal): Promise<void> {
-    await this.#membership.confirm(signal)
+  /** Tells a producer whether this process is still in the group; see `lost`. */
+  get right(): RightToWrite {
+    return this.#membership
   }
 
   /** Takes part in the group until `signal` aborts. Rejects when the group refuses this process. */

@@ -83,6 +83,11 @@ export class Membership {
   #isReportDue = false
   /** When the session ends that the last answered heartbeat began: a process may have stood still since. */
   #sureUntilMs = Infinity
+  /** The last heartbeat failed. The coordinator ends a session early when its connection breaks. */
+  #isCutOff = false
+  readonly #cutOff = (): void => {
+    this.#isCutOff = true
+  }
   #reportCount = 0
   /** The number of the newest report that was answered, counted from 1. */
   #answeredReport = 0
@@ -105,6 +110,12 @@ export class Membership {
   claim(): GroupMemberClaim | undefined {
     if (this.#epoch === joiningEpoch) return undefined
     return { ...this.#identity(), memberEpoch: this.#epoch }
+  }
+
+  /** False when the group may have given the member up: its session may be over, or its line is cut. */
+  isSure(): boolean {
+    if (this.#epoch === joiningEpoch || this.#isCutOff) return false
+    return this.#ports.clock.nowMs() < this.#sureUntilMs
   }
 
   /** Resolves once the group certainly has not given the member up, or has and the member has heard so. */
@@ -201,11 +212,12 @@ export class Membership {
     const atMs = sentAtMs + heartbeatPatienceMs
     try {
       // The same heartbeat again would be answered without the news that the lost answer had.
-      const until = { atMs, signal: waiting.signal, endsWhenUnsure: true }
+      const until = { atMs, signal: waiting.signal, endsWhenUnsure: true, tryFailed: this.#cutOff }
       const outcome = await talk.report(report, what, until)
       if (!outcome.ok) return this.#refused(outcome)
       const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, take } = outcome.value
       this.#sureUntilMs = sentAtMs + sessionTimeoutMs
+      this.#isCutOff = false
       this.#refusedCount = 0
       this.#answeredReport = number
       this.#epoch = memberEpoch

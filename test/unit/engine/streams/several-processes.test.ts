@@ -176,6 +176,48 @@ test('a process that was cut off sends nothing again before the group has said t
   await line.close()
 })
 
+// Seed 179825914707007 of the scenario streams.
+test.each(['breaks', 'is silent for a session'] as const)(
+  'records that waited while the line to the group %s are not sent before the group has answered',
+  async (how) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    await client.admin.createTopic('sales', { partitions: 1 })
+    let phase: 'before' | 'cut off' | 'half back' | 'back' = 'before'
+    let isBroken = false
+    const changed = new Bell()
+    const sentIn = new Set<string>()
+    const line = clientBehind(cluster, async (api, ask) => {
+      if (api === 'produce') sentIn.add(phase)
+      if (api === 'init-producer-id' && phase === 'before') {
+        phase = 'cut off'
+        await changed.until(() => phase !== 'cut off')
+      }
+      if (api !== 'streams-group-heartbeat' || phase === 'before') return ask()
+      if (how === 'breaks' && !isBroken) {
+        isBroken = true
+        throw new TransportFault('disconnected', 'the line was cut')
+      }
+      await changed.until(() => phase === 'back')
+      return ask()
+    })
+    const app = new StreamsApp(line, countedByMinute().topology, { applicationId: 'shop' })
+    await app.start()
+    await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
+    await cluster.waitUntil(() => phase === 'cut off')
+    await cluster.advance(how === 'breaks' ? 10_000 : 50_000)
+    phase = 'half back'
+    changed.ring()
+    await cluster.advance(1000)
+    phase = 'back'
+    changed.ring()
+    await cluster.waitUntil(() => sentIn.size > 0)
+    expect([...sentIn]).toEqual(['back'])
+    await app.close()
+    await line.close()
+  },
+)
+
 function countedByMinute() {
   const builder = new StreamsBuilder()
   const minute = windows.tumbling({ sizeMs: 60_000, graceMs: 0 })
