@@ -50,6 +50,9 @@ export const surroundings: GrpcTransportOptions = {
   telemetry: { log: () => undefined },
 }
 
+/** The deadline of `vi.waitFor`. Its own is one second, which a process on busy cores may spend without a turn. */
+export const patienceMs = 20_000
+
 /** Answers by operation; all others are refused. */
 export type Answers = {
   readonly [A in ApiName]?: (

@@ -25,6 +25,7 @@ import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import {
   clientHello,
   connect,
+  patienceMs,
   producedAt,
   produceOf,
   serve,
@@ -168,7 +169,7 @@ test('a frame that got room after a long wait has its time to arrive', async () 
   stream.write(Buffer.from([0, 0, 12, 0, 0, 1])) // of 768 KiB, one byte
   await vi.waitFor(() => {
     expect(due).toHaveLength(1)
-  })
+  }, patienceMs)
   nowMs = 5000
   full.close()
   expect(holdings.bytes).toBe(768 * kib - 1)
@@ -180,7 +181,7 @@ test('a frame that got room after a long wait has its time to arrive', async () 
   due.shift()?.()
   await vi.waitFor(() => {
     expect(closedCount).toBe(1)
-  })
+  }, patienceMs)
   session.destroy()
   server.close()
 })
@@ -281,7 +282,7 @@ test('frames that never end on a hundred streams hold up nobody else, and little
   await vi.waitFor(() => {
     // The large window of those who produce much.
     expect(session.remoteSettings.initialWindowSize).toBe(2 * mib)
-  })
+  }, patienceMs)
   for (let count = 0; count < 100; count++) begin(session, mib, mib - 1)
   const { port } = listener.endpoint
   expect(await atRest(() => session.socket.bytesWritten, port)).toBeGreaterThan(mib)
@@ -352,7 +353,7 @@ test('a frame that waited for room is taken whole when there is some', async () 
   const one = first.request('produce', produceOf(900 * kib), soon)
   await vi.waitFor(() => {
     expect(sizes).toHaveLength(1)
-  })
+  }, patienceMs)
   const two = second.request('produce', produceOf(950 * kib), soon)
   const small = await first.request('produce', produceOf(1000), soon)
   expect([small, sizes]).toEqual([producedAt(2), [900 * kib, 1000]])
@@ -389,7 +390,7 @@ test('what is published counts until it is answered', async () => {
   const published = publish(plain, 900 * kib)
   await vi.waitFor(() => {
     expect(askedCount).toBe(1)
-  }, 10_000)
+  }, patienceMs)
   const [first, second] = [connect(port), connect(port)]
   const large = first.request('produce', produceOf(950 * kib), soon)
   for (let size = 1000; size < 1010; size++) await second.request('produce', produceOf(size), soon)

@@ -8,7 +8,7 @@ import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.
 import { answerStallMsMax } from '../../../../src/edge/grpc/limits.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { clientHello, serve, surroundings, topic } from './fixture.ts'
+import { clientHello, patienceMs, serve, surroundings, topic } from './fixture.ts'
 
 const mib = 1024 * 1024
 const partition = {
@@ -86,7 +86,7 @@ test.each(cases)(
     reader.ask(1)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(mib)
-    })
+    }, patienceMs)
     skip(answerStallMsMax / 2)
     await new Promise((resolve) => session.ping(resolve))
     expect(deaf.stream.closed).toBe(false)
@@ -94,11 +94,11 @@ test.each(cases)(
     deaf.stream.resume() // Node tells of the end only behind what it holds unread
     await vi.waitFor(() => {
       expect(deaf.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
-    })
+    }, patienceMs)
     reader.ask(2)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(2 * mib)
-    })
+    }, patienceMs)
     session.destroy()
     await listener.close({ graceMs: 0 })
   },

@@ -11,7 +11,7 @@ import { expect, test, vi } from 'vitest'
 import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { windowAnnouncer } from '../../../../src/edge/grpc/window.ts'
-import { clientHello, connect, produceOf, serve } from './fixture.ts'
+import { clientHello, connect, patienceMs, produceOf, serve } from './fixture.ts'
 
 const mib = 1024 * 1024
 
@@ -23,7 +23,7 @@ test('a stream may bring 64 KiB before it is read, 4 MiB once its connection pro
   expect(session.remoteSettings.maxConcurrentStreams).toBe(128)
   await vi.waitFor(() => {
     expect(session.state.remoteWindowSize).toBe(4 * mib)
-  })
+  }, patienceMs)
   produceLarge(session)
   await once(session, 'remoteSettings')
   expect(session.remoteSettings.initialWindowSize).toBe(4 * mib)
@@ -44,11 +44,11 @@ test('of many producers each has less, those that were there before too, and mor
   }
   await vi.waitFor(() => {
     expect(windows()).toEqual([mib / 2])
-  })
+  }, patienceMs)
   for (const session of sessions.splice(8)) session.destroy()
   await vi.waitFor(() => {
     expect(windows()).toEqual([2 * mib])
-  })
+  }, patienceMs)
   for (const session of sessions) session.destroy()
   await listener.close({ graceMs: 0 })
 })
@@ -89,7 +89,7 @@ test('a channel lets 4 MiB come on a stream and on the connection', async () => 
   expect(session.remoteSettings.initialWindowSize).toBe(4 * mib)
   await vi.waitFor(() => {
     expect(session.state.remoteWindowSize).toBe(4 * mib)
-  })
+  }, patienceMs)
   await channel.close()
   await request
   session.destroy()
