@@ -148,15 +148,13 @@ test('the channel knows who answered, after a stream and after a call', async ()
 
 test('a request without an answer rejects with timeout, and its handler is told', async () => {
   const aborted = deferred<string>()
-  await using both = await pair(
-    hanging((api) => {
-      aborted.resolve(api)
-    }),
-  )
-  const both50 = { timeoutMs: 50 }
-  expect(await faultCodeOf(both.channel.request('metadata', { topics: 'all' }, both50))).toBe(
-    'timeout',
-  )
+  let startedCount = 0
+  await using both = await pair(hanging(aborted.resolve, () => (startedCount += 1)))
+  // On busy cores the time may be over before the connection is made: then no handler has the request.
+  for (let timeoutMs = 50; startedCount === 0; timeoutMs *= 2) {
+    const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs })
+    expect(await faultCodeOf(asked)).toBe('timeout')
+  }
   expect(await aborted.promise).toBe('metadata')
 })
 
