@@ -8,7 +8,7 @@ import {
 } from 'node:http2'
 import { connect as connectSocket, type Socket } from 'node:net'
 import { gzipSync } from 'node:zlib'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
@@ -22,6 +22,7 @@ import {
   cluster,
   connect,
   handlerOf,
+  patienceMs,
   producedAt,
   produceOf,
   serve,
@@ -158,14 +159,18 @@ test('a request that cannot be read is refused by its id, and the stream goes on
 })
 
 test('a connection that never speaks is closed, one that does is not', async () => {
-  const hasty: Clock = {
+  const handshakeEnds = new Set<() => void>()
+  const clock: Clock = {
     ...surroundings.clock,
-    after: (delayMs, work) =>
-      surroundings.clock.after(delayMs === handshakeMsMax ? 50 : delayMs, work),
+    after: (delayMs, work) => {
+      if (delayMs !== handshakeMsMax) return surroundings.clock.after(delayMs, work)
+      handshakeEnds.add(work)
+      return { cancel: () => handshakeEnds.delete(work) }
+    },
   }
   const listeners = new SocketListeners({
     ...surroundings,
-    clock: hasty,
+    clock,
     messageBytesMax: 1,
     heldBytesMax: 1024 * 1024,
   })
@@ -180,6 +185,8 @@ test('a connection that never speaks is closed, one that does is not', async () 
   await channel.request('produce', produceOf(1), soon)
   const peer = channel.peer()
   const socket = connectSocket(listener.endpoint.port, '127.0.0.1')
+  await vi.waitUntil(() => handshakeEnds.size > 0, patienceMs)
+  for (const end of handshakeEnds) end()
   await closeOf(socket)
   expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
   expect(channel.peer()).toBe(peer)
@@ -199,18 +206,27 @@ test('a stream whose requests are not answered is not read on: the peer holds th
   const channel = connect(listener.endpoint.port)
   const requests = Array.from({ length: 60 }, async () =>
     channel
-      .request('produce', produceOf(mib), { timeoutMs: 1500 })
+      .request('produce', produceOf(mib), { timeoutMs: 60_000 })
       .catch((cause: unknown) => cause),
   )
-  const faults = await Promise.all(requests)
+  await vi.waitFor(() => {
+    expect(bytes).toBeGreaterThan(4 * mib)
+  }, patienceMs)
+  // The stream is at rest when nothing is read during two hundred requests of somebody else.
+  const other = connect(listener.endpoint.port)
+  for (let seenBytes = 0; seenBytes !== bytes;) {
+    seenBytes = bytes
+    for (let trip = 0; trip < 200; trip++) await other.request('metadata', { topics: 'all' }, soon)
+  }
   expect(bytes).toBeLessThanOrEqual(8 * mib)
-  expect(bytes).toBeGreaterThan(4 * mib)
+  await other.close()
+  await channel.close()
+  const faults = await Promise.all(requests)
   const refused = faults.filter(
     (fault) => fault instanceof TransportFault && fault.code === 'overloaded',
   )
   // 8 with the handler, 32 unsent here, and a few on the way.
   expect(refused.length).toBeGreaterThan(60 - 8 - 32 - 8)
-  await channel.close()
   await listener.close({ graceMs: 0 })
 })
 
