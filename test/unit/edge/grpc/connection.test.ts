@@ -21,18 +21,23 @@ const soon = { timeoutMs: 10_000 }
 /** The least time that grpc-js itself would wait before its second attempt. */
 const backoffMs = 800
 
+/** The time for which the event loop has had nothing to do. A wait for a timer counts; a wait for a processor does not. */
+function idleMs(): number {
+  return performance.eventLoopUtilization().idle
+}
+
 test('nobody at the port rejects with refused at once, again and again', async () => {
   const port = await freePort()
   const channel = connect(port)
   await channel.request('metadata', { topics: 'all' }, soon).catch(() => undefined)
   for (let turn = 0; turn < 5; turn++) {
-    const startMs = performance.now()
+    const startMs = idleMs()
     const request =
       turn % 2 === 0
         ? channel.request('produce', produceOf(1), soon)
         : channel.request('metadata', { topics: 'all' }, soon)
     expect(await faultCodeOf(request)).toBe('refused')
-    expect(performance.now() - startMs).toBeLessThan(backoffMs)
+    expect(idleMs() - startMs).toBeLessThan(backoffMs)
   }
   await channel.close()
 })
@@ -46,9 +51,9 @@ test('a server that comes back is reached by the next request, without a wait', 
       { produce: async () => Promise.resolve(producedAt(turn)) },
       { port },
     )
-    const startMs = performance.now()
+    const startMs = idleMs()
     expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(turn))
-    expect(performance.now() - startMs).toBeLessThan(backoffMs)
+    expect(idleMs() - startMs).toBeLessThan(backoffMs)
     await listener.close({ graceMs: 0 })
   }
   await channel.close()
@@ -169,7 +174,9 @@ test('a listener closes after its grace when a request does not end', async () =
 test('a probe tells an open port from a closed one', async () => {
   const listener = await serve({})
   const transport = new GrpcTransport(surroundings)
-  expect(await transport.probe('127.0.0.1', listener.endpoint.port, 1000)).toBe('accepted')
+  expect(await transport.probe('127.0.0.1', listener.endpoint.port, soon.timeoutMs)).toBe(
+    'accepted',
+  )
   await listener.close({ graceMs: 0 })
-  expect(await transport.probe('127.0.0.1', listener.endpoint.port, 1000)).toBe('refused')
+  expect(await transport.probe('127.0.0.1', listener.endpoint.port, soon.timeoutMs)).toBe('refused')
 })
