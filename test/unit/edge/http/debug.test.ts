@@ -1,4 +1,6 @@
 /** Profiles of a running process over its HTTP port, for programs on the same machine. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { request } from 'node:http'
 import { expect, test } from 'vitest'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
@@ -14,8 +16,23 @@ async function serve(isProtected = false): Promise<AsyncDisposable & { readonly 
   return { port: server.port, [Symbol.asyncDispose]: server.close }
 }
 
+/** The heap of a test's own process holds what all earlier files have loaded: its snapshot can take longer than a test may. */
+async function serveInNewProcess(): Promise<Disposable & { readonly port: number }> {
+  const source = new URL('../../../../src/edge/http/health-server.ts', import.meta.url).href
+  const program = `
+    import { openHealthServer } from ${JSON.stringify(source)}
+    const { port } = await openHealthServer({ host: '127.0.0.1', port: 0, isProtected: false })
+    process.stdin.on('end', () => process.exit()).resume()
+    process.stdout.write(String(port))`
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
+  const port = Number(String(await once(child.stdout, 'data')))
+  return { port, [Symbol.dispose]: () => child.kill('SIGKILL') }
+}
+
 test('a profile and a heap snapshot are files for the developer tools', async () => {
-  await using server = await serve()
+  using server = await serveInNewProcess()
   const profile = await fetch(`http://127.0.0.1:${server.port}/debug/profile?seconds=1`)
   expect(profile.headers.get('content-disposition')).toMatch(/\.cpuprofile"$/)
   expect(await profile.json()).toHaveProperty('samples')
