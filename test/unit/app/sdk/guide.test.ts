@@ -1,10 +1,11 @@
 /** The programs in the guide run as they are written, in their order on one cluster, and print what their comments say. */
 import { execFile } from 'node:child_process'
+import { Channel, hasSubscribers } from 'node:diagnostics_channel'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { format, promisify } from 'node:util'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../../../src/app/sdk/index.ts'
 import { TestCluster } from '../../../../src/app/testkit/index.ts'
 import { asFiles, snippetsOf } from '../../../snippets.ts'
@@ -21,6 +22,9 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await cluster.close()
+  expect(
+    ['sluice:producer:send', 'tracing:sluice:consumer:handle:start'].filter(hasSubscribers),
+  ).toEqual([])
 })
 
 /** Comments behind `console.log`, and those on lines below it. */
@@ -33,11 +37,23 @@ function promisedBy(program: string): readonly string[] {
   })
 }
 
+/** A program may subscribe to the SDK's channels for good. Later tests of this process would find its headers in their records. */
+function unsubscribeAfterTest(): void {
+  const { mock } = vi.spyOn(Channel.prototype, 'subscribe')
+  onTestFinished(() => {
+    for (const [index, [listener]] of mock.calls.entries()) {
+      const channel = mock.contexts[index] as Channel
+      if (String(channel.name).includes('sluice:')) channel.unsubscribe(listener)
+    }
+  })
+}
+
 test.each(programs.map((program) => [/[^\n]*await[^\n]*/.exec(program)?.[0].trim(), program]))(
   '%s',
   async (_, program = '') => {
     const printed: string[] = []
     vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
+    unsubscribeAfterTest()
     const signals = process.listeners('SIGTERM')
     const whole = `${stage}\n${program}`.replace('127.0.0.1:7092', cluster.bootstrap)
     const running = asFiles([whole], async ([path = '']) => import(path) as Promise<unknown>)
