@@ -10,6 +10,7 @@ import { noTopicId } from '../../src/core/wire/apis/step.ts'
 import { listOffsetsApi } from '../../src/core/wire/schemas/log.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
 import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
+import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -41,6 +42,7 @@ beforeAll(async () => {
     { ...ann, operation: 'read' },
     { ...ann, resourceType: 'group', name: 'readers', operation: 'read' },
   ])
+  await untilBrokersKnow(admin)
 })
 
 afterAll(async () => {
@@ -156,6 +158,7 @@ test('over HTTP a user may do exactly the same, whichever node leads or coordina
   await root.ask('POST /acls', { asked })
   expect(await root.ask('GET /acls')).toContainEqual(asked)
   await root.ask('POST /acls/remove', { asked })
+  await untilBrokersKnow(admin)
   for (const name of ['readers', 'others']) await root.ask('DELETE /groups/{group}', { name })
 })
 
@@ -214,6 +217,7 @@ test.runIf(hasBrowser)(
 
 test('the start of a run names every right that it lacks, with a command that grants it', async () => {
   await admin.admin.users.set('bob', passwords.bob)
+  await untilBrokersKnow(admin)
   await using bob = clientOf('bob')
   await using transaction = bob.producer({ transactionalId: 'packing-1' })
   const stop = new AbortController()
@@ -302,6 +306,7 @@ test('clients log in again while they work, until their user is removed', async 
   await admin.admin.acls.add([
     { principal: 'User:bob', resourceType: 'topic', name: 'bills', operation: 'write' },
   ])
+  await untilBrokersKnow(admin)
   await using client = new Client({ bootstrap: running.bootstrap, sasl: user })
   await using producer = client.producer()
   const kafka = new Kafka({
@@ -386,6 +391,7 @@ test('every change and every refusal is a line in the audit topic', async () => 
     if (at >= 0) wanted.splice(at, 1)
     if (wanted.length === 0) break
   }
+  expect(wanted).toEqual([])
 })
 
 test('rights that are taken away end while a consumer reads, whichever controller is active', async () => {
@@ -405,6 +411,7 @@ test('rights that are taken away end while a consumer reads, whichever controlle
     .not.toBe(leaderId)
   await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
   expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
+  await untilBrokersKnow(admin, leaderId)
   await using producer = ann.producer()
   expect(await codeOf(producer.send('orders', { value: 'late' }))).toBe(
     'TOPIC_AUTHORIZATION_FAILED',

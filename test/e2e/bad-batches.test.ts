@@ -4,6 +4,7 @@
  * batches in the same request are.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
 import { concatBytes, utf8 } from '../../src/base/bytes.ts'
 import { crc32c } from '../../src/base/crc32c.ts'
 import { setInt32 } from '../../src/base/fields.ts'
@@ -16,6 +17,7 @@ import { nativeCompressor } from '../../src/edge/compression/codecs.ts'
 import { GrpcTransport } from '../../src/edge/grpc/transport.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { type Channel } from '../../src/engine/ports/transport.ts'
+import { untilServed } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -79,6 +81,8 @@ async function send(
 ): Promise<readonly PartitionProduced[]> {
   const configs = config.flatMap((each) => ['--config', each])
   await onCluster('topic', 'create', topic, '--partitions', '1', ...configs)
+  await using client = new Client({ bootstrap: running.bootstrap })
+  await untilServed(client, topic)
   const found = await channel.request('metadata', { topics: [topic] }, { timeoutMs: 10_000 })
   const topicId = found.ok ? found.value.topics[0]?.id : undefined
   if (topicId === undefined) throw new Error(`no topic ${topic}`)

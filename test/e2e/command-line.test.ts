@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
 import {
   baseOffset,
   compression,
@@ -10,23 +11,32 @@ import {
   nextOffset,
   verifyBatch,
 } from '../../src/core/record/batch-header.ts'
+import { untilBrokersKnow, untilServed } from '../processes/brokers-know.ts'
 import { type Ended, sluice, sluiceProcess } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
 let running: TemporaryCluster
+let client: Client
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-cli-'))
 
 beforeAll(async () => {
   running = await startTemporaryCluster()
+  client = new Client({ bootstrap: running.bootstrap })
 }, 100_000)
 
 afterAll(async () => {
+  await client.close()
   await running[Symbol.asyncDispose]()
   rmSync(scratch, { recursive: true, force: true })
 })
 
+/** After a command that changes the metadata, it waits until the next one finds the change at any broker. */
 async function on(...args: readonly string[]): Promise<Ended> {
-  return sluice([...args, '--bootstrap', running.bootstrap])
+  const ended = await sluice([...args, '--bootstrap', running.bootstrap])
+  const [, verb = ''] = args
+  if (/^(create|alter|delete|set|unset|upgrade|downgrade)$/.test(verb))
+    await untilBrokersKnow(client)
+  return ended
 }
 
 async function json(...args: readonly string[]): Promise<unknown> {
@@ -41,6 +51,7 @@ test('a topic is created, listed, described, altered and deleted', async () => {
   expect(await json('topic', 'list')).toContainEqual(
     expect.objectContaining({ name: 'life', partitions: 2, replicationFactor: 3 }),
   )
+  await untilServed(client, 'life')
   const described = await json('topic', 'describe', 'life')
   expect(described).toEqual({
     name: 'life',

@@ -14,6 +14,7 @@ import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-proces
 import { Client, type ProducerRecord, serde } from '../../src/app/sdk/index.ts'
 import { endpoints, type Takes } from '../../src/core/web/endpoints.ts'
 import { type RecordView } from '../../src/core/web/views.ts'
+import { untilServed } from '../processes/brokers-know.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -159,6 +160,7 @@ test('steps give each record once and in order, from either end, whatever lies b
 
 test('following gives all records from a place on, or a sample with the number that it left out', async () => {
   await client.admin.createTopic('busy', { partitions: 2 })
+  await untilServed(client, 'busy')
   let [shownCount, cursor] = [0, '']
   for await (const { event, id, json } of api.follow('busy', { max: 10 })) {
     if (event === 'record') shownCount += 1

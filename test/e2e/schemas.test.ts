@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
+import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -119,6 +120,7 @@ test('over HTTP each broker asks for a login, and for the rights on the topic of
     { principal: 'User:ann', resourceType: 'topic', name: 'orders', operation: 'write' },
   ])
   await client.admin.schemas.takeOver()
+  await untilBrokersKnow(client)
 
   for (const { http } of cluster.status.nodes) {
     const ask = async (user: string, line: string): Promise<Response> => {
@@ -129,7 +131,9 @@ test('over HTTP each broker asks for a login, and for the rights on the topic of
         ...(/POST|PUT/.test(method) && { body: '{"schema":"\\"long\\"","compatibility":"NONE"}' }),
       })
     }
-    await expect.poll(async () => (await ask('ann', 'GET /subjects')).status).toBe(200)
+    await expect
+      .poll(async () => (await ask('ann', 'GET /subjects')).status, { timeout: 60_000 })
+      .toBe(200)
     for (const [user, line, status] of [
       ['', 'GET /subjects', 401],
       ['admin', 'POST /subjects/bills-value/versions', 200],

@@ -13,6 +13,7 @@ import kafkajs, {
 } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
+import { untilBrokersKnow, untilServed } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { isPresent, outputOf } from './present.ts'
@@ -25,12 +26,15 @@ const python = ['python3', '/usr/bin/python3'].find((path) =>
 )
 
 let running: TemporaryCluster
+let observer: Client
 
 beforeAll(async () => {
   running = await startTemporaryCluster({ set: ['group.initial.rebalance.delay.ms=0'] })
+  observer = new Client({ bootstrap: running.bootstrap })
 })
 
 afterAll(async () => {
+  await observer.close()
   await running[Symbol.asyncDispose]()
 })
 
@@ -42,6 +46,7 @@ async function on(args: readonly string[], input = ''): Promise<string> {
 
 async function create(topic: string): Promise<void> {
   await on(['topic', 'create', topic, '--partitions', '3'])
+  await untilServed(observer, topic)
 }
 
 /** The values of a topic as our own client reads them, sorted. */
@@ -66,6 +71,7 @@ test('kafkajs makes a topic, writes to it, sees what is there and deletes it', a
     { name: 'flush.messages', value: '1' }, // here: flush=ack
   ]
   await admin.createTopics({ topics: [{ topic: 'from-kafkajs', numPartitions: 2, configEntries }] })
+  await untilServed(observer, 'from-kafkajs')
   for (const compression of [CompressionTypes.None, CompressionTypes.GZIP]) {
     const messages = [{ key: 'k', value: `codec ${compression}`, headers: { trace: 'abc' } }]
     await producer.send({ topic: 'from-kafkajs', compression, messages })
@@ -84,6 +90,7 @@ test('kafkajs makes a topic, writes to it, sees what is there and deletes it', a
   }))
   expect(described).toEqual(expect.arrayContaining(configEntries))
   await admin.deleteTopics({ topics: ['from-kafkajs'] })
+  await untilBrokersKnow(observer)
   expect(await admin.listTopics()).not.toContain('from-kafkajs')
   await Promise.all([admin.disconnect(), producer.disconnect()])
 })
