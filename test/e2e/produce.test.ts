@@ -217,6 +217,9 @@ test('with a transactional id all records count, or none when one of them fails'
   expect(refused.status).toBe(1)
   expect(refused.stderr).toMatch(/The transaction is aborted, so none of its records count\.$/m)
   expect((await on(produce, 'a\nb\n')).status).toBe(0)
-  expect((await on(['consume', 'together'])).stdout).toBe('a\nb\n')
+  // A commit is answered while its marker is still on its way.
+  await expect
+    .poll(async () => (await on(['consume', 'together'])).stdout, { timeout: 60_000 })
+    .toBe('a\nb\n')
   expect((await on([...produce, '--acks', '1'], 'a\n')).status).toBe(2)
 })

@@ -114,9 +114,11 @@ test('transactions of kafkajs take offsets along, and an aborted one leaves noth
     await transaction.sendOffsets({ consumerGroupId: 'payers', topics })
     await (value === 'lost' ? transaction.abort() : transaction.commit())
   }
-  expect(await valuesIn(of.topic)).toEqual(['first', 'second'])
+  // A commit is answered while its markers are still on their way.
+  const soon = { timeout: 60_000 }
+  await expect.poll(async () => valuesIn(of.topic), soon).toEqual(['first', 'second'])
   await expect
-    .poll(async () => admin.fetchOffsets({ groupId: 'payers', topics: [of.topic] }))
+    .poll(async () => admin.fetchOffsets({ groupId: 'payers', topics: [of.topic] }), soon)
     .toMatchObject([
       {
         partitions: expect.arrayContaining([
