@@ -9,14 +9,18 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { type Ended, sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'
-import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import {
+  patientQuorum,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../processes/temporary-cluster.ts'
 
 let running: TemporaryCluster
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-bad-'))
 const kept = Array.from({ length: 50 }, (_, index) => `kept ${index}`)
 
 beforeAll(async () => {
-  running = await startTemporaryCluster()
+  running = await startTemporaryCluster({ set: [patientQuorum] })
   await on(['topic', 'create', 'kept', '--partitions', '1'])
   await on(['produce', 'kept'], kept.join('\n'))
 }, 100_000)

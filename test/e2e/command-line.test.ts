@@ -13,14 +13,18 @@ import {
 } from '../../src/core/record/batch-header.ts'
 import { untilBrokersKnow, untilServed } from '../processes/brokers-know.ts'
 import { type Ended, sluice, sluiceProcess } from '../processes/command.ts'
-import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import {
+  patientQuorum,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../processes/temporary-cluster.ts'
 
 let running: TemporaryCluster
 let client: Client
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-cli-'))
 
 beforeAll(async () => {
-  running = await startTemporaryCluster()
+  running = await startTemporaryCluster({ set: [patientQuorum] })
   client = new Client({ bootstrap: running.bootstrap })
 }, 100_000)
 

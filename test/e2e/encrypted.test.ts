@@ -7,7 +7,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, type TlsOptions } from '../../src/app/sdk/index.ts'
 import { Authority } from '../processes/certificates.ts'
 import { sluice } from '../processes/command.ts'
-import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import {
+  patientQuorum,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../processes/temporary-cluster.ts'
 
 const authority = new Authority()
 const alice = authority.issue('alice', { subject: '/CN=alice' })
@@ -17,6 +21,7 @@ beforeAll(async () => {
   const node = authority.issue('node', { subject: '/CN=node' })
   running = await startTemporaryCluster({
     set: [
+      patientQuorum,
       'listener.security.protocol.map=CLIENT:SSL,CONTROLLER:SSL',
       `ssl.keystore.location=${node}`,
       `ssl.truststore.location=${authority.file}`,

@@ -53,7 +53,9 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
 
   // Without a majority the JSON API says that its answers may be old.
   const api = new WebApi(running.status.nodes.find(({ id }) => id === 2)?.http ?? '')
-  expect(await api.ask('GET /node')).toMatchObject({ hasController: true })
+  await expect
+    .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
+    .toMatchObject({ hasController: true })
   await running.cluster.kill(3)
   await expect
     .poll(async () => api.ask('GET /node'), { timeout: 60_000 })

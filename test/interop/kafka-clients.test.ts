@@ -15,7 +15,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { untilBrokersKnow, untilServed } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
-import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import {
+  patientQuorum,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../processes/temporary-cluster.ts'
 import { isPresent, outputOf } from './present.ts'
 
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
@@ -29,7 +33,9 @@ let running: TemporaryCluster
 let observer: Client
 
 beforeAll(async () => {
-  running = await startTemporaryCluster({ set: ['group.initial.rebalance.delay.ms=0'] })
+  running = await startTemporaryCluster({
+    set: [patientQuorum, 'group.initial.rebalance.delay.ms=0'],
+  })
   observer = new Client({ bootstrap: running.bootstrap })
 })
 

@@ -8,6 +8,12 @@ import { LocalCluster, type LocalClusterStatus } from '../../src/app/local-clust
 /** Longer than the command itself waits for its nodes. */
 const upLimitMs = 200_000
 
+/**
+ * A setting for tests that are not about elections. By default a node that gets no processor for a second has lost its controller:
+ * commands then warn of that, and a deletion ends as unknown. A controller that is killed is still replaced at once.
+ */
+export const patientQuorum = 'controller.quorum.fetch.timeout.ms=10000'
+
 export interface TemporaryClusterOptions {
   readonly nodeCount?: number
   readonly isSplit?: boolean
