@@ -76,7 +76,8 @@ test.each<[string, () => Server, string]>([
   ['one that says nothing', () => createServer(), 'silent'],
 ])('%s is recognised', async (_, serve, type) => {
   const port = await portOf(serve())
-  expect(await askPort({ host: '127.0.0.1', port }, 500)).toMatchObject({ type })
+  const timeoutMs = type === 'silent' ? 500 : 60_000 // only silence is known by its time
+  expect(await askPort({ host: '127.0.0.1', port }, timeoutMs)).toMatchObject({ type })
 })
 
 test('an advertised address where nobody listens is explained, with status 1', async () => {

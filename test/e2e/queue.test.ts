@@ -32,11 +32,12 @@ test('records for later are sent, listed, hurried, deleted and put back', async 
   expect(late).toMatchObject({ status: 1, stdout: '1 record deleted.\n' })
   expect(late.stderr).toContain('1 of 2 ids not found')
 
-  await client.producer().send('calls', { value: 'too late', delayMs: 2000 })
+  // The deletion has to come first, on a busy machine too. A record of a deleted topic cannot be hurried.
+  await client.producer().send('calls', { value: 'too late', delayMs: 8000 })
   await admin.deleteTopic('calls')
   await vi.waitFor(async () => {
     expect(await admin.scheduled.counts()).toMatchObject([{ deadCount: 1 }])
-  }, 20_000)
+  }, 60_000)
   expect(JSON.parse((await on('queue', 'list', 'calls', '--json')).stdout)).toMatchObject({
     waiting: { count: 0 },
     dead: {

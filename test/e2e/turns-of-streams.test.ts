@@ -6,7 +6,9 @@ import { serde, StreamsApp, StreamsBuilder, topic } from '../../src/app/streams/
 import { TestCluster } from '../../src/app/testkit/index.ts'
 
 const recordMs = 20
+let computedCount = 0
 const compute = <T>(value: T): T => {
+  computedCount += 1
   const endMs = performance.now() + recordMs
   while (performance.now() < endMs);
   return value
@@ -44,15 +46,16 @@ test.each(Object.entries(loops))('a timer beside %s is late by a record', async 
   build(builder, () => (seenCount += 1))
   const applicationId = name.replaceAll(' ', '-')
   await using app = new StreamsApp(client, builder.build(), { applicationId })
-  let [lastMs, gapMs] = [performance.now(), 0]
+  // Counted in records: by the clock, a process that gets no processor would seem to compute.
+  let [lastCount, gapCount] = [computedCount, 0]
   const timer = setInterval(() => {
-    const nowMs = performance.now()
-    ;[lastMs, gapMs] = [nowMs, Math.max(gapMs, nowMs - lastMs)]
+    gapCount = Math.max(gapCount, computedCount - lastCount)
+    lastCount = computedCount
   }, 10)
   await app.start()
   while (seenCount < records.length) await pause(10)
   await pause(30)
   clearInterval(timer)
-  // On a busy machine others may run for long, but not for the time of half of the records.
-  expect(gapMs).toBeLessThan((records.length / 2) * recordMs)
+  expect(gapCount).toBeGreaterThan(0)
+  expect(gapCount).toBeLessThan(records.length / 2)
 })
