@@ -4,7 +4,9 @@
  */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TransportFault } from '../../src/engine/ports/fault.ts'
 import { type Ended, sluice } from '../processes/command.ts'
+import { clientBehind, warningsTo } from '../unit/engine/client/start-cluster.ts'
 
 let cluster: TestCluster
 
@@ -43,7 +45,7 @@ test.each([
   'broker safe-to-stop 2',
   'broker drain 2',
   'broker decommission 2',
-  'logdirs list --timeout 1s',
+  'logdirs list --timeout 3s',
   'doctor',
 ])('with broker 3 down, %s names it', async (line) => {
   const { stdout, stderr } = await run(line, move)
@@ -69,10 +71,24 @@ test('without an active controller, each command that shows metadata says so', a
     ],
   ]
   const refused = ['broker safe-to-stop 1', 'quorum status', 'metadata ls', 'reassign status']
-  for (const line of [...shown, ...refused.map((one) => `${one} --timeout 1s`)]) {
+  for (const line of [...shown, ...refused.map((one) => `${one} --timeout 2s`)]) {
     const { stdout, stderr } = await run(line)
     expect([line, stdout + stderr]).toEqual([line, expect.stringMatching(saysSo)])
   }
   const { stdout } = await run('doctor --timeout 2s')
   expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
+})
+
+test('without an active controller, a call says so although the refusal of its broker comes too late', async () => {
+  await using client = clientBehind(
+    cluster,
+    async (api, ask) => {
+      if (api === 'describe-quorum') throw new TransportFault('timeout', 'no answer in time')
+      return ask()
+    },
+    { logger: warningsTo(() => undefined) },
+  )
+  await expect(client.admin.describeQuorum({ timeoutMs: 3000 })).rejects.toThrow(
+    'no active controller',
+  )
 })

@@ -125,7 +125,7 @@ async function askOne<A extends AnyBrokerApi>(
     outcome = await cluster.requestAt(address, api, request, { timeoutMs, ...signal })
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
-    const error = faultError(cause, `the request ${api}`)
+    const error = faultError(cluster, api, cause)
     // A read that got no answer may be asked again of another broker.
     const mayRepeat = isRead && cause.code !== 'cancelled' && faultOutcome(cause) === 'unknown'
     if (!mayRepeat) return { ok: false, error }
@@ -137,6 +137,15 @@ async function askOne<A extends AnyBrokerApi>(
   return { ok: false, error: new SluiceError(outcome.code, outcome.message, facts) }
 }
 
-function faultError(cause: TransportFault, what: string): SluiceError {
-  return cause.code === 'timeout' ? timedOut(what, 'unknown', cause) : sluiceErrorOf(cause, what)
+/**
+ * A broker looks for the controller until 100 ms before the deadline, so on a busy machine its refusal comes too late. The
+ * time-out then names the missing controller itself.
+ */
+function faultError({ cache }: ClusterView, api: AnyBrokerApi, cause: TransportFault): SluiceError {
+  const what = `the request ${api}`
+  if (cause.code !== 'timeout') return sluiceErrorOf(cause, what)
+  if (operationOf(api).viaBrokers !== true || cache.controllerId !== undefined)
+    return timedOut(what, 'unknown', cause)
+  const message = `${what} took too long, and the brokers last knew of no active controller: check that most of the controllers run`
+  return new SluiceError('TIMED_OUT', message, { outcome: 'unknown', cause })
 }
