@@ -6,6 +6,7 @@ import type * as Avsc from 'avsc'
 import { headBytes } from '../../core/schema/framing.ts'
 import { type SchemaCodec, type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { library } from './library.ts'
+import { below, holdsFields, type Misfit, misfitAmong, misfitOf, sentenceOf } from './misfit.ts'
 import { RecordMemory } from './record-memory.ts'
 
 /** Throws when the text is no schema. With `isBig` every long is a `bigint`. */
@@ -13,7 +14,8 @@ export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean 
   const avsc = library('avsc') as typeof Avsc
   const options = { omitRecordMethods: true, ...(isBig && { typeHook: bigLongs(avsc) }) }
   const type = avsc.Type.forSchema(JSON.parse(text) as Avsc.Schema, options)
-  makePlain(type, new Set())
+  const parts = new Set<Composite>()
+  makePlain(type, parts)
   const memory = new RecordMemory()
   const encode = (value: unknown, id: number): Uint8Array => {
     const end = type.encode(value, memory.block, memory.at)
@@ -21,22 +23,30 @@ export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean 
     memory.reserve(memory.block.length - end - memory.at)
     return encode(value, id)
   }
-  let hasArrays = false
+  // In a union with a map or record, avsc takes a `Uint8Array` that is no `Buffer` for that branch, and throws nothing.
+  let hasArrays = [...parts].some(({ types = [] }) => types.some(isBytes) && types.some(isObject))
   const write = (value: T, id: number): Uint8Array => {
     try {
       return encode(hasArrays ? withBuffers(value) : value, id)
     } catch (cause) {
       const given = withBuffers(value)
-      if (hasArrays || !type.isValid(given))
-        throw new Error(misfitOf(type, given) ?? String(cause), { cause })
+      const misfit = invalidPartOf(type, given)
+      if (hasArrays || misfit !== undefined)
+        throw new Error(misfit === undefined ? String(cause) : sentenceOf(misfit), { cause })
       hasArrays = true
       return write(value, id)
     }
   }
+  const writeChecked = (value: T, id: number): Uint8Array => {
+    const bytes = write(value, id) // first: it refuses a value that contains itself
+    const misfit = uncheckedPartOf(type, value)
+    if (misfit !== undefined) throw new Error(sentenceOf(misfit))
+    return bytes
+  }
   return {
     type: 'AVRO',
     file: { text, imports: [] },
-    write,
+    write: [...parts].some(takesAnyObject) ? writeChecked : write,
     readerFor: (writer) =>
       reader(type, writer && resolverFor(type, writerType(avsc, writer))) as (
         bytes: Uint8Array,
@@ -105,7 +115,13 @@ function bigLongs(avsc: typeof Avsc): (schema: Avsc.Schema | string) => Avsc.Typ
 
 /** The parts of avsc's types that hold other types, and the constructors of their values. */
 interface Composite {
-  readonly fields?: readonly { readonly type: object }[]
+  readonly typeName?: string
+  readonly branchName?: string | undefined
+  readonly fields?: readonly {
+    readonly name: string
+    readonly type: object
+    readonly defaultValue: () => unknown
+  }[]
   readonly types?: readonly object[]
   readonly itemsType?: object
   readonly valuesType?: object
@@ -130,23 +146,79 @@ function withBuffers(value: unknown, depth = 0): unknown {
   if (typeof value !== 'object' || value === null || depth > 100) return value
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length)
   if (Array.isArray(value)) return value.map((item) => withBuffers(item, depth + 1))
-  if (value instanceof Date) return value
+  if (!holdsFields(value)) return value
   return Object.fromEntries(
     Object.entries(value).map(([key, item]) => [key, withBuffers(item, depth + 1)]),
   )
 }
 
-function misfitOf(type: Avsc.Type, value: unknown): string | undefined {
-  let first: string | undefined
-  type.isValid(value, {
-    errorHook: (path, found: unknown, wanted) => {
-      const shown =
-        typeof found === 'object' && found !== null
-          ? `a ${found.constructor.name}`
-          : `${typeof found} ${String(found).slice(0, 40)}`
-      const what = found === undefined ? 'is missing' : `is ${found === null ? 'null' : shown}`
-      first ??= `${path.length === 0 ? 'the value' : path.join('.')} ${what}, and its schema says ${String(wanted).slice(0, 100)}`
-    },
-  })
+/** The first part of a value that avsc refuses. */
+function invalidPartOf(type: Avsc.Type, value: unknown): Misfit | undefined {
+  let first: Misfit | undefined
+  const errorHook = (path: readonly string[], found: unknown, wanted: Avsc.Type): void => {
+    first ??= { ...misfitOf(found, String(wanted)), path: path.map((one) => `.${one}`).join('') }
+  }
+  try {
+    type.isValid(value, { errorHook })
+  } catch (cause) {
+    // avsc's check of an int throws at a bigint, and names no field.
+    if (!(cause instanceof TypeError)) throw cause
+    first ??= uncheckedPartOf(type, value)
+  }
   return first
+}
+
+function isBytes({ typeName }: Composite): boolean {
+  return typeName === 'bytes' || typeName === 'fixed'
+}
+
+function isObject({ fields, valuesType }: Composite): boolean {
+  return (fields ?? valuesType) !== undefined
+}
+
+/** True for a map, and for a record whose fields all have defaults. Any other record refuses a `Map` for the fields that it lacks. */
+function takesAnyObject({ valuesType, fields }: Composite): boolean {
+  return (
+    valuesType !== undefined || fields?.every((one) => one.defaultValue() !== undefined) === true
+  )
+}
+
+/** The first misfit that avsc does not name: it writes a `Map` as an empty map, or as the defaults of a record. */
+function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
+  const { fields, types, itemsType, valuesType } = type
+  if (type.typeName === 'int' && typeof value !== 'number') return misfitOf(value, '"int"')
+  if (types !== undefined) return uncheckedBranchOf(type, value)
+  if (itemsType !== undefined)
+    return misfitAmong(value as object, (item) => uncheckedPartOf(itemsType, item))
+  if (valuesType !== undefined)
+    return holdsFields(value)
+      ? misfitAmong(value, (item) => uncheckedPartOf(valuesType, item))
+      : misfitOf(value, 'a map, which is a plain object')
+  if (fields === undefined) return undefined
+  if (!holdsFields(value) && takesAnyObject(type)) return misfitOf(value, type.branchName ?? '')
+  for (const field of fields) {
+    const given = (value as Readonly<Record<string, unknown>>)[field.name]
+    const misfit = given === undefined ? undefined : uncheckedPartOf(field.type, given)
+    if (misfit !== undefined) return below(field.name, misfit)
+  }
+  return undefined
+}
+
+/** A union that is not wrapped has at most one branch for lists, and one for other objects. */
+function uncheckedBranchOf(
+  { typeName, types = [] }: Composite,
+  value: unknown,
+): Misfit | undefined {
+  if (typeof value !== 'object' || value === null) return undefined
+  if (value instanceof Uint8Array && types.some(isBytes)) return undefined
+  const branches: readonly Composite[] = types
+  if (typeName === 'union:wrapped') {
+    const [name = '', given] = Object.entries(value)[0] ?? []
+    const branch = branches.find(({ branchName }) => branchName === name)
+    return branch && below(name, uncheckedPartOf(branch, given))
+  }
+  const branch = branches.find((one) =>
+    Array.isArray(value) ? one.itemsType !== undefined : isObject(one),
+  )
+  return branch && uncheckedPartOf(branch, value)
 }

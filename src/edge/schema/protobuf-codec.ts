@@ -13,6 +13,7 @@ import {
   type SchemaFile,
   type WriterSchema,
 } from '../../engine/ports/schema-codec.ts'
+import { sentenceOf } from './misfit.ts'
 import {
   fileDescriptor,
   indexesOf,
@@ -21,6 +22,7 @@ import {
   protobufLibrary,
   wellKnown,
 } from './protobuf-library.ts'
+import { messageMisfit } from './protobuf-misfit.ts'
 
 /** For a generated type. Its file is registered as a descriptor. */
 export function generatedCodec<T>(message: DescMessage): SchemaCodec<T> {
@@ -76,6 +78,8 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
     write: (value, id) => {
       if (typeof value !== 'object' || value === null)
         throw new Error(`a ${message.typeName} is an object, not ${String(value)}`)
+      const misfit = messageMisfit(message, value)
+      if (misfit !== undefined) throw new Error(sentenceOf(misfit))
       const body = toBinary(message, create(message, value as Record<string, unknown>))
       // Not cut from a `RecordMemory`: after this library's own arrays that measured 15 % slower.
       const record = new Uint8Array(bodyAt + body.length)

@@ -1,0 +1,101 @@
+/**
+ * Finds the part of a value that `@bufbuild/protobuf` would change or leave out without a word. That library trusts the types
+ * of TypeScript, and a serde that is made from the text of a .proto file has none.
+ */
+import { type DescField, type DescMessage, type DescOneof } from '@bufbuild/protobuf'
+import { below, holdsFields, type Misfit, misfitAmong, misfitOf } from './misfit.ts'
+
+/** The names of scalar types, by their numbers in `descriptor.proto`. */
+const scalarNames: Readonly<Record<number, string>> = {
+  1: 'double',
+  2: 'float',
+  3: 'int64',
+  4: 'uint64',
+  5: 'int32',
+  6: 'fixed64',
+  7: 'fixed32',
+  8: 'bool',
+  9: 'string',
+  12: 'bytes',
+  13: 'uint32',
+  15: 'sfixed32',
+  16: 'sfixed64',
+  17: 'sint32',
+  18: 'sint64',
+}
+
+/** Undefined when the value would be read back. A property that the message lacks is no misfit, unless it is a field's other name. */
+export function messageMisfit(message: DescMessage, value: unknown): Misfit | undefined {
+  if (!holdsFields(value)) return misfitOf(value, message.typeName)
+  for (const member of message.members) {
+    const given = value[member.localName] ?? undefined
+    const misfit =
+      misnamed(member, value) ??
+      (given === undefined ? undefined : below(member.localName, memberMisfit(member, given)))
+    if (misfit !== undefined) return misfit
+  }
+  return undefined
+}
+
+/** Finds a field that is given as the .proto file has it, and not as the library reads it. */
+function misnamed(member: DescField | DescOneof, value: object): Misfit | undefined {
+  const { name, localName } = member
+  if (name !== localName && Object.hasOwn(value, name) && !(localName in value))
+    return { path: `.${name}`, what: `is called ${localName} in a value` }
+  if (member.kind !== 'oneof') return undefined
+  for (const field of member.fields) {
+    if (!Object.hasOwn(value, field.localName) && !Object.hasOwn(value, field.name)) continue
+    const what = `is given as ${localName}: { case: '${field.localName}', value }`
+    return { path: `.${field.localName}`, what }
+  }
+  return undefined
+}
+
+function memberMisfit(member: DescField | DescOneof, value: unknown): Misfit | undefined {
+  if (member.kind === 'oneof') return oneofMisfit(member, value)
+  if (member.fieldKind === 'list' && !Array.isArray(value)) return misfitOf(value, 'a list')
+  if (member.fieldKind === 'map' && !holdsFields(value))
+    return misfitOf(value, 'a map, which is a plain object')
+  if (member.fieldKind === 'list' || member.fieldKind === 'map')
+    return misfitAmong(value as object, (item) => itemMisfit(member, item))
+  // Outside of lists, maps and oneofs, a type of wrappers.proto is its bare value.
+  const isWrapper = member.message?.file.name === 'google/protobuf/wrappers'
+  return itemMisfit((isWrapper ? member.message.fields[0] : undefined) ?? member, value)
+}
+
+function oneofMisfit({ fields }: DescOneof, value: unknown): Misfit | undefined {
+  if (!holdsFields(value) || !('case' in value)) return misfitOf(value, '{ case, value }')
+  const chosen = value['case'] ?? undefined
+  if (chosen === undefined) return undefined
+  const field = fields.find(({ localName }) => localName === chosen)
+  return field === undefined
+    ? below('case', misfitOf(chosen, fields.map(({ localName }) => localName).join(' or ')))
+    : below('value', itemMisfit(field, value['value']))
+}
+
+/** Looks at one value of a field: its only one, or an item of its list or map. */
+function itemMisfit({ message, scalar, parent }: DescField, value: unknown): Misfit | undefined {
+  if (message === undefined) {
+    const name = scalar === undefined ? 'the number of an enum' : (scalarNames[scalar] ?? '')
+    return fitsScalar(name, value) ? undefined : misfitOf(value, name)
+  }
+  const isJson =
+    message.typeName === 'google.protobuf.Struct' && parent.typeName !== 'google.protobuf.Value'
+  return isJson && holdsFields(value) ? jsonMisfit(value) : messageMisfit(message, value)
+}
+
+/** The library checks the ranges of numbers itself. */
+function fitsScalar(name: string, value: unknown): boolean {
+  if (name === 'string') return typeof value === 'string'
+  if (name === 'bool') return typeof value === 'boolean'
+  if (name === 'bytes') return value instanceof Uint8Array
+  if (!name.endsWith('64')) return typeof value === 'number'
+  return typeof value === 'bigint' || typeof value === 'string' || Number.isSafeInteger(value)
+}
+
+function jsonMisfit(value: unknown): Misfit | undefined {
+  if (typeof value !== 'object' || value === null) return undefined
+  return Array.isArray(value) || holdsFields(value)
+    ? misfitAmong(value, jsonMisfit)
+    : misfitOf(value, 'JSON')
+}
