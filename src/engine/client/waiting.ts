@@ -1,5 +1,6 @@
 /** How calls of the SDK wait: until a deadline, at most as long as their signal lets them. */
 import { type Clock } from '../ports/clock.ts'
+import { offAbort, onAbort } from '../runtime/on-abort.ts'
 import { SluiceError } from './errors.ts'
 import { type CallOptions } from './records.ts'
 
@@ -33,13 +34,13 @@ export function eitherOf(ours: AbortSignal, theirs: AbortSignal | undefined): Ei
     either.abort()
   }
   if (ours.aborted || theirs.aborted) abort()
-  ours.addEventListener('abort', abort, { once: true })
-  theirs.addEventListener('abort', abort, { once: true })
+  onAbort(ours, abort)
+  onAbort(theirs, abort)
   return {
     signal: either.signal,
     release: () => {
-      ours.removeEventListener('abort', abort)
-      theirs.removeEventListener('abort', abort)
+      offAbort(ours, abort)
+      offAbort(theirs, abort)
     },
   }
 }
@@ -78,7 +79,7 @@ export async function before<T>(
   return new Promise<T>((resolve, reject) => {
     const finish = (): void => {
       timer?.cancel()
-      signal?.removeEventListener('abort', abort)
+      offAbort(signal, abort)
     }
     const abort = (): void => {
       finish()
@@ -90,7 +91,7 @@ export async function before<T>(
           reject(timedOut(what, outcome, why?.()))
         })
       : undefined
-    signal?.addEventListener('abort', abort, { once: true })
+    onAbort(signal, abort)
     if (signal?.aborted === true) abort()
     work.then(
       (value) => {

@@ -4,6 +4,7 @@
  * happen without an `await` between them.
  */
 import { type Clock } from '../ports/clock.ts'
+import { offAbort, onAbort } from './on-abort.ts'
 
 /** Ends a wait before a ring does. */
 export interface BellWait {
@@ -40,11 +41,11 @@ export class Bell {
       const wake = (): void => {
         for (const bell of bells) bell.#waiters.delete(wake)
         timer?.cancel()
-        signal?.removeEventListener('abort', wake)
+        offAbort(signal, wake)
         resolve()
       }
       const timer = timeout?.clock.after(timeout.ms, wake)
-      signal?.addEventListener('abort', wake, { once: true })
+      onAbort(signal, wake)
       for (const bell of bells) bell.#waiters.add(wake)
     })
   }

@@ -1,5 +1,6 @@
 /** A pause on the clock of the ports, which a signal can end. */
 import { type Clock } from '../ports/clock.ts'
+import { offAbort, onAbort } from './on-abort.ts'
 
 /** Resolves after `ms`, or early when `signal` aborts. */
 export async function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
@@ -7,10 +8,10 @@ export async function sleep(clock: Clock, ms: number, signal?: AbortSignal): Pro
   await new Promise<void>((resolve) => {
     const wake = (): void => {
       timer.cancel()
-      signal?.removeEventListener('abort', wake)
+      offAbort(signal, wake)
       resolve()
     }
     const timer = clock.after(ms, wake)
-    signal?.addEventListener('abort', wake, { once: true })
+    onAbort(signal, wake)
   })
 }

@@ -3,9 +3,10 @@
  * after it.
  */
 import { getEventListeners } from 'node:events'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { type Client } from '../../../../src/app/sdk/client.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { startCluster } from './start-cluster.ts'
+import { startCluster, warningsTo } from './start-cluster.ts'
 
 test('a subscription that fails to begin leaves nothing on its signal', async () => {
   await using cluster = await startCluster(1)
@@ -29,3 +30,49 @@ test('what is sent with a signal that aborted before is not written', async () =
   await expect(producer.sendMany('given-up', [record], options)).rejects.toMatchObject(refused)
   expect((await producer.send('given-up', record)).offset).toBe(1)
 })
+
+const fail = (): never => {
+  throw new Error('not yet')
+}
+const retry = { attempts: 99, backoff: { initialMs: 5000, maxMs: 5000 } }
+
+/** Ways to have many things wait for one signal. The topic has 16 partitions, and 32 keys in its first. */
+const crowds: Readonly<Record<string, (client: Client, signal: AbortSignal) => Promise<unknown>>> =
+  {
+    'a run with many partitions': async (client, signal) =>
+      client.consumer({ group: 'g' }).run('t', () => undefined, { signal }),
+    'a run whose keys wait for their next try': async (client, signal) =>
+      client
+        .consumer({ group: 'g', from: 'earliest' })
+        .run('t', fail, { signal, retry, concurrency: { by: 'key' } }),
+    'a queue': async (client, signal) =>
+      client.queue('t', { group: 'g' }).run(fail, { signal, retry, concurrency: 32 }),
+  }
+
+test.each(Object.entries(crowds))(
+  '%s gives Node 20 no cause to warn of a leak',
+  async (_, wait) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client({ logger: warningsTo(() => undefined) })
+    await client.admin.createTopic('t', { partitions: 16 })
+    const records = Array.from({ length: 32 }, (_, n) => ({
+      key: `${n}`,
+      value: 'x',
+      partition: 0,
+    }))
+    await client.producer().sendMany('t', records)
+    const added = vi.spyOn(AbortSignal.prototype, 'addEventListener')
+    onTestFinished(() => {
+      added.mockRestore()
+    })
+    const stop = new AbortController()
+    const waiting = wait(client, stop.signal)
+    await cluster.advance(2000)
+    const signals = new Set(added.mock.contexts as AbortSignal[])
+    const counts = Array.from(signals, (signal) => getEventListeners(signal, 'abort').length)
+    stop.abort()
+    await waiting
+    expect(Math.max(...counts)).toBeLessThanOrEqual(10)
+    expect(getEventListeners(stop.signal, 'abort')).toEqual([])
+  },
+)
