@@ -151,6 +151,11 @@ export class Access {
     return this.#options.allowsUnlisted || this.#index.allowsSome(this.caller, operation, type)
   }
 
+  /** Whether the topic is missing, and the caller may have it made by using it. */
+  mayCreate(name: string): boolean {
+    return !this.#options.image().topicIds.has(name) && this.refusalToCreate(name) === undefined
+  }
+
   /** Why the caller may not have a topic made by using it; undefined when it may, or the topic is there. */
   refusalToCreate(name: string): Refusal | undefined {
     if (this.#options.image().topicIds.has(name)) return undefined

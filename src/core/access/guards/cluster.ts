@@ -1,6 +1,6 @@
 /** Guards of the operations on topics, configs and the cluster. */
 import { type ConfigResource } from '../../api/cluster-admin.ts'
-import { type ItemError, type Refusal } from '../../api/error-code.ts'
+import { type ItemError, type Refusal, refuse } from '../../api/error-code.ts'
 import { present } from '../../../base/assert.ts'
 import { type AskedOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
@@ -23,9 +23,19 @@ export const metadata: Guard<'metadata'> = (access, request) => {
       }),
     }
   }
+  const hidden = (name: string): Refusal | undefined =>
+    access.refusal('describe', { type: 'topic', name })
+  // A request makes all its missing topics or none. So beside one that may be made, those that may not are answered here.
+  const makesSome =
+    request.createsNothing !== true &&
+    topics.some((name) => access.mayCreate(name) && hidden(name) === undefined)
+  const unmade = (name: string): Refusal | undefined =>
+    makesSome && access.refusalToCreate(name) !== undefined
+      ? refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+      : undefined
   const sorted = sortOut(
     topics,
-    (name) => access.refusal('describe', { type: 'topic', name }),
+    (name) => hidden(name) ?? unmade(name),
     (name, error) => ({ name, error, partitions: [] }),
   )
   const allowed = sorted?.allowed ?? topics

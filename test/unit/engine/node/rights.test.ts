@@ -206,3 +206,20 @@ test('a topic that is not made by its use for lack of the right is a line of the
     expect(lines).toMatchObject([{ ...refusal, resource: 'topic used' }])
   })
 })
+
+test('a topic that may not be made keeps no other one of its request from being made', async () => {
+  await onSecured(async ({ stage, ann }) => {
+    await stage.ask(1, 'create-acls', { acls: [entry('ann', 'describe', 'absent')] })
+    await stage.sleep(1000)
+    for (const round of ['makes it', 'finds it']) {
+      const outcome = await ann('metadata', { topics: ['absent', 'own-1', 'hidden', 'open'] })
+      const fates = outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
+      expect(fates, round).toEqual([
+        ['absent', 'UNKNOWN_TOPIC_OR_PARTITION'],
+        ['own-1', undefined],
+        ['hidden', 'TOPIC_AUTHORIZATION_FAILED'],
+        ['open', undefined],
+      ])
+    }
+  })
+})
