@@ -1,4 +1,5 @@
 /** The APIs and versions that clients are told of, beside those of Kafka 4.3. */
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { kafkaApis } from '../../../../src/core/wire/apis/table.ts'
 
@@ -22,4 +23,23 @@ test('clients are told the versions of Kafka', () => {
     ({ told: ours, kafkas }) => ours !== kafkas && ours !== `${kafkas}-${kafkas}`,
   )
   expect(Object.fromEntries(different.map(({ name, told: ours }) => [name, ours]))).toEqual(others)
+})
+
+/** The APIs of Kafka's brokers that are not served. Clients are not told of them, and so never send them. */
+const unserved = [
+  ...['AddRaftVoter', 'RemoveRaftVoter'], // `sluice quorum` changes the voters
+  ...['Create', 'Describe', 'Expire', 'Renew'].map((act) => `${act}DelegationToken`),
+  ...['GetTelemetrySubscriptions', 'PushTelemetry'], // Kafka tells of them only with a plugin
+  // Kafka's brokers send these to each other.
+  ...['Delete', 'Initialize', 'Read', 'Write'].map((act) => `${act}ShareGroupState`),
+  'ReadShareGroupStateSummary',
+]
+
+test('each API of a Kafka broker is served by a schema with its versions, or is known to be missing', () => {
+  const golden = new URL('../../../golden/wire/apis-of-kafka-4.3.txt', import.meta.url)
+  const [, ...kafkas] = readFileSync(golden, 'utf8').trim().split('\n')
+  const ours = kafkaApis.map(({ schema }) => `${schema.name} ${schema.versions}`)
+  const missing = kafkas.filter((line) => !ours.includes(line)).map((line) => line.split(' ')[0])
+  expect(missing).toEqual(unserved.toSorted())
+  expect(ours.filter((line) => !kafkas.includes(line))).toEqual([])
 })
