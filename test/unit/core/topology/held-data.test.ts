@@ -55,6 +55,11 @@ const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key:
       from.process(() => () => undefined, {
         stores: [builder.store(store, { key, value })],
       }),
+    'a table of Avro': (from) => from.toTable({ store, value: serde.avro('string') }),
+    'a table of Protobuf': (from) =>
+      from
+        .mapValues(() => ({}))
+        .toTable({ store, value: serde.protobuf('syntax = "proto3"; message M {}') }),
     'changes that wait': (from) =>
       from.groupByKey().count({ store: 'c' }).suppress({ store, untilMs: 1000 }),
   }

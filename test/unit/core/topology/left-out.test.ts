@@ -27,6 +27,12 @@ const operators: Readonly<Record<string, (texts: Texts, builder: StreamsBuilder)
   'count in sessions': (from) => from.groupByKey().windowedBy(session).count({ store: 's' }),
   'join of streams': (from) => from.join(from, () => 1, within),
   'join with a table': (from, builder) => from.join(builder.table(rows), () => 1),
+  cogroup: (from) =>
+    from
+      .groupByKey()
+      .cogroup<number>((count) => count + 1)
+      .aggregate(() => 0, { store: 's', value: serde.int64 }),
+  'outer join of streams': (from) => from.outerJoin(from, () => 1, within),
   table: (from) => from.toTable({ store: 's', value: serde.string }),
   repartition: (from) => from.repartition({ name: 'spread' }),
 }
@@ -59,6 +65,8 @@ test.each([
   ['count in sessions', [key, late]],
   ['join of streams', [key, value, late]],
   ['join with a table', [key, value]],
+  ['cogroup', [key, value]],
+  ['outer join of streams', [value, late]],
   ['table', [key]],
   ['repartition', [key]],
 ])('%s leaves out records: %s', (name, expected) => {

@@ -18,6 +18,7 @@ const secured = {
   'super.users': 'User:ANONYMOUS',
 }
 const entry = { principal: 'User:ann', operation: 'read', resourceType: 'topic' } as const
+const text = { text: '"string"' }
 
 interface Change {
   readonly api: ApiName
@@ -87,6 +88,26 @@ const changes: Readonly<Record<string, Change>> = {
     api: 'delete-groups',
     make: async (admin, name) => admin.groups.delete(name),
     isMade: async (admin, name) => (await admin.groups.list()).every((one) => one.groupId !== name),
+  },
+  setQuota: {
+    api: 'alter-configs',
+    make: async (admin, user) => admin.quotas.set({ user }, { producer_byte_rate: 9999 }),
+    isMade: async (admin, name) => (await admin.quotas.list()).some(({ user }) => user === name),
+  },
+  takeOver: {
+    api: 'take-over-schemas',
+    make: async (admin) => admin.schemas.takeOver(),
+    isMade: async (admin) => (await admin.schemas.list()).length === 0,
+  },
+  registerSchema: {
+    api: 'register-schema',
+    make: async (admin, name) => admin.schemas.register(name, text),
+    isMade: async (admin, subject) => (await admin.schemas.list({ subject })).length === 1,
+  },
+  configureSchemas: {
+    api: 'configure-schemas',
+    make: async (admin) => admin.schemas.configure({ compatibility: 'FULL' }),
+    isMade: async (admin) => (await admin.schemas.describe()).own.compatibility === 'FULL',
   },
   removeVoter: {
     api: 'remove-voter',
@@ -177,6 +198,10 @@ const calls: Readonly<
   resetOffsets: async (admin, t, options) =>
     admin.groups.resetOffsets('g', 'earliest', { ...options, topic: t, dryRun: true }),
   deleteOffsets: async (admin, t, options) => admin.groups.deleteOffsets('g', t, options),
+  'scheduled.list': async (admin, t, options) => admin.scheduled.list(t, options),
+  'deadLetters.list': async (admin, t, options) => admin.deadLetters.list(t, options),
+  'deadLetters.retry': async (admin, t, options) => admin.deadLetters.retry(t, options),
+  'deadLetters.delete': async (admin, t, options) => admin.deadLetters.delete(t, options),
 }
 
 test('each call about a topic takes its handle, heeds its signal, and ends with its client', async () => {
@@ -199,6 +224,45 @@ test('each call about a topic takes its handle, heeds its signal, and ends with 
   }
   const noPartition = admin.electLeaders([{ topic: 't', partition: -1 }])
   await expect(noPartition).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+})
+
+/** Calls about no topic. */
+const otherCalls: Readonly<
+  Record<string, (admin: Admin, options: CallOptions) => Promise<unknown>>
+> = {
+  listTopics: async (admin, options) => admin.listTopics(options),
+  describeCluster: async (admin, options) => admin.describeCluster(options),
+  describeQuorum: async (admin, options) => admin.describeQuorum(options),
+  describeFeatures: async (admin, options) => admin.describeFeatures(options),
+  'groups.list': async (admin, options) => admin.groups.list(options),
+  'groups.describe': async (admin, options) => admin.groups.describe('g', options),
+  'transactions.list': async (admin, options) => admin.transactions.list({}, options),
+  'transactions.abort': async (admin, options) => admin.transactions.abort('x', options),
+  'users.list': async (admin, options) => admin.users.list(options),
+  'quotas.list': async (admin, options) => admin.quotas.list(options),
+  'scheduled.counts': async (admin, options) => admin.scheduled.counts(options),
+  'scheduled.cancel': async (admin, options) => admin.scheduled.cancel('0-0', options),
+  'schemas.list': async (admin, options) => admin.schemas.list(options),
+  'schemas.register': async (admin, options) => admin.schemas.register('s', text, options),
+  'mirrors.list': async (admin, options) => admin.mirrors.list(options),
+  'mirrors.promote': async (admin, options) => admin.mirrors.promote(options),
+  'mirrors.stop': async (admin, options) => admin.mirrors.stop(options),
+}
+
+test('each other call heeds its signal, and ends with its client', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('t', { partitions: 1 })
+  await client.producer().send('t', { value: 'x', delayMs: 60_000 })
+  const closed = cluster.client()
+  await closed.close()
+  const codeOf = (cause: unknown): unknown => (cause instanceof SluiceError ? cause.code : cause)
+  for (const [name, call] of Object.entries(otherCalls))
+    expect([
+      name,
+      await call(client.admin, { signal: AbortSignal.abort() }).catch(codeOf),
+      await call(closed.admin, {}).catch(codeOf),
+    ]).toEqual([name, 'CANCELLED', 'CLOSED'])
 })
 
 test.each([{}, { group: 'g' }])(

@@ -1,6 +1,7 @@
 /** Waits on a cluster whose clocks jump: each lasts as long as it says, and nothing that should stay goes early. */
 import { expect, test } from 'vitest'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
+import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
 import { onCluster, type Stage } from './cluster.ts'
 
 const hourMs = 3_600_000
@@ -11,7 +12,9 @@ interface Wait {
   readonly name: string
   readonly ms: number
   /** Begins to wait. Resolves with a look at whether it still does. */
-  readonly begin: (client: ClusterClient) => Promise<() => Promise<boolean>>
+  readonly begin: (client: ClusterClient, stage: Stage) => Promise<() => Promise<boolean>>
+  /** Settings of the node, beside those that all have. */
+  readonly more?: Readonly<Record<string, string>>
 }
 
 const settings = {
@@ -99,7 +102,41 @@ const waits: readonly Wait[] = [
       return async () => Promise.resolve(tryCount === 1)
     },
   },
+  {
+    name: 'records in an object store that retention deletes',
+    ms: 20_000,
+    more: storeSettings,
+    begin: async (client, stage) => {
+      await upload(client, stage)
+      return async () => {
+        const [start] = await client.admin.listOffsets('events', { type: 'earliest' })
+        return start?.offset === 0
+      }
+    },
+  },
+  {
+    name: 'the objects of a deleted topic',
+    ms: 20_000,
+    more: { ...storeSettings, 'remote.log.keep.after.delete.ms': '20000' },
+    begin: async (client, stage) => {
+      await upload(client, stage)
+      await client.admin.deleteTopic('events')
+      return async () => Promise.resolve(hasUploads(stage))
+    },
+  },
 ]
+
+/** Puts a record into the object store that is to stay for 20 s. */
+async function upload(client: ClusterClient, stage: Stage): Promise<void> {
+  const config = { ...tiered, 'retention.ms': '20000', 'message.timestamp.type': 'LogAppendTime' }
+  await client.admin.createTopic('events', { partitions: 1, config })
+  await client.producer().send('events', { value: 'old' })
+  await stage.until(() => hasUploads(stage))
+}
+
+function hasUploads({ cluster }: Stage): boolean {
+  return [...cluster.objectStore.objects.keys()].some((key) => key.endsWith('.records'))
+}
 
 test('records are taken though the clocks of all brokers are an hour behind for a while', async () => {
   await onCluster(1, async (stage) => {
@@ -120,21 +157,21 @@ function setClocks({ cluster }: Stage, aheadMs: number): void {
   for (const { machine } of cluster.nodes) machine.wallSkewMs = aheadMs
 }
 
-for (const { name, ms, begin } of waits) {
+for (const { name, ms, begin, more } of waits) {
   test(`${name}: ends in time though all clocks were an hour ahead when it began`, async () => {
     await onCluster(
       1,
       async (stage) => {
         setClocks(stage, hourMs)
         await using client = stage.newClient()
-        const goesOn = await begin(client)
+        const goesOn = await begin(client, stage)
         await stage.sleep(ms / 2)
         setClocks(stage, 0)
         expect(await goesOn()).toBe(true)
         await stage.sleep(ms / 2 + 4000)
         expect(await goesOn()).toBe(false)
       },
-      { settings },
+      { settings: { ...settings, ...more } },
     )
   })
 
@@ -144,7 +181,7 @@ for (const { name, ms, begin } of waits) {
       async (stage) => {
         setClocks(stage, 0)
         await using client = stage.newClient()
-        const goesOn = await begin(client)
+        const goesOn = await begin(client, stage)
         await stage.sleep(ms / 4)
         setClocks(stage, hourMs)
         await stage.sleep(ms / 2)
@@ -153,7 +190,7 @@ for (const { name, ms, begin } of waits) {
         await stage.sleep(ms / 4 + 4000)
         expect(await goesOn()).toBe(false)
       },
-      { settings },
+      { settings: { ...settings, ...more } },
     )
   })
 }

@@ -105,6 +105,22 @@ const loops: Readonly<Record<string, Loop>> = {
     apis: ['create-topics'],
     use: async (client, name) => client.admin.createTopic(name),
   },
+  'a list of schemas': {
+    apis: ['list-schemas'],
+    use: async (client) => client.admin.schemas.list(),
+  },
+  'a list of dead letters': {
+    apis: ['metadata', 'list-scheduled'],
+    use: async (client) => client.admin.deadLetters.list('t'),
+  },
+  'the cancelling of a record for later': {
+    apis: ['change-scheduled'],
+    use: async (client) => client.admin.scheduled.cancel('0-99'),
+  },
+  'the promotion of a mirror': {
+    apis: ['describe-mirrors'],
+    use: async (client) => client.admin.mirrors.promote(),
+  },
 }
 
 /** Requests about partitions, groups or transactional ids, which may be refused one by one. */

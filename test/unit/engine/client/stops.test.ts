@@ -9,7 +9,7 @@ import { startCluster } from './start-cluster.ts'
 const recordCount = 60
 
 /** A reader calls this for each record; it resolves when the record is worked on. */
-type Work = () => Promise<void>
+type Work = (record: { readonly partition: number }) => Promise<void>
 
 /** The ways to read. Each resolves or rejects when its reading ends. */
 const ways: Readonly<
@@ -28,8 +28,8 @@ const ways: Readonly<
   'run with one handler at a time': async ({ consumer }, work, signal) =>
     consumer.run('t', work, { signal, concurrency: { by: 'key', max: 1 } }),
   'run with tries that fail': async ({ consumer }, work, signal) => {
-    const failing = async (): Promise<void> => {
-      await work()
+    const failing = async (record: Parameters<Work>[0]): Promise<void> => {
+      await work(record)
       throw new Error('not yet')
     }
     const retry = { attempts: 99, backoff: { initialMs: 20, maxMs: 20 } }
@@ -41,13 +41,13 @@ const ways: Readonly<
   },
   records: async ({ consumer }, work, signal) => {
     for await (const record of consumer.subscribe('t', { signal })) {
-      await work()
+      await work(record)
       record.done()
     }
   },
   batches: async ({ consumer }, work, signal) => {
     for await (const batch of consumer.batches('t', { signal, recordCountMax: 1 })) {
-      await work()
+      await work(batch)
       batch.done()
     }
   },
@@ -58,7 +58,7 @@ const stops: Readonly<
   Record<
     string,
     {
-      readonly stop: (consumer: GroupConsumer, signal: AbortController) => void
+      readonly stop: (consumer: GroupConsumer, signal: AbortController, client: Client) => void
       readonly goesOn?: (consumer: GroupConsumer) => void
     }
   >
@@ -71,6 +71,11 @@ const stops: Readonly<
   close: {
     stop: (consumer) => {
       consumer.close().catch(() => undefined)
+    },
+  },
+  'close of the client': {
+    stop: (_consumer, _signal, client) => {
+      client.close().catch(() => undefined)
     },
   },
   pause: {
@@ -95,10 +100,10 @@ const stops: Readonly<
 /** When it stops: before the member has a partition, while its handlers work, and between two of them. */
 const moments: Readonly<Record<string, number>> = { 'at once': 0, 'while it works': 3 }
 
-async function startWithRecords(): Promise<TestCluster> {
+async function startWithRecords(partitions = 1): Promise<TestCluster> {
   const cluster = await startCluster(1)
   const client = cluster.client()
-  await client.admin.createTopic('t', { partitions: 1 })
+  await client.admin.createTopic('t', { partitions })
   const keys = Array.from({ length: recordCount }, (_, index) =>
     index % 4 === 0 ? 'ann' : `${index}`,
   )
@@ -113,21 +118,21 @@ async function startWithRecords(): Promise<TestCluster> {
 
 test.each(Object.keys(ways))('%s: no handler begins after a stop', async (way) => {
   await using cluster = await startWithRecords()
-  await using client = cluster.client()
   let groupCount = 0
   for (const [name, { stop, goesOn }] of Object.entries(stops))
     for (const [moment, begunCount] of Object.entries(moments)) {
+      await using client = cluster.client()
       const consumer = client.consumer({ group: `g${groupCount++}`, from: 'earliest' })
       const signal = new AbortController()
       let count = 0
       const work: Work = async () => {
         count += 1
-        if (count === begunCount) stop(consumer, signal)
+        if (count === begunCount) stop(consumer, signal, client)
         await cluster.advance(5)
       }
       const reading = ways[way]?.({ consumer, client }, work, signal.signal)
       const ended = reading?.catch(() => undefined)
-      if (begunCount === 0) stop(consumer, signal)
+      if (begunCount === 0) stop(consumer, signal, client)
       else await cluster.waitUntil(() => count >= begunCount)
       const atStopCount = begunCount
       await cluster.advance(3000)
@@ -142,6 +147,32 @@ test.each(Object.keys(ways))('%s: no handler begins after a stop', async (way) =
     }
 })
 
+test.each(Object.keys(ways))(
+  '%s: no handler begins in a partition that another member has',
+  async (way) => {
+    await using cluster = await startWithRecords(2)
+    await using client = cluster.client()
+    const signal = new AbortController()
+    const group = { group: 'g', from: 'earliest' } as const
+    const [consumer, other] = [client.consumer(group), client.consumer(group)]
+    const begun: number[] = []
+    const late: number[] = []
+    const work: Work = async ({ partition }) => {
+      begun.push(partition)
+      if (other.assignment().some((place) => place.partition === partition)) late.push(partition)
+      await cluster.advance(1000)
+    }
+    const first = ways[way]?.({ consumer, client }, work, signal.signal).catch(() => undefined)
+    await cluster.waitUntil(() => begun.length > 0)
+    const second = other.run('t', () => undefined, { signal: signal.signal })
+    await cluster.waitUntil(() => other.assignment().length > 0)
+    await cluster.advance(10_000)
+    signal.abort()
+    await Promise.all([first, second])
+    expect(late).toEqual([])
+  },
+)
+
 /** A queue has no pause: its records would go to other workers. */
 test.each<[string, QueueRunOptions]>([
   ['a queue', {}],
@@ -152,14 +183,14 @@ test.each<[string, QueueRunOptions]>([
   ],
 ])('%s: no handler begins after a stop', async (way, options) => {
   await using cluster = await startWithRecords()
-  await using client = cluster.client()
-  for (const name of ['signal', 'close'])
+  for (const name of ['signal', 'close', 'close-of-client'])
     for (const [moment, begunCount] of Object.entries(moments)) {
+      await using client = cluster.client()
       const queue = client.queue('t', { group: `${name}-${begunCount}` })
       const signal = new AbortController()
       const stop = (): void => {
         if (name === 'signal') signal.abort()
-        else queue.close().catch(() => undefined)
+        else (name === 'close' ? queue : client).close().catch(() => undefined)
       }
       let count = 0
       const work: Work = async () => {

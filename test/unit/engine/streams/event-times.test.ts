@@ -48,6 +48,16 @@ test.each(loadOrders(hourCount, hourCount))('the same events meet, loaded as %s'
     .join(clicks, (buy, click) => `${buy.at} ${click.at}`, within)
     .foreach((pair) => seen.push(pair))
   buys.join(users, (buy, user) => `${buy.at - user.at}`).foreach((pair) => seen.push(pair))
+  // Without grace, a window drops each record that comes after one of a later hour.
+  const hour = windows.tumbling({ sizeMs: hourMs, graceMs: 0 })
+  buys.merge(clicks).groupByKey().windowedBy(hour).count({ store: 'merged' })
+  const add = (count: number): number => count + 1
+  buys
+    .groupByKey()
+    .cogroup(add)
+    .cogroup(clicks.groupByKey(), add)
+    .windowedBy(hour)
+    .aggregate(() => 0, { store: 'cogrouped', value: serde.int64 })
   const app = new StreamsApp(client, builder.build(), { applicationId: 'pairs' })
   await app.start()
   await cluster.waitUntil(() => app.metrics()[0]?.recordCount === order.length)
@@ -57,6 +67,9 @@ test.each(loadOrders(hourCount, hourCount))('the same events meet, loaded as %s'
   )
   expect(seen.filter((pair) => pair.includes(' '))).toEqual(pairs)
   expect(new Set(seen.filter((pair) => !pair.includes(' ')))).not.toContain(String(-hourMs))
+  for (const store of ['merged', 'cogrouped'])
+    expect(await app.store(store).get('ann', hourCount * hourMs), store).toBe(2)
+  expect(app.metrics()[0]?.droppedCount).toBe(0)
   await app.close()
 })
 
