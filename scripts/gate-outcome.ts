@@ -24,7 +24,7 @@ export function add(one: Outcome, other: Outcome): Outcome {
 
 /** Reads what Vitest's reporter `json` wrote. Files are named from `root`. */
 export function outcomeOfReport(json: string, root: string): Outcome {
-  const report: JsonTestResults = JSON.parse(json)
+  const report = JSON.parse(json) as JsonTestResults
   const failures = report.testResults.flatMap((file) => failuresOf(file, relative(root, file.name)))
   return { passed: report.numPassedTests, failures }
 }
