@@ -83,6 +83,8 @@ export class Replicas {
   readonly #dropping = new Set<string>()
   /** Rings after each image that was replayed here. */
   readonly applied = new Bell()
+  /** Rings with `applied`, and when a log has been made. */
+  readonly #grown = new Bell()
   /** The image that was replayed last, or is being replayed. Logs that open later join with it. */
   #image: MetadataImage = emptyImage
   #appliedOffset = emptyImage.offset
@@ -116,7 +118,18 @@ export class Replicas {
       this.#appliedOffset = publication.image.offset
       this.#parts.announcer.flush()
       this.applied.ring()
+      this.#grown.ring()
     }
+  }
+
+  /** Waits while the partition's log is being made, but not past `untilMs`: clients hear of a new partition before that. */
+  async opened(id: PartitionId, untilMs: number): Promise<void> {
+    const { metadata, ports } = this.#parts
+    const isSettled = (): boolean =>
+      this.#partitions.find(id) !== undefined ||
+      (this.#appliedOffset >= metadata.current().offset && !this.#opening.has(partitionKey(id)))
+    const { clock } = ports
+    await this.#grown.until(isSettled, { timeout: { clock, ms: untilMs - clock.nowMs() } })
   }
 
   /** Replicas whose directory is not the one that the newest image names. */
@@ -313,6 +326,7 @@ export class Replicas {
       if (log === undefined) return
       if (this.#isReplica(this.#image, log)) this.#host(topicName, log)
       else await this.#dropLog(log, signal)
+      this.#grown.ring()
     })
   }
 

@@ -23,6 +23,9 @@ import { notHosted } from './not-hosted.ts'
 
 type AskedOffset = ListOffsetsRequest['partitions'][number]
 
+/** How long a request waits for the logs of a new topic. A refusal would end the call of kafkajs, which does not ask again. */
+const openingMsMax = 500
+
 export async function listOffsets(
   parts: BrokerParts,
   request: ListOffsetsRequest,
@@ -30,8 +33,11 @@ export async function listOffsets(
 ): Promise<Outcome<ListOffsetsResponse>> {
   const partitions: ListedOffset[] = []
   const { isolation } = request
-  for (const asked of request.partitions)
+  const openByMs = Math.min(deadlineAtMs, parts.ports.clock.nowMs() + openingMsMax)
+  for (const asked of request.partitions) {
+    if (parts.partitions.find(asked) === undefined) await parts.replicas.opened(asked, openByMs)
     partitions.push(await answer(parts, asked, { deadlineAtMs, isolation }))
+  }
   return { ok: true, value: { partitions } }
 }
 

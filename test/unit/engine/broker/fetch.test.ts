@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset, partitionIndex, type TopicId, topicId } from '../../../../src/base/id.ts'
 import { type OffsetQuestion } from '../../../../src/core/api/list-offsets.ts'
@@ -122,6 +123,22 @@ test('offsets are listed by position and time, below the high watermark', async 
     expect(await list({ type: 'at-time', timestampMs: 1 })).toBe(0)
     expect(await list({ type: 'at-time', timestampMs: 2 })).toBeUndefined()
     expect(await list({ type: 'latest' }, 77)).toBe('UNKNOWN_LEADER_EPOCH')
+  })
+})
+
+test('a broker that tells of a new topic tells its offsets, too', async () => {
+  await onBrokers(1, async (stage) => {
+    const topics = [{ name: 't', partitionCount: 50, configs: {} }]
+    const created = await stage.ask(1, 'create-topics', { topics, validateOnly: false })
+    const topicId = present(created.ok ? created.value.topics[0]?.topicId : undefined, 'the topic')
+    const partitions = Array.from({ length: 50 }, (_, index) => ({
+      topicId,
+      partition: partitionIndex(49 - index),
+      question: { type: 'latest' } as const,
+    }))
+    const outcome = await stage.ask(1, 'list-offsets', { partitions })
+    const told = outcome.ok && outcome.value.partitions.map((one) => one.error?.code ?? one.offset)
+    expect(told).toEqual(partitions.map(() => 0))
   })
 })
 
