@@ -139,6 +139,7 @@ export class GroupSession implements MemberHost {
     else if (!isSame) {
       this.#member.talk.subscribe(topicNames)
       this.#member.membership.reportAll()
+      this.#reconcile() // no loop could take the fetched records of a topic that is given up
     }
   }
 
@@ -330,8 +331,8 @@ export class GroupSession implements MemberHost {
   #reconcile(): void {
     const wanted = new Set(this.#assigned.map(keyOf))
     for (const [key, partition] of this.#partitions) {
-      const isLeaving = partition.phase === 'leaving'
-      if (!wanted.has(key) && !isLeaving) {
+      const isWanted = wanted.has(key) && this.#topicNames.includes(partition.reader.topic)
+      if (!isWanted && partition.phase !== 'leaving') {
         this.#lifecycle.spawn('let-go', async () => this.#release(partition))
       }
     }
