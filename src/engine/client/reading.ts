@@ -185,6 +185,8 @@ export class Reading {
       if (last === undefined) continue
       const topic = hasSchemas(given) ? await this.schemas.topicFor(given, parts) : given
       if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
+      // A stop may have come during one of the waits above.
+      if (cut.signal?.aborted === true || this.#isOver()) continue
       const owner = this.ownerOf(reader)
       const source = { topic, partition: reader.partition, owner }
       const whole = { from: position, to: last.nextOffset }

@@ -2,9 +2,10 @@
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { type QueueRunOptions } from '../../../../src/engine/client/queue/queue-options.ts'
-import { startCluster } from './start-cluster.ts'
+import { clientBehind, startCluster } from './start-cluster.ts'
 
 const recordCount = 60
 
@@ -100,6 +101,21 @@ const stops: Readonly<
 /** When it stops: before the member has a partition, while its handlers work, and between two of them. */
 const moments: Readonly<Record<string, number>> = { 'at once': 0, 'while it works': 3 }
 
+/** The requests by which a member finds its partitions: those of the topic, where the group is in them, where they begin. */
+const lookUps: readonly ApiName[] = ['metadata', 'fetch-offsets', 'list-offsets']
+
+/** A client that calls `stop` while the first answer to `api` is on its way to it. */
+function clientThatStops(cluster: TestCluster, api: string, stop: () => void): Client {
+  let isStopped = false
+  return clientBehind(cluster, async (asked, ask) => {
+    const answer = await ask()
+    if (asked !== api || isStopped) return answer
+    isStopped = true
+    stop()
+    return answer
+  })
+}
+
 async function startWithRecords(partitions = 1): Promise<TestCluster> {
   const cluster = await startCluster(1)
   const client = cluster.client()
@@ -147,6 +163,60 @@ test.each(Object.keys(ways))('%s: no handler begins after a stop', async (way) =
     }
 })
 
+test.each(Object.keys(ways))('%s: no handler begins after a stop during a look-up', async (way) => {
+  await using cluster = await startWithRecords()
+  // All cases have groups of their own, and wait out the same seconds.
+  const cases = Object.entries(stops).flatMap(([name, { stop, goesOn }]) =>
+    lookUps.map(async (api) => {
+      const state = { isStopped: false, count: 0 }
+      const signal = new AbortController()
+      await using client: Client = clientThatStops(cluster, api, () => {
+        state.isStopped = true
+        stop(consumer, signal, client)
+      })
+      const consumer = client.consumer({ group: `${name} ${api}`, from: 'earliest' })
+      const work: Work = async () => {
+        state.count += 1
+        await cluster.advance(5)
+      }
+      const ended = ways[way]?.({ consumer, client }, work, signal.signal).catch(() => undefined)
+      await cluster.waitUntil(() => state.isStopped)
+      await cluster.advance(3000)
+      expect([name, api, state.count]).toEqual([name, api, 0])
+      goesOn?.(consumer)
+      await cluster.waitUntil(() => goesOn === undefined || state.count > 0)
+      signal.abort()
+      await ended
+    }),
+  )
+  await Promise.all(cases)
+})
+
+test.each(Object.entries(stops))(
+  'a batch that waits to be full is not handed over after a stop: %s',
+  async (_, { stop }) => {
+    await using cluster = await startWithRecords()
+    await using client = cluster.client()
+    const consumer = client.consumer({ group: 'g', from: 'earliest' })
+    const signal = new AbortController()
+    const cut = { recordCountMax: 2 * recordCount, waitMsMax: 2000, signal: signal.signal }
+    let count = 0
+    const read = async (): Promise<void> => {
+      for await (const _ of consumer.batches('t', cut)) count += 1
+    }
+    const ended = read().catch(() => undefined)
+    await cluster.waitUntil(() =>
+      consumer.assignment().some((at) => consumer.lag(at) === recordCount),
+    )
+    await cluster.advance(100)
+    stop(consumer, signal, client)
+    await cluster.advance(3000)
+    expect(count).toBe(0)
+    signal.abort()
+    await ended
+  },
+)
+
 test.each(Object.keys(ways))(
   '%s: no handler begins in a partition that another member has',
   async (way) => {
@@ -173,6 +243,9 @@ test.each(Object.keys(ways))(
   },
 )
 
+/** A queue learns its partitions from the metadata and its first heartbeat, and has records once it has fetched. */
+const queueMoments = { ...moments, metadata: 0, 'share-group-heartbeat': 0, 'share-fetch': 0 }
+
 /** A queue has no pause: its records would go to other workers. */
 test.each<[string, QueueRunOptions]>([
   ['a queue', {}],
@@ -184,9 +257,11 @@ test.each<[string, QueueRunOptions]>([
 ])('%s: no handler begins after a stop', async (way, options) => {
   await using cluster = await startWithRecords()
   for (const name of ['signal', 'close', 'close-of-client'])
-    for (const [moment, begunCount] of Object.entries(moments)) {
-      await using client = cluster.client()
-      const queue = client.queue('t', { group: `${name}-${begunCount}` })
+    for (const [moment, begunCount] of Object.entries(queueMoments)) {
+      await using client = clientThatStops(cluster, moment, () => {
+        stop()
+      })
+      const queue = client.queue('t', { group: `${name} ${moment}` })
       const signal = new AbortController()
       const stop = (): void => {
         if (name === 'signal') signal.abort()
@@ -199,7 +274,7 @@ test.each<[string, QueueRunOptions]>([
         if (way.endsWith('fail')) throw new Error('not yet')
       }
       const running = queue.run(work, { ...options, signal: signal.signal })
-      if (begunCount === 0) stop()
+      if (moment === 'at once') stop()
       await running
       await cluster.advance(3000)
       expect([name, moment, count]).toEqual([name, moment, begunCount])
