@@ -25,15 +25,17 @@ export function judgeFailure(
   const { phase, operator, cause } = error
   const { applicationId, onError, telemetry, outputs, clock } = by
   const letter = record && copyOf(bytesRecordOf(record)) // the application may change the record that it is shown
+  const readAt = { offset: record?.offset }
   const failure = { phase, operator, error: cause, record }
   const answer = checkedAnswer(typeof onError === 'function' ? onError(failure) : onError)
+  if (record !== undefined) Object.assign(record, readAt) // the task reads on behind this offset
   if (answer === 'fail') throw error
   const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
   if (answer === 'skip' || record === undefined || letter === undefined) return
   const why = { error: cause, operator, group: applicationId }
-  const headers = deadLetterHeaders(record, why)
   const { topic, partition, offset } = record
+  const headers = deadLetterHeaders({ topic, partition, offset, headers: letter.headers }, why)
   const lacking = { ...why, lacks: 'key, value, headers' }
   const shortHeaders = deadLetterHeaders({ topic, partition, offset, headers: [] }, lacking)
   const whole = { ...letter, headers, topic: answer.deadLetter }

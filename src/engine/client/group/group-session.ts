@@ -494,6 +494,6 @@ export class GroupSession implements MemberHost {
       const reason = `Group ${group} does not get on in ${names}. ${cause}`
       telemetry.log('warn', 'group-partitions-stuck', { group, reason, places })
     } else telemetry.log('info', `group-partitions-${type}`, { group, why: cause, places })
-    this.#options.onEvent({ type, partitions: places, cause })
+    this.#options.onEvent({ type, partitions: places.map((place) => ({ ...place })), cause })
   }
 }

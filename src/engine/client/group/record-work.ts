@@ -1,4 +1,5 @@
 /** Deals with one record at a time for `run`: tries its handler, and says what became of it. */
+import { copyOf } from '../../../base/copy-of.ts'
 import { Backoff } from '../../runtime/retry.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type Blame, blameFor } from '../blame.ts'
@@ -31,6 +32,12 @@ export interface LetterWriter {
 }
 
 type MaybeBytes = Uint8Array | undefined
+
+/** The bytes of a record as it was read. */
+interface LetterContent extends Pick<HandledRecord<unknown, unknown>, 'headers'> {
+  readonly key: MaybeBytes
+  readonly value: MaybeBytes
+}
 
 /** How a record failed. */
 export interface RecordFailure {
@@ -103,6 +110,8 @@ export class RecordWork<K, V> {
     writer: LetterWriter,
   ): Promise<void> {
     const { options } = this.#parts
+    // The serdes and `onFailure` may change the bytes that they get.
+    const content = copyOf({ ...record.raw(), headers: record.headers })
     const decoded = decode(record)
     const shown = 'error' in decoded ? fieldsWithoutContent(record) : decoded
     // A missing topic or right fails the next record too, so `run` stops there, unless `onFailure` gives the record up.
@@ -110,7 +119,7 @@ export class RecordWork<K, V> {
     const usual = options.deadLetter !== undefined && isToBlame ? 'dead-letter' : 'stop'
     const action: unknown = options.onFailure?.(failure.error, shown) ?? usual
     if (action === 'stop') throw finalError(record, failure)
-    if (action === 'dead-letter') await this.#bury(record, failure, writer)
+    if (action === 'dead-letter') await this.#bury(record, content, failure, writer)
     else if (action !== 'skip') throw unknownAction(action)
   }
 
@@ -160,6 +169,7 @@ export class RecordWork<K, V> {
    */
   async #bury(
     record: ConsumedRecord<K, V>,
+    { key, value, headers }: LetterContent,
     failure: RecordFailure,
     writer: LetterWriter,
   ): Promise<void> {
@@ -170,8 +180,7 @@ export class RecordWork<K, V> {
       throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
     }
     const to = nameOf(options.deadLetter)
-    const { topic, partition, offset, headers } = record
-    const { key, value } = record.raw()
+    const { topic, partition, offset } = record
     const place = { topic, partition, offset, headers: isLetterShort ? [] : headers }
     const why = { error, attempts: attemptCount, group }
     const letter = isLetterShort

@@ -168,19 +168,17 @@ export class TransactionalRun<K, V> {
   ): Promise<void> {
     const { handler } = this.#parts
     const { attempts = 1, when = () => true } = this.#options.retry ?? {}
-    const decoded = decode(record)
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
     const isFinal =
       known !== undefined &&
       (known.attemptCount >= attempts || known.blame === 'program' || !when(known.error))
-    if ('error' in decoded || isFinal) {
-      const failure =
-        'error' in decoded
-          ? ({ attemptCount: 0, blame: 'record', ...known, ...decoded } as const)
-          : known
-      if (failure !== undefined) await this.#giveUp(record, failure, transaction)
-      return
+    // Before the serdes get the bytes, which they may change: the dead letter has them too.
+    if (isFinal) return this.#giveUp(record, known, transaction)
+    const decoded = decode(record)
+    if ('error' in decoded) {
+      const failure = { attemptCount: 0, blame: 'record', ...known, ...decoded } as const
+      return this.#giveUp(record, failure, transaction)
     }
     const attempt = (known?.attemptCount ?? 0) + 1
     try {

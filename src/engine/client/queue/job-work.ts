@@ -84,7 +84,7 @@ export class JobWork<K, V> {
       options: {
         ...(deadLetter !== undefined && { deadLetter }),
         onFailure: (error, record) =>
-          options.onFailure?.(error, record) ?? this.#usual(error, record),
+          options.onFailure?.(error, { ...record }) ?? this.#usual(error, record),
       },
     })
   }
@@ -139,7 +139,7 @@ export class JobWork<K, V> {
     const { error, attemptCount, blame } = failure
     const mayPass = blame === 'record' && attemptCount > 0 && attemptCount < this.#attempts
     if (mayPass && this.#isWorthRetry(error)) return this.#retry(original, attemptCount)
-    await this.#giveUp(original.record, failure)
+    await this.#giveUp(job, original.record, failure)
     return { type: 'reject' }
   }
 
@@ -162,13 +162,18 @@ export class JobWork<K, V> {
     }
   }
 
-  async #giveUp(record: ConsumedRecord<K, V>, failure: RecordFailure): Promise<void> {
+  async #giveUp(
+    job: Job<K, V>,
+    record: ConsumedRecord<K, V>,
+    failure: RecordFailure,
+  ): Promise<void> {
     const writer = this.#parts.producer()
     try {
       await this.#failures.giveUp(record, failure, writer)
     } catch (cause) {
       if (!(cause instanceof LetterTooLarge)) throw withWayOut(cause, failure)
-      await this.#failures.giveUp(record, { ...failure, isLetterShort: true }, writer)
+      const again = this.#originalOf(job, job.again()).record // `onFailure` may have changed the first
+      await this.#failures.giveUp(again, { ...failure, isLetterShort: true }, writer)
     }
   }
 

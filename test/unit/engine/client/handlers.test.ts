@@ -1,8 +1,10 @@
 /** A handler's record is its own, its failure costs no other record, and only a record that is to blame is given up. */
+import { setMaxListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { errorCodes } from '../../../../src/core/api/error-code.ts'
+import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { SluiceError, type SluiceErrorCode } from '../../../../src/engine/client/errors.ts'
 import {
   type HandledRecord,
@@ -11,7 +13,8 @@ import {
 } from '../../../../src/engine/client/group/run-options.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type TopicHandle } from '../../../../src/engine/client/topic-handle.ts'
-import { startCluster } from './start-cluster.ts'
+import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
+import { startCluster, warningsTo } from './start-cluster.ts'
 
 const backoff = { initialMs: 5, maxMs: 10 }
 
@@ -59,53 +62,130 @@ async function firstLetter(client: Client): Promise<{
 }
 
 /** Changes all that a handler can reach. */
-function spoil({ value, key, headers }: HandledRecord<unknown, unknown>): void {
+function spoil(record: Partial<HandledRecord<unknown, unknown>>): void {
+  const { value, key, headers = [] } = record
   for (const given of [value, key, ...headers.map((header) => header.value)])
     if (given instanceof Uint8Array) given.fill(0)
     else if (typeof given === 'object' && given !== null)
       Object.assign(given, { total: 0, list: [] })
   ;(headers as unknown[]).push({ name: 'spoilt', value: utf8('x') })
+  Object.assign(record, { offset: 99 })
 }
 
-test.each(ways)('%s, each try and the dead letter have the record as it was sent', async (way) => {
+/** Changes the bytes that it has read, as a serde does that decrypts in place. */
+const careless: typeof serde.string = {
+  serialize: serde.string.serialize,
+  deserialize: (bytes) => {
+    const text = serde.string.deserialize(bytes)
+    bytes?.fill(0)
+    return text
+  },
+}
+
+test.each(ways)(
+  '%s, each try, onFailure and the letter have the record as it was sent',
+  async (way) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    const object = client.topic('objects', { value: serde.json<unknown>() })
+    for (const [topic, value] of [
+      [object, { total: 100, list: [1, 2] }],
+      [client.topic('bytes'), utf8('as it was')],
+      [client.topic('careless', { value: careless }), 'as it was'],
+    ] as const) {
+      await client.admin.createTopic(topic.name, { partitions: 1 })
+      await client.admin.createTopic('dead', { partitions: 1, ifNotExists: true })
+      const record = { key: utf8('ann'), value, headers: { a: 'b' } }
+      await client.producer().send(topic as TopicHandle<Uint8Array, unknown>, record)
+      const seen: string[] = []
+      const look = (given: Partial<HandledRecord<unknown, unknown>>): void => {
+        seen.push(JSON.stringify([given.offset, given.key, given.value, given.headers]))
+        spoil(given)
+      }
+      const stop = new AbortController()
+      const running = run<Uint8Array, unknown>(
+        { client, way },
+        topic as TopicHandle<Uint8Array, unknown>,
+        (given) => {
+          look(given)
+          throw new Error('again')
+        },
+        {
+          group: topic.name,
+          signal: stop.signal,
+          retry: { attempts: 3, backoff },
+          deadLetter: 'dead',
+          onFailure: (_, given) => {
+            look(given)
+            return 'dead-letter'
+          },
+        },
+      )
+      const letter = await firstLetter(client)
+      expect(seen).toHaveLength(4)
+      expect(new Set(seen).size).toBe(1)
+      expect(letter.key).toBe('ann')
+      expect(letter.value).toMatch(/as it was|100/)
+      expect(letter.headers).toMatchObject({ a: 'b', 'dead-letter-offset': '0' })
+      expect(Object.keys(letter.headers)).not.toContain('spoilt')
+      stop.abort()
+      await running
+      await client.admin.deleteTopic('dead')
+    }
+  },
+)
+
+test('in streams, the dead letter has the record as it was sent, whatever onError does', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  const object = client.topic('objects', { value: serde.json<unknown>() })
-  for (const [topic, value] of [
-    [object, { total: 100, list: [1, 2] }],
-    [client.topic('bytes'), utf8('as it was')],
-  ] as const) {
-    await client.admin.createTopic(topic.name, { partitions: 1 })
-    await client.admin.createTopic('dead', { partitions: 1, ifNotExists: true })
-    const record = { key: utf8('ann'), value, headers: { a: 'b' } }
-    await client.producer().send(topic as TopicHandle<Uint8Array, unknown>, record)
-    const seen: string[] = []
-    const stop = new AbortController()
-    const running = run<Uint8Array, unknown>(
-      { client, way },
-      topic as TopicHandle<Uint8Array, unknown>,
-      (given) => {
-        seen.push(JSON.stringify([given.key, given.value, given.headers]))
-        spoil(given)
-        throw new Error('again')
-      },
-      {
-        group: topic.name,
-        signal: stop.signal,
-        retry: { attempts: 3, backoff },
-        deadLetter: 'dead',
-      },
-    )
-    const letter = await firstLetter(client)
-    expect(seen).toHaveLength(3)
-    expect(new Set(seen).size).toBe(1)
-    expect(letter.key).toBe('ann')
-    expect(letter.value).toMatch(/as it was|100/)
-    expect(Object.keys(letter.headers)).not.toContain('spoilt')
-    stop.abort()
-    await running
-    await client.admin.deleteTopic('dead')
+  for (const name of ['t', 'dead']) await client.admin.createTopic(name, { partitions: 1 })
+  await client.producer().send('t', { key: 'ann', value: 'as it was', headers: { a: 'b' } })
+  const builder = new StreamsBuilder()
+  builder.stream(client.topic('t')).foreach(() => expect.fail('declined'))
+  const app = new StreamsApp(client, builder.build(), {
+    applicationId: 'app',
+    onError: ({ record }) => {
+      spoil(record ?? {})
+      return { deadLetter: 'dead' }
+    },
+  })
+  await app.start()
+  const headers = { a: 'b', 'dead-letter-offset': '0' }
+  const letter = await Promise.race([firstLetter(client), app.finished])
+  expect(letter).toMatchObject({ key: 'ann', value: 'as it was', headers })
+  await app.close()
+})
+
+test('neither the work nor the log sees what onEvent does to its event', async () => {
+  await using cluster = await startCluster(1)
+  const lines: unknown[] = []
+  const logger = { ...warningsTo(() => undefined), info: (fields: unknown) => lines.push(fields) }
+  await using client = cluster.client({ logger })
+  await client.admin.createTopic('t', { partitions: 1 })
+  await client.producer().send('t', { value: 'x' })
+  const told = new Set<string>()
+  const onEvent = (event: { readonly type: string }): void => {
+    told.add(event.type)
+    for (const list of Object.values<unknown>(event).filter(Array.isArray)) {
+      for (const item of list)
+        if (typeof item === 'object') Object.assign(item, { topic: 'spoilt' })
+      list.fill('spoilt').push('spoilt')
+    }
   }
+  const consumer = client.consumer({ group: 'g', from: 'earliest', onEvent })
+  const builder = new StreamsBuilder()
+  builder.stream(client.topic('t')).foreach(() => undefined)
+  const app = new StreamsApp(client, builder.build(), { applicationId: 'app', onEvent })
+  await app.start()
+  await cluster.waitUntil(() => app.metrics()[0]?.recordCount === 1)
+  expect(app.metrics()).toMatchObject([{ task: '0_0' }])
+  await app.close()
+  for await (const _ of consumer.subscribe('t')) break
+  expect(consumer.assignment()).toEqual([{ topic: 't', partition: 0 }])
+  await consumer.close()
+  expect([...told]).toEqual(['tasks-moved', 'assigned', 'revoked'])
+  expect(JSON.stringify(lines)).toMatch(/"taken":\["0_0"\].*"places":\[\{"topic":"t"/)
+  expect(JSON.stringify(lines)).not.toContain('spoilt')
 })
 
 const limitBytes = 20_000
@@ -182,7 +262,7 @@ function fateOf(code: SluiceErrorCode): 'run ends' | 'tried until it passes' | '
   return passes ? 'tried until it passes' : 'dead letter'
 }
 
-test.each(['by partition', 'in transactions', 'as a queue'] as const)(
+test.each(ways)(
   '%s, an error counts against a record only if the next one would not meet it',
   async (way) => {
     await using cluster = await startCluster(1)
@@ -198,33 +278,42 @@ test.each(['by partition', 'in transactions', 'as a queue'] as const)(
       'CLOSED',
       'SERIALIZATION_FAILED',
     ] as const
-    const letterCount = async (): Promise<number> =>
-      (await client.admin.listOffsets('dead', { type: 'latest' }))[0]?.offset ?? 0
-    for (const [index, code] of codes.entries()) {
-      if (way !== 'by partition' && index % 5 > 0) continue // they take longer, and ask the same function
-      const before = await letterCount()
-      const stop = new AbortController()
-      let tryCount = 0
+    // Each code has a group of its own, so all of them wait out the same two seconds.
+    const stop = new AbortController()
+    setMaxListeners(0, stop.signal)
+    const runs = codes.map((code) => {
+      const state = { code, tryCount: 0, failure: '' }
       const running = run(
         { client, way },
         't',
         () => {
-          if (++tryCount < 6) throw new Error('wrapped', { cause: new SluiceError(code, 'why') })
+          if (++state.tryCount < 6)
+            throw new Error('wrapped', { cause: new SluiceError(code, 'why') })
         },
         { group: code, signal: stop.signal, retry: { attempts: 3, backoff }, deadLetter: 'dead' },
       )
-      let end = ''
-      const ended = running.catch((cause: unknown) => {
-        end = 'run ends'
-        expect(String(cause)).toContain('wrapped')
-      })
-      await cluster.waitUntil(() => end !== '' || tryCount >= 3)
-      if (fateOf(code) === 'tried until it passes') await cluster.waitUntil(() => tryCount === 6)
-      await cluster.advance(2000)
-      if (end === '') end = tryCount === 6 ? 'tried until it passes' : 'dead letter'
-      stop.abort()
-      await ended
-      expect([code, end, (await letterCount()) > before]).toEqual([
+      return { state, ended: running.catch((cause: unknown) => (state.failure = String(cause))) }
+    })
+    const states = runs.map(({ state }) => state)
+    await cluster.waitUntil(() =>
+      states.every(({ code, tryCount, failure }) => {
+        return failure !== '' || tryCount >= (fateOf(code) === 'tried until it passes' ? 6 : 3)
+      }),
+    )
+    await cluster.advance(2000)
+    stop.abort()
+    await Promise.all(runs.map(async ({ ended }) => ended))
+    const letters = client.consumer({ from: 'earliest' }).subscribe('dead', { until: 'end' })
+    const groups: string[] = []
+    for await (const { headers } of letters) {
+      const group = headers.find(({ name }) => name === 'dead-letter-group')
+      groups.push(new TextDecoder().decode(group?.value))
+    }
+    for (const { code, tryCount, failure } of states) {
+      if (failure !== '') expect(failure).toContain('wrapped')
+      const otherwise = tryCount === 6 ? 'tried until it passes' : 'dead letter'
+      const end = failure === '' ? otherwise : 'run ends'
+      expect([code, end, groups.includes(code)]).toEqual([
         code,
         fateOf(code),
         end === 'dead letter',
