@@ -6,6 +6,8 @@ import { recordOf } from '../../src/app/testkit/index.ts'
 const values: readonly unknown[] = [
   ...['text', true, 7, 1.5, 2 ** 60, 7n, Symbol('x'), () => 1, Buffer.of(1), [7], { x: 7 }],
   ...[new Map([['x', 7]]), new Set([7]), new Date(7), new URLSearchParams('x=7'), Int8Array.of(7)],
+  ...['😀', '\uD83D', `${'long '.repeat(20)}\uDE00`, ['\uD83D'], ['😀']],
+  ...[1e39, -1e39, 2 ** 127, Infinity, Number.NaN],
 ]
 
 const avro = (type: unknown): Serde<unknown> =>
@@ -17,14 +19,36 @@ const protobuf = (type: string): Serde<unknown> =>
 
 const map = { type: 'map', values: 'int' }
 const inner = { type: 'record', name: 'Inner', fields: [{ name: 'x', type: 'int', default: 0 }] }
-const scalars = ['string', 'boolean', 'int', 'long', 'double', 'bytes']
+const scalars = ['string', 'boolean', 'int', 'long', 'float', 'double', 'bytes']
+const others = [
+  ['null', 'string'],
+  ['null', 'float'],
+  ['null', 'double'],
+  { type: 'array', items: 'string' },
+]
 
 const serdes: readonly (readonly [string, Serde<unknown>])[] = [
-  ...[...scalars, map, inner, ['null', map], ['null', inner], { type: 'array', items: 'int' }].map(
-    (type) => [`Avro ${JSON.stringify(type)}`, avro(type)] as const,
-  ),
   ...[
-    ...['string', 'bool', 'int32', 'int64', 'double', 'Inner', 'repeated int32'],
+    ...scalars,
+    ...others,
+    map,
+    inner,
+    ['null', map],
+    ['null', inner],
+    { type: 'array', items: 'int' },
+  ].map((type) => [`Avro ${JSON.stringify(type)}`, avro(type)] as const),
+  ...[
+    ...[
+      'string',
+      'bool',
+      'int32',
+      'int64',
+      'float',
+      'double',
+      'Inner',
+      'repeated int32',
+      'repeated string',
+    ],
     ...['map<string, int32>', 'google.protobuf.StringValue'],
   ].map((type) => [`Protobuf ${type}`, protobuf(type)] as const),
 ]
@@ -71,6 +95,24 @@ test.each<[string, Serde<unknown>, unknown]>([
   ['field.1 is a Map', avro({ type: 'array', items: map }), { field: [{}, lost] }],
   ['field.a is a Map', avro({ type: 'map', values: inner }), { field: { a: lost } }],
   ['field.map is a Map', avro([map, inner]), { field: { map: lost } }],
+  ['field.float is number 1e+39', avro(['int', 'float']), { field: { float: 1e39 } }],
+  [
+    'field.a has half a character',
+    avro({ type: 'map', values: 'string' }),
+    { field: { a: '\uD83D' } },
+  ],
+  ['the value has half a character', serde.avro<unknown>('string'), '\uD83D'],
+  [
+    'field.a.0 has half a character',
+    protobuf('google.protobuf.Struct'),
+    { field: { a: ['\uD83D'] } },
+  ],
+  ['field has a key that has half a character', avro(map), { field: { '\uD83D': 7 } }],
+  [
+    'field has a key that has half a character',
+    protobuf('map<string, int32>'),
+    { field: { '\uD83D': 7 } },
+  ],
   ['the value is string x', serde.avro<unknown>(inner), 'x'],
   ['field.0 is a Map', protobuf('repeated Inner'), { field: [lost] }],
   ['field.a is a Map', protobuf('map<string, Inner>'), { field: { a: lost } }],

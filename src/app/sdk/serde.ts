@@ -166,7 +166,7 @@ function registered<T>(
 export const serde = {
   /** Bytes as they are; they must not change until the send is done. */
   bytes: plain.bytes,
-  /** UTF-8 text. */
+  /** UTF-8 text. Half a character, as `'😀'.slice(0, 1)` leaves it, is refused. */
   string: plain.string,
   /**
    * JSON, checked by a Standard Schema validator when one is given. What JSON cannot hold, such as a `Set`, `Headers`

@@ -6,13 +6,24 @@ import type * as Avsc from 'avsc'
 import { headBytes } from '../../core/schema/framing.ts'
 import { type SchemaCodec, type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { library } from './library.ts'
-import { below, holdsFields, type Misfit, misfitAmong, misfitOf, sentenceOf } from './misfit.ts'
+import {
+  below,
+  holdsFields,
+  type Misfit,
+  misfitAmong,
+  misfitOf,
+  sentenceOf,
+  textMisfit,
+} from './misfit.ts'
 import { RecordMemory } from './record-memory.ts'
 
 /** Throws when the text is no schema. With `isBig` every long is a `bigint`. */
 export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean }): SchemaCodec<T> {
   const avsc = library('avsc') as typeof Avsc
-  const options = { omitRecordMethods: true, ...(isBig && { typeHook: bigLongs(avsc) }) }
+  const longs = isBig ? bigLongs(avsc) : undefined
+  const typeHook = (schema: Avsc.Schema | string): Avsc.Type | undefined =>
+    longs?.(schema) ?? strictType(avsc, schema)
+  const options = { omitRecordMethods: true, typeHook }
   const type = avsc.Type.forSchema(JSON.parse(text) as Avsc.Schema, options)
   const parts = new Set<Composite>()
   makePlain(type, parts)
@@ -141,6 +152,37 @@ function makePlain(given: object, seen: Set<object>): void {
     if (inner !== undefined) makePlain(inner, seen)
 }
 
+/** Finds the values of the right type that avsc writes as others, by the name of that type. */
+const scalarChecks = new Map<unknown, (value: unknown) => Misfit | undefined>([
+  ['string', textMisfit],
+  ['float', floatMisfit],
+])
+
+/** A float has 32 bits: 1e39 would be read back as Infinity. */
+function floatMisfit(value: unknown): Misfit | undefined {
+  const isTooLarge =
+    typeof value === 'number' && Number.isFinite(value) && !Number.isFinite(Math.fround(value))
+  return isTooLarge ? misfitOf(value, '"float", which ends at 3.4e38') : undefined
+}
+
+/** A scalar type that checks each value as it writes it: that needs no second walk through the record. */
+function strictType(avsc: typeof Avsc, schema: Avsc.Schema | string): Avsc.Type | undefined {
+  const name = typeof schema === 'string' ? schema : (schema as { type?: unknown }).type
+  const check = scalarChecks.get(name)
+  if (check === undefined) return undefined
+  const type = avsc.Type.forSchema(name as Avsc.Schema) as Avsc.Type & ScalarWriter
+  const write: ScalarWriter['_write'] = (tap, value) => {
+    const misfit = check(value)
+    if (misfit !== undefined) throw new Error(sentenceOf(misfit))
+    type._write(tap, value)
+  }
+  return Object.create(type, { _write: { value: write } }) as Avsc.Type // avsc freezes its types
+}
+
+interface ScalarWriter {
+  readonly _write: (tap: unknown, value: unknown) => void
+}
+
 /** The value with a `Buffer` for each `Uint8Array`. One that contains itself is left to avsc below some depth. */
 function withBuffers(value: unknown, depth = 0): unknown {
   if (typeof value !== 'object' || value === null || depth > 100) return value
@@ -152,7 +194,7 @@ function withBuffers(value: unknown, depth = 0): unknown {
   )
 }
 
-/** The first part of a value that avsc refuses. */
+/** The first part of a value that avsc refuses, or a `strictType`. */
 function invalidPartOf(type: Avsc.Type, value: unknown): Misfit | undefined {
   let first: Misfit | undefined
   const errorHook = (path: readonly string[], found: unknown, wanted: Avsc.Type): void => {
@@ -163,9 +205,8 @@ function invalidPartOf(type: Avsc.Type, value: unknown): Misfit | undefined {
   } catch (cause) {
     // avsc's check of an int throws at a bigint, and names no field.
     if (!(cause instanceof TypeError)) throw cause
-    first ??= uncheckedPartOf(type, value)
   }
-  return first
+  return first ?? uncheckedPartOf(type, value)
 }
 
 function isBytes({ typeName }: Composite): boolean {
@@ -194,7 +235,7 @@ function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
     return holdsFields(value)
       ? misfitAmong(value, (item) => uncheckedPartOf(valuesType, item))
       : misfitOf(value, 'a map, which is a plain object')
-  if (fields === undefined) return undefined
+  if (fields === undefined) return scalarChecks.get(type.typeName)?.(value)
   if (!holdsFields(value) && takesAnyObject(type)) return misfitOf(value, type.branchName ?? '')
   for (const field of fields) {
     const given = (value as Readonly<Record<string, unknown>>)[field.name]
@@ -204,14 +245,16 @@ function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
   return undefined
 }
 
-/** A union that is not wrapped has at most one branch for lists, and one for other objects. */
+/** A union that is not wrapped has at most one branch each for texts, numbers, lists and other objects. */
 function uncheckedBranchOf(
   { typeName, types = [] }: Composite,
   value: unknown,
 ): Misfit | undefined {
-  if (typeof value !== 'object' || value === null) return undefined
-  if (value instanceof Uint8Array && types.some(isBytes)) return undefined
   const branches: readonly Composite[] = types
+  if (typeof value === 'number' && branches.some((one) => one.typeName === 'float'))
+    return floatMisfit(value)
+  if (typeof value !== 'object' || value === null) return textMisfit(value)
+  if (value instanceof Uint8Array && types.some(isBytes)) return undefined
   if (typeName === 'union:wrapped') {
     const [name = '', given] = Object.entries(value)[0] ?? []
     const branch = branches.find(({ branchName }) => branchName === name)

@@ -3,7 +3,7 @@
  * of TypeScript, and a serde that is made from the text of a .proto file has none.
  */
 import { type DescField, type DescMessage, type DescOneof } from '@bufbuild/protobuf'
-import { below, holdsFields, type Misfit, misfitAmong, misfitOf } from './misfit.ts'
+import { below, holdsFields, type Misfit, misfitAmong, misfitOf, textMisfit } from './misfit.ts'
 
 /** The names of scalar types, by their numbers in `descriptor.proto`. */
 const scalarNames: Readonly<Record<number, string>> = {
@@ -77,7 +77,7 @@ function oneofMisfit({ fields }: DescOneof, value: unknown): Misfit | undefined 
 function itemMisfit({ message, scalar, parent }: DescField, value: unknown): Misfit | undefined {
   if (message === undefined) {
     const name = scalar === undefined ? 'the number of an enum' : (scalarNames[scalar] ?? '')
-    return fitsScalar(name, value) ? undefined : misfitOf(value, name)
+    return fitsScalar(name, value) ? textMisfit(value) : misfitOf(value, name)
   }
   const isJson =
     message.typeName === 'google.protobuf.Struct' && parent.typeName !== 'google.protobuf.Value'
@@ -94,7 +94,7 @@ function fitsScalar(name: string, value: unknown): boolean {
 }
 
 function jsonMisfit(value: unknown): Misfit | undefined {
-  if (typeof value !== 'object' || value === null) return undefined
+  if (typeof value !== 'object' || value === null) return textMisfit(value)
   return Array.isArray(value) || holdsFields(value)
     ? misfitAmong(value, jsonMisfit)
     : misfitOf(value, 'JSON')

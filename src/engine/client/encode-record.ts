@@ -1,5 +1,5 @@
 /** Turns a user's record into bytes, and finds the partition to which it goes. */
-import { utf8 } from '../../base/bytes.ts'
+import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
 import { partitionOfKey } from '../../core/client/murmur2.ts'
 import { type RecordInput } from '../../core/client/partition-queue.ts'
 import { recordBytesMax, type RecordHeader } from '../../core/record/batch-writer.ts'
@@ -7,6 +7,7 @@ import { inflatedBytesMax } from '../../core/record/compression.ts'
 import { SluiceError } from './errors.ts'
 import { dueOf } from './later.ts'
 import { type HeadersInput, type ProducerRecord } from './records.ts'
+import { bytesOfText } from './serde.ts'
 import { type TopicHandle } from './topic-handle.ts'
 
 type HeaderPair = readonly [string, string | Uint8Array | undefined]
@@ -120,9 +121,13 @@ function headerList(headers: HeadersInput, topic: string): readonly RecordHeader
     ? headers
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
   for (const { name, value } of list as readonly { name: unknown; value: unknown }[]) {
-    if (typeof name === 'string' && (value === undefined || value instanceof Uint8Array)) continue
-    const message = `a record for ${topic}: the value of header ${String(name)} is not bytes`
-    throw new SluiceError('SERIALIZATION_FAILED', message)
+    const isBytes = value === undefined || value instanceof Uint8Array
+    if (typeof name === 'string' && isBytes && isWholeText(name)) continue
+    const why =
+      typeof name === 'string' && isBytes
+        ? `the name of header ${JSON.stringify(name)} ${halfCharacter}`
+        : `the value of header ${String(name)} is not bytes`
+    throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`)
   }
   return list
 }
@@ -137,7 +142,7 @@ function withAdded(
 function headerOf(item: HeaderPair | RecordHeader): RecordHeader {
   if (!isPair(item)) return item
   const [name, value] = item
-  return { name, value: typeof value === 'string' ? utf8(value) : value }
+  return { name, value: typeof value === 'string' ? bytesOfText(value, 'a header') : value }
 }
 
 function isPair(item: unknown): item is HeaderPair {

@@ -14,6 +14,7 @@ import {
   type Serde,
   type Windowed,
 } from '../../base/serde.ts'
+import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
 import { SluiceError } from './errors.ts'
 import { jsonTextOf } from './json-text.ts'
 
@@ -33,12 +34,20 @@ function present(bytes: Uint8Array | undefined): Uint8Array {
   )
 }
 
+/** The UTF-8 of a user's text. Throws `SERIALIZATION_FAILED`, with `what`, when another text would be read back. */
+export function bytesOfText(text: string, what: string): Uint8Array {
+  const bytes = utf8(text)
+  // Half a character takes three bytes, so ASCII needs no second look.
+  if (bytes.length === text.length || isWholeText(text)) return bytes
+  throw new SluiceError('SERIALIZATION_FAILED', `${what} ${halfCharacter}`)
+}
+
 const bytesSerde: Serde<Uint8Array> = { serialize: (value) => value, deserialize: present }
 
 const textOnly: Serde<string> = {
   serialize: (value) => {
     const given: unknown = value // plain JavaScript may hand over anything
-    if (typeof given === 'string') return utf8(given)
+    if (typeof given === 'string') return bytesOfText(given, 'the text')
     throw new SluiceError(
       'SERIALIZATION_FAILED',
       `serde.string takes text, and this is of type ${typeof given}`,

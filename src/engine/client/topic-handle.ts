@@ -1,9 +1,8 @@
 /** A topic by name with the types of its keys and values: what producers and consumers are given. */
-import { utf8 } from '../../base/bytes.ts'
 import { type PartitionIndex, partitionIndex } from '../../base/id.ts'
 import { type Serde } from '../../base/serde.ts'
 import { SluiceError } from './errors.ts'
-import { serde } from './serde.ts'
+import { bytesOfText, serde } from './serde.ts'
 
 /** Made by `topic` or `client.topic`. Holds no state and no connection; the topic need not exist yet. */
 export interface TopicHandle<K, V> {
@@ -39,7 +38,7 @@ export function topic<K = Uint8Array, V = Uint8Array | undefined>(
 const plainBytes: Serde<Uint8Array> = {
   serialize: (value) => {
     const given: unknown = value // the types of `send` let text through for topics given by name
-    return typeof given === 'string' ? utf8(given) : value
+    return typeof given === 'string' ? bytesOfText(given, 'the text') : value
   },
   deserialize: serde.bytes.deserialize,
 }

@@ -6,6 +6,7 @@
  * where that leads back to the same branch, else `{"BRANCH": value}`; both are taken.
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import { halfCharacter, isWholeText } from '../../../base/whole-text.ts'
 import { Effort, quoted, SchemaError } from '../bounds.ts'
 import { isList, isObject, type Json, JsonNumber, shownJson } from '../json-value.ts'
 import { isWholeOf, notFinite } from './parse.ts'
@@ -115,7 +116,9 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
   if (schema.type === 'array' && isList(json))
     return first(json.entries(), ([index, item]) => inner(`[${index}]`, schema.of, item))
   if (schema.type === 'map' && isObject(json))
-    return first(json, ([key, item]) => inner(`.${key}`, schema.of, item))
+    return first(json, ([key, item]) =>
+      isWholeText(key) ? inner(`.${key}`, schema.of, item) : ` has a key that ${halfCharacter}`,
+    )
   if (schema.type === 'record' && isObject(json)) {
     const names = new Set(schema.fields.map(({ name }) => name))
     const stranger = [...json.keys()].find((key) => !names.has(key))
@@ -130,6 +133,7 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
     const [only, second] = schema.branches.filter(({ type }) => type !== 'null')
     if (only !== undefined && second === undefined) return inner('', only, json)
   }
+  if (typeof json === 'string' && !isWholeText(json)) return ` ${halfCharacter}`
   if (isScalarOf(schema, json)) return undefined
   const wanted =
     schema.type === 'enum' ? schema.symbols.slice(0, 8).join(' or ') : shownType(schema)
@@ -150,7 +154,11 @@ function isScalarOf(schema: AvroType, json: Json): boolean {
       return isWholeOf(schema.type, json)
     case 'float':
     case 'double':
-      return json instanceof JsonNumber || (typeof json === 'string' && notFinite.test(json))
+      if (!(json instanceof JsonNumber)) return typeof json === 'string' && notFinite.test(json)
+      // A number that is too large would be written as Infinity.
+      return Number.isFinite(
+        schema.type === 'float' ? Math.fround(Number(json.text)) : Number(json.text),
+      )
     case 'bytes':
       return isBytes(json)
     case 'fixed':

@@ -1,9 +1,11 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
+import { recordOf } from '../../../../src/app/testkit/index.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { SluiceError, sluiceErrorOf } from '../../../../src/engine/client/errors.ts'
 import { serde, type StandardSchema } from '../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
 
 /** A Standard Schema that takes objects whose `n` is a number. */
 const counted: StandardSchema<{ n: number }> = {
@@ -36,6 +38,41 @@ test('every character comes back, a byte-order mark too', () => {
     expect(serde.string.deserialize(serde.string.serialize(text))).toBe(text)
   expect(serde.json().deserialize(utf8('\uFEFF{"a":1}'))).toEqual({ a: 1 })
 })
+
+const texts = topic('t', { key: serde.string, value: serde.string })
+const withHeaders = (headers: Record<string, string>) =>
+  recordOf(texts, { value: '', headers }).headers[0]
+
+/** Each place of a record that takes a text: it writes one, and reads it back. */
+const placesOfText: Readonly<Record<string, (text: string) => string | undefined>> = {
+  'a key of serde.string': (key) => recordOf(texts, { key, value: '' }).key,
+  'a value of serde.string': (value) => recordOf(texts, { value }).value,
+  'a value of serde.json': (value) =>
+    recordOf(topic('t', { value: serde.json<string>() }), { value }).value,
+  'a key without a serde': (key) =>
+    serde.string.deserialize(recordOf<unknown, unknown>('t', { key, value: '' }).raw().key),
+  'a value without a serde': (value) =>
+    serde.string.deserialize(recordOf<unknown, unknown>('t', { value }).raw().value),
+  'the name of a header': (name) => withHeaders({ [name]: '' })?.name,
+  'the value of a header': (value) => serde.string.deserialize(withHeaders({ name: value })?.value),
+}
+
+test.each(Object.entries(placesOfText))(
+  '%s is read as it was, or refused for half a character',
+  (_, readBack) => {
+    const unit = fc.constantFrom('a', 'é', '\uFFFD', '😀', '\uD83D', '\uDE00', 'long '.repeat(10))
+    const property = fc.property(fc.string({ unit, maxLength: 4 }), (text) => {
+      let read: string | undefined
+      const refusal = codeOf(() => (read = readBack(text)))
+      if (refusal === 'none') expect(read).toBe(text)
+      else {
+        expect(refusal).toMatch(/^SERIALIZATION_FAILED.* has half a character/)
+        expect(text).toMatch(/\p{Surrogate}/u)
+      }
+    })
+    fc.assert(property)
+  },
+)
 
 test('a validator checks what is written and what is read', () => {
   const json = serde.json(counted)
