@@ -59,6 +59,7 @@ export interface OperatorContext<K, V> {
 export type DropReason =
   | 'they have no key'
   | 'they have no value'
+  | 'they have no foreign key'
   | 'they came too late'
   | 'their time lies too far ahead'
 

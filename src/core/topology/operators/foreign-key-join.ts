@@ -77,7 +77,8 @@ export function subscribe<K, V, KO>(
       if (isMoved) send(last, isLeft || next !== undefined ? 'leave' : 'leave-and-answer')
       if (isLeft) send(next, 'answer')
       else if (next !== undefined) send(next, isMoved ? 'answer' : 'answer-if-found')
-      else if (last === undefined) drop()
+      else if (last === undefined)
+        drop(value === undefined ? undefined : 'they have no foreign key')
     }
 }
 

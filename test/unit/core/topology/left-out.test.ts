@@ -20,6 +20,14 @@ const sliding = windows.sliding({ differenceMs: 1000, graceMs: 0 })
 const session = windows.session({ gapMs: 1000, graceMs: 0 })
 const within = { store: 's', withinMs: 10, graceMs: 0 }
 
+/** Only the row `x` names a partner. */
+const byValue = {
+  store: 's',
+  value: serde.int64,
+  foreignKey: (text: string) => (text === 'x' ? text : undefined),
+}
+const tableOf = (from: Texts) => from.toTable({ store: 't', value: serde.string })
+
 const operators: Readonly<Record<string, (texts: Texts, builder: StreamsBuilder) => unknown>> = {
   count: (from) => from.groupByKey().count({ store: 's' }),
   'count in windows': (from) => from.groupByKey().windowedBy(tumbling).count({ store: 's' }),
@@ -34,10 +42,22 @@ const operators: Readonly<Record<string, (texts: Texts, builder: StreamsBuilder)
       .aggregate(() => 0, { store: 's', value: serde.int64 }),
   'outer join of streams': (from) => from.outerJoin(from, () => 1, within),
   table: (from) => from.toTable({ store: 's', value: serde.string }),
+  'join by foreign key': (from, builder) =>
+    tableOf(from).join(builder.table(rows), () => 1, byValue),
+  'left join by foreign key': (from, builder) =>
+    tableOf(from).leftJoin(builder.table(rows), () => 1, byValue),
+  'join of a history by foreign key': (_, builder) =>
+    builder
+      .table(topic('texts', { key: serde.string, value: serde.string }), {
+        store: 't',
+        historyMs: 1000,
+      })
+      .join(builder.table(rows), () => 1, byValue),
   repartition: (from) => from.repartition({ name: 'spread' }),
 }
 const key = 'they have no key'
 const value = 'they have no value'
+const foreignKey = 'they have no foreign key'
 const late = 'they came too late'
 
 function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly told: Set<string> } {
@@ -68,16 +88,24 @@ test.each([
   ['cogroup', [key, value]],
   ['outer join of streams', [value, late]],
   ['table', [key]],
+  ['join by foreign key', [key, foreignKey]],
+  ['left join by foreign key', [key]],
+  ['join of a history by foreign key', [key, foreignKey, late]],
   ['repartition', [key]],
 ])('%s leaves out records: %s', (name, expected) => {
   const builder = new StreamsBuilder()
-  operators[name]?.(builder.stream(texts), builder)
+  // A table with a history reads the topic itself.
+  operators[name]?.(
+    builder.stream(name.includes('history') ? topic('unused', texts) : texts),
+    builder,
+  )
   const { task, told } = taskOf(builder)
   const record = { key: utf8('a'), value: utf8('x'), timestampMs: 10 * dayMs, headers: [] }
   task.process('texts', record, 0)
   task.process('texts', { ...record, key: undefined }, 0)
   task.process('texts', { ...record, value: undefined }, 0)
   task.process('texts', { ...record, timestampMs: 0 }, 0)
+  task.process('texts', { ...record, key: utf8('b'), value: utf8('y') }, 0)
   expect([...told].sort()).toEqual([...expected].sort())
 })
 

@@ -1,6 +1,7 @@
 /** Nothing is passed over in silence: each cause is a warning with a sentence, which shows without a logger too. */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
+import { serde, StreamsApp, StreamsBuilder, topic } from '../../../../src/app/streams/index.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { startCluster, warningsTo } from './start-cluster.ts'
@@ -81,4 +82,30 @@ test('records are deleted: the broker says what a share group has not got', asyn
   expect(reasons).toContain(
     'Records of t-0 from offset 5 to 14 were deleted before share group g was done with them.',
   )
+})
+
+test('a row names no partner: a join by foreign key says so, and not for its deletion', async () => {
+  await using cluster = await startCluster(1)
+  const reasons: unknown[] = []
+  await using client = cluster.client({
+    logger: warningsTo((fields) => reasons.push(fields['reason'])),
+  })
+  for (const name of ['orders', 'customers'])
+    await client.admin.createTopic(name, { partitions: 1 })
+  const producer = client.producer()
+  // Eighteen records: a second warning would come with the tenth that is left out.
+  for (let index = 0; index < 9; index++)
+    for (const value of ['nobody', undefined]) await producer.send('orders', { key: 'o', value })
+  const builder = new StreamsBuilder()
+  const table = (name: string) =>
+    builder.table(topic(name, { key: serde.string, value: serde.string }))
+  const options = { store: 'billed', value: serde.int64, foreignKey: () => undefined }
+  table('orders').join(table('customers'), () => 1, options)
+  const app = new StreamsApp(client, builder.build(), { applicationId: 'billing' })
+  await app.start()
+  await cluster.waitUntil(() => app.metrics().some(({ recordCount }) => recordCount === 18))
+  await app.close()
+  expect(reasons).toEqual([
+    'billed-subscribe leaves out records: they have no foreign key; 1 so far, the first one orders-0 at offset 0',
+  ])
 })
