@@ -134,7 +134,7 @@ export function subscriptions<K, KO>(
   return {
     name,
     isOrdered: true,
-    holds: heldData('subscriptions', { key }),
+    holds: heldData('subscriptions', { key, foreignKey }),
     retentionMs: undefined,
     open,
     written: { key, value: foreignKey },

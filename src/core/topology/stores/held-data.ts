@@ -7,6 +7,8 @@ import { formatOf, leafOf } from '../../../base/serde.ts'
 interface HeldParts {
   readonly key: object
   readonly value?: object
+  /** The keys of the other table, by which the subscriptions of a join are ordered. */
+  readonly foreignKey?: object
   /** Where windows of one length start. */
   readonly starts?: string | undefined
 }
@@ -15,12 +17,14 @@ interface HeldParts {
  * `layout` has the numbers on which the place of a row depends. Further facts follow after commas, each named by its
  * first word: `rows with int64, keys text`.
  */
-export function heldData(layout: string, { key, value, starts }: HeldParts): string {
-  const format = value && formatOf(value)
+export function heldData(layout: string, { key, value, foreignKey, starts }: HeldParts): string {
+  const format = value && formatOf(leafOf(value))
   const keyFormat = formatOf(leafOf(key))
+  const foreignFormat = foreignKey && formatOf(leafOf(foreignKey))
   return [
     format === undefined ? layout : `${layout} with ${format}`,
     ...(keyFormat === undefined ? [] : [`keys ${keyFormat}`]),
+    ...(foreignFormat === undefined ? [] : [`foreign keys ${foreignFormat}`]),
     ...(starts === undefined ? [] : [`starts ${starts}`]),
   ].join(', ')
 }

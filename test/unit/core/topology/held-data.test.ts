@@ -17,6 +17,11 @@ const value = serde.int64
 type Texts = KStream<string | undefined, string>
 const minute = (sizeMs: number, graceMs = 0) => windows.tumbling({ sizeMs, graceMs })
 
+const within = (withinMs: number) => ({ store, withinMs, graceMs: 0 })
+const partners = (builder: StreamsBuilder, key: Key) =>
+  builder.table(topic('partners', { key, value: serde.string }), { store: 'p', historyMs: 1000 })
+const byValue = { store, value: serde.json<number>(), foreignKey: (text: string) => text }
+
 const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key: Key) => unknown>> =
   {
     'a count': (from) => from.groupByKey().count({ store }),
@@ -62,13 +67,28 @@ const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key:
         .toTable({ store, value: serde.protobuf('syntax = "proto3"; message M {}') }),
     'changes that wait': (from) =>
       from.groupByKey().count({ store: 'c' }).suppress({ store, untilMs: 1000 }),
+    'a join of streams': (from) => from.join(from, () => 1, within(1000)),
+    'a longer join of streams': (from) => from.join(from, () => 1, within(2000)),
+    'a join of streams of JSON': (from) =>
+      from.mapValues(() => 1, { value: serde.json() }).join(from, () => 1, within(1000)),
+    'a join of streams of numbers or null': (from) =>
+      from.mapValues(() => 1, { value: serde.nullable(value) }).join(from, () => 1, within(1000)),
+    'records that wait for a table': (from, builder, key) =>
+      from.join(partners(builder, key), () => 1, { store, graceMs: 100 }),
+    'a join by foreign key': (from, builder) =>
+      from.toTable({ store: 't' }).join(partners(builder, serde.string), () => 1, byValue),
+    'a join by a foreign key of JSON': (from, builder) =>
+      from.toTable({ store: 't' }).join(partners(builder, serde.json()), () => 1, byValue),
   }
 
 function heldBy(kind: string, key = serde.string): string {
   const builder = new StreamsBuilder()
   kinds[kind]?.(builder.stream(textsBy(key)), builder, key)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
-  return specs.find(({ name }) => name === store)?.holds ?? ''
+  // A join names its own stores after the one that it is given.
+  const named = (name: string) => specs.find((spec) => spec.name === name)
+  const spec = named(`${store}-left`) ?? named(`${store}-subscriptions`) ?? named(store)
+  return spec?.holds ?? expect.fail(`${kind} does not say what it holds`)
 }
 
 test.each(Object.keys(kinds))('%s takes the place of no other kind', (kind) => {
@@ -83,12 +103,24 @@ test.each(Object.keys(kinds))('%s does not read keys of another format', (kind) 
 
 test.each([
   ['rows with int64', ['a count']],
+  ['subscriptions', ['a join by foreign key', 'a join by a foreign key of JSON']],
   [
     'windows of 60000 ms in rows of 60000 ms with int64',
     ['minutes', 'minutes from the half', 'hopping minutes'],
   ],
 ])('a store that says only "%s" opens with any keys and starts', (held, fitting) => {
   expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(fitting)
+})
+
+test.each([
+  ['by key', { store, value }],
+  ['by foreign key', { ...byValue, value }],
+])('the rows of two tables that are joined %s are those of a table', (_, options) => {
+  const builder = new StreamsBuilder()
+  builder.table(texts).join(partners(builder, serde.string), () => 1, options)
+  const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
+  const held = specs.find(({ name }) => name === store)?.holds ?? ''
+  expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(['a count'])
 })
 
 test('what does not change the rows may change: the grace of windows, a serde that nobody has named', () => {
