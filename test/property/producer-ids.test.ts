@@ -1,4 +1,4 @@
-/** A producer id is handed out once, whatever the request claims to have. */
+/** The id of a producer, a member or a schema is handed out once, whatever the request claims to have. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Outcome } from '../../src/core/api/error-code.ts'
@@ -7,8 +7,11 @@ import {
   type ProducerIdentity,
 } from '../../src/core/api/producer-ids.ts'
 import { initProducerId } from '../../src/core/wire/apis/producer-ids.ts'
+import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
+import { encodeVersioned } from '../../src/core/wire/versioned.ts'
 import { planned } from '../unit/core/wire/planned.ts'
-import { onBrokers } from '../unit/engine/broker/stage.ts'
+import { type BrokerStage, onBrokers } from '../unit/engine/broker/stage.ts'
+import { startCluster } from '../unit/engine/client/start-cluster.ts'
 
 /** Any request of any Kafka client: small numbers, so that claims meet ids that others have. */
 const request = fc.record({
@@ -44,4 +47,140 @@ test('no two callers get one producer id', async () => {
     }),
     { numRuns: 30 },
   )
+})
+
+interface Claim {
+  readonly groupId: string
+  readonly memberId: string
+  readonly instanceId?: string
+}
+
+type Join = (stage: BrokerStage, claim: Claim) => Promise<Outcome<{ readonly memberId: string }>>
+
+const joining = { memberEpoch: 0, rebalanceTimeoutMs: 100 }
+const classicJoin =
+  (isMemberIdRequired: boolean): Join =>
+  async (stage, claim) =>
+    stage.ask(1, 'join-group', {
+      ...claim,
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 100,
+      protocolType: 'consumer',
+      protocols: [
+        {
+          name: 'range',
+          metadata: encodeVersioned(consumerSubscription, 1, {
+            topics: ['t'],
+            ownedPartitions: [],
+          }),
+        },
+      ],
+      isMemberIdRequired,
+      canSkipAssignment: true,
+    })
+
+/** Each request by which a member joins. The first three meet in one group. */
+const joins = {
+  classic: classicJoin(false),
+  'classic in two steps': classicJoin(true),
+  consumer: async (stage, claim) =>
+    stage.ask(1, 'consumer-group-heartbeat', { ...claim, ...joining, topicNames: ['t'] }),
+  share: async (stage, { groupId, memberId }) =>
+    stage.ask(1, 'share-group-heartbeat', {
+      groupId: `share-${groupId}`,
+      memberId,
+      memberEpoch: 0,
+      topicNames: ['t'],
+    }),
+  streams: async (stage, { groupId, memberId }) =>
+    stage.ask(1, 'streams-group-heartbeat', {
+      ...joining,
+      groupId: `streams-${groupId}`,
+      memberId,
+      owned: { active: [], standby: [], warmup: [] },
+      topology: { epoch: 0, subtopologies: [reading] },
+    }),
+} satisfies Readonly<Record<string, Join>>
+
+const reading = {
+  id: '0',
+  sourceTopics: ['t'],
+  sourcePatterns: [],
+  repartitionSinkTopics: [],
+  repartitionSourceTopics: [],
+  changelogTopics: [],
+  copartitionGroups: [],
+}
+
+// By KIP-848 a member may choose its own id, so an id that a request names is the caller's own.
+test('a member gets a fresh id or the one that it names, also after a restart', async () => {
+  const join = fc.record({
+    kind: fc.constantFrom(...Object.entries<Join>(joins)),
+    names: fc.option(fc.nat(), { freq: 2 }),
+    instance: fc.constantFrom({}, {}, { instanceId: 'one' }),
+  })
+  const settings = { 'offsets.topic.num.partitions': '1', 'group.initial.rebalance.delay.ms': '0' }
+  await onBrokers(
+    1,
+    async (stage) => {
+      await stage.topic('t', [1])
+      await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+      const known = ['made up']
+      for (const life of [1, 2]) {
+        await stage.sleep(1000)
+        const served = new Set<string>()
+        for (const [index, each] of fc.sample(join, { numRuns: 100, seed: life }).entries()) {
+          const {
+            kind: [name, ask],
+            names,
+            instance,
+          } = each
+          const memberId = names === null ? '' : (known.at(-1 - (names % 4)) ?? '')
+          const outcome = await ask(stage, { groupId: `g${index >> 3}`, memberId, ...instance })
+          if (!outcome.ok || (memberId !== '' && outcome.value.memberId === memberId)) continue
+          expect(['', ...known], name).not.toContain(outcome.value.memberId)
+          known.push(outcome.value.memberId)
+          served.add(name)
+        }
+        expect([...served].sort()).toEqual(Object.keys(joins))
+        if (life === 2) break
+        stage.cluster.stop(stage.node(1), 'kill')
+        stage.cluster.start(stage.node(1))
+        await stage.until(() => stage.isRunning(stage.node(1)))
+      }
+    },
+    settings,
+  )
+})
+
+// `unit/core/schema/registry.test.ts` has the ids that a request chooses, compaction and restored logs.
+test('no two schemas get one id, from callers at once, after deletions and a restart', async () => {
+  await using cluster = await startCluster(1)
+  const { schemas } = cluster.client().admin
+  await schemas.takeOver()
+  await schemas.configure({ compatibility: 'NONE' })
+  const callers = [schemas, cluster.client().admin.schemas]
+  const subjects = ['a', 'b', 'c']
+  const registration = fc.record({
+    caller: fc.constantFrom(...callers),
+    subject: fc.constantFrom(...subjects),
+    size: fc.integer({ min: 1, max: 20 }),
+  })
+  const meanings = new Map<number, number>()
+  for (const round of [1, 2, 3, 4]) {
+    const sample = fc.sample(registration, { numRuns: 12, seed: round })
+    const all = sample.map(async ({ caller, subject, size }) => {
+      const text = JSON.stringify({ type: 'fixed', name: 'F', size })
+      const { id } = await caller.register(subject, { type: 'AVRO', text })
+      expect(meanings.get(id) ?? size).toBe(size)
+      meanings.set(id, size)
+    })
+    await Promise.all(all)
+    for (const subject of new Set(sample.map((one) => one.subject)))
+      for (const permanent of [false, true]) await schemas.delete(subject, { permanent })
+    if (round !== 2) continue
+    await cluster.kill(1)
+    await cluster.start(1)
+  }
+  expect(meanings.size).toBeGreaterThan(20)
 })

@@ -5,7 +5,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type ConsumedRecord } from '../../../../src/engine/client/consumed-record.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
-import { startCluster } from './start-cluster.ts'
+import { clientBehind, startCluster } from './start-cluster.ts'
 
 type Step =
   | { readonly type: 'read'; readonly by: 'record' | 'batch'; readonly count: number }
@@ -75,35 +75,56 @@ async function makeLog(cluster: TestCluster, client: Client): Promise<readonly n
   return offsets
 }
 
+/** The ways to leave a loop. */
+type Exit = 'break' | 'throw' | 'abort'
+
 /** Reads on, and leaves the loop after `count` records or after one batch of so many at most. */
 async function readOn(
   consumer: GroupConsumer,
-  by: 'record' | 'batch',
-  count: number,
+  { by, count }: Extract<Step, { type: 'read' }>,
+  exit: Exit,
 ): Promise<readonly HandedOver[]> {
   const records: HandedOver[] = []
-  if (by === 'batch') {
-    for await (const batch of consumer.batches('t', { recordCountMax: count })) {
-      for (const item of batch) records.push({ item, offsets: [item.offset] })
-      return [...records, { item: batch, offsets: records.flatMap(({ offsets }) => offsets) }]
-    }
+  const stop = new AbortController()
+  const { signal } = stop
+  const isBreak = (): boolean => {
+    if (exit === 'throw') throw new Error('thrown by the body')
+    if (exit === 'abort') stop.abort()
+    return exit === 'break'
   }
-  for await (const item of consumer.subscribe('t')) {
-    if (records.push({ item, offsets: [item.offset] }) === count) break
+  const loop = async (): Promise<void> => {
+    if (by === 'batch')
+      for await (const batch of consumer.batches('t', { recordCountMax: count, signal })) {
+        for (const item of batch) records.push({ item, offsets: [item.offset] })
+        records.push({ item: batch, offsets: records.flatMap(({ offsets }) => offsets) })
+        if (isBreak()) break
+      }
+    else
+      for await (const item of consumer.subscribe('t', { signal }))
+        if (records.push({ item, offsets: [item.offset] }) === count && isBreak()) break
   }
+  await loop().catch((cause: unknown) => {
+    expect(cause).toMatchObject(
+      exit === 'abort' ? { code: 'CANCELLED' } : { message: 'thrown by the body' },
+    )
+  })
   return records
 }
 
-/** Reads and marks a log as `steps` say; returns the offsets that were marked, and the one that is committed. */
-async function work(client: Client, log: readonly number[], steps: readonly Step[], group: string) {
-  const consumer = client.consumer({ group, from: 'earliest', rebalanceTimeoutMs: 0 })
+/** Reads and marks a log as `steps` say. `done` has the marked offsets, `safe` those for which `commit` has resolved. */
+async function work(
+  consumer: GroupConsumer,
+  log: readonly number[],
+  steps: readonly Step[],
+  exit: Exit,
+) {
   const all: HandedOver[] = []
-  const done = new Set<number>()
+  const [done, safe] = [new Set<number>(), new Set<number>()]
   for (const step of steps) {
     if (step.type === 'read') {
       const leftCount = log.length - new Set(all.flatMap(({ offsets }) => offsets)).size
       const count = Math.min(step.count, leftCount)
-      if (count > 0) all.push(...(await readOn(consumer, step.by, count)))
+      if (count > 0) all.push(...(await readOn(consumer, { ...step, count }, exit)))
       continue
     }
     const { item, offsets } = all[step.pick % all.length] ?? expect.fail('nothing was read')
@@ -112,22 +133,85 @@ async function work(client: Client, log: readonly number[], steps: readonly Step
     const last = offsets.at(-1) ?? -1
     const marked = step.how === 'done' ? offsets : log.filter((offset) => offset <= last)
     for (const offset of marked) done.add(offset)
+    if (step.how === 'commit') for (const offset of marked) safe.add(offset)
   }
-  await consumer.close()
-  const { partitions } = await client.admin.groups.describe(group)
-  return { done, committed: partitions[0]?.committed ?? 0 }
+  return { all, done, safe }
 }
 
-test('a group goes on at the first record that nobody marked', async () => {
-  await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
-  await using client = cluster.client()
-  const log = await makeLog(cluster, client)
-  expect(log.length).toBeLessThan((log.at(-1) ?? 0) - 10) // with gaps
-  let groupCount = 0
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
-    const { done, committed } = await work(client, log, [first, ...steps], `g${groupCount++}`)
-    const next = log.find((offset) => offset >= committed)
-    expect(next).toBe(log.find((offset) => !done.has(offset)))
-  })
-  await fc.assert(property, { numRuns: 60, seed: 1 })
-})
+const commitIntervalMs = 100
+
+interface Reader {
+  readonly cluster: TestCluster
+  readonly consumer: GroupConsumer
+  readonly group: string
+  readonly all: readonly HandedOver[]
+  /** No more requests of the consumer reach the broker. */
+  readonly cutOff: () => void
+}
+
+const stayIdle = async ({ cluster }: Reader): Promise<void> => cluster.advance(2 * commitIntervalMs)
+
+/** The ways in which reading ends. Only after a kill may marked records come again. */
+const endings: Readonly<
+  Record<string, { readonly exit?: Exit; readonly end: (reader: Reader) => Promise<void> }>
+> = {
+  close: { end: async ({ consumer }) => consumer.close() },
+  break: { end: stayIdle },
+  throw: { exit: 'throw', end: stayIdle },
+  abort: { exit: 'abort', end: stayIdle },
+  rebalance: {
+    end: async ({ cluster, consumer, group, all }) => {
+      await using client = cluster.client()
+      const heir = client.consumer({ group, from: 'earliest' })
+      heir.pause()
+      const stop = new AbortController()
+      const { signal } = stop
+      const runs = [heir.run('t', () => 0, { signal }), consumer.run('other', () => 0, { signal })]
+      await cluster.waitUntil(() => heir.assignment().length > 0)
+      // Marks that come after the partition has gone count for nothing.
+      for (const { item } of all) await item.commit()
+      stop.abort()
+      await Promise.all(runs)
+    },
+  },
+  kill: {
+    end: async (reader) => {
+      await reader.cluster.advance(reader.all.length % 2 === 0 ? 0 : commitIntervalMs)
+      reader.cutOff()
+      await stayIdle(reader)
+    },
+  },
+}
+
+test.each(Object.entries(endings))(
+  '%s: a group goes on at the first record that nobody marked',
+  async (name, { exit = 'break', end }) => {
+    await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
+    await using client = cluster.client()
+    const log = await makeLog(cluster, client)
+    expect(log.length).toBeLessThan((log.at(-1) ?? 0) - 10) // with gaps
+    await client.admin.createTopic('other', { partitions: 1 })
+    let groupCount = 0
+    const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+      const group = `g${groupCount++}`
+      let isCut = false
+      await using own = clientBehind(cluster, async (_, ask) => {
+        if (isCut) await cluster.waitUntil(() => !isCut)
+        return ask()
+      })
+      const options = { group, from: 'earliest', rebalanceTimeoutMs: 0, commitIntervalMs } as const
+      const consumer = own.consumer(options)
+      const { all, done, safe } = await work(consumer, log, [first, ...steps], exit)
+      await end({ cluster, consumer, group, all, cutOff: () => (isCut = true) })
+      const { partitions } = await client.admin.groups.describe(group)
+      isCut = false
+      const committed = partitions.find(({ topic }) => topic === 't')?.committed ?? 0
+      const firstOf = (isOpen: (offset: number) => boolean): number => log.find(isOpen) ?? Infinity
+      const next = firstOf((offset) => offset >= committed)
+      const kept = name === 'kill' ? safe : done
+      expect(next).toBeLessThanOrEqual(firstOf((offset) => !done.has(offset)))
+      expect(next).toBeGreaterThanOrEqual(firstOf((offset) => !kept.has(offset)))
+    })
+    await fc.assert(property, { numRuns: name === 'close' ? 60 : 12, seed: 1 })
+  },
+)

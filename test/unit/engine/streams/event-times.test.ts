@@ -73,6 +73,61 @@ test.each(loadOrders(hourCount, hourCount))('the same events meet, loaded as %s'
   await app.close()
 })
 
+test.each(['before the start', 'one by one'])(
+  'joined tables end with the same rows, loaded in any order %s',
+  async (when) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    const producer = client.producer()
+    const all = loadOrders(hourCount, hourCount).map(async (order) => {
+      const [clicks, buys] = [visits(`${order}-clicks`), visits(`${order}-buys`)]
+      for (const { name } of [clicks, buys]) await client.admin.createTopic(name, { partitions: 1 })
+      const builder = new StreamsBuilder()
+      const [early, late] = [builder.table(clicks, byEvent), builder.table(buys, byEvent)]
+      const both = (one: Visit, other: Visit | undefined): string =>
+        `${one.at} ${other?.at ?? 'none'}`
+      const byAnn = (store: string) => ({ store, value: serde.string, foreignKey: () => 'ann' })
+      const tables = [
+        late.join(early, both),
+        late.leftJoin(early, both),
+        early.outerJoin(late, (click, buy) => buy && both(buy, click)),
+        late.join(early, both, byAnn('inner')),
+        late.leftJoin(early, both, byAnn('left')),
+        early.join(late, (click, buy) => both(buy, click), byAnn('reverse')),
+      ]
+      const rows: unknown[] = []
+      for (const [index, table] of tables.entries())
+        table.toStream().process(() => ({ value, timestampMs }) => {
+          rows[index] = { value, timestampMs }
+        })
+      const app = new StreamsApp(client, builder.build(), { applicationId: order })
+      if (when === 'one by one') await app.start()
+      const times = { c: 0, b: hourMs / 2 }
+      for (const letter of order) {
+        const at = letter === 'c' ? (times.c += hourMs) : (times.b += hourMs)
+        await producer.send(letter === 'c' ? clicks : buys, { key: 'ann', value: { at } })
+        if (when === 'one by one') await cluster.advance(500)
+      }
+      if (when !== 'one by one') await app.start()
+      await cluster.advance(1000)
+      await app.close()
+      const row = { value: `${times.b} ${times.c}`, timestampMs: times.b }
+      // By foreign key, a partner that changes last gives the row its own time, even an older one: Kafka Streams does
+      // so (the golden case join-foreign-key-timestamps).
+      const timestampMs = when === 'one by one' && order.endsWith('c') ? times.c : times.b
+      expect(rows, order).toEqual([
+        row,
+        row,
+        row,
+        { ...row, timestampMs },
+        { ...row, timestampMs },
+        row,
+      ])
+    })
+    await Promise.all(all)
+  },
+)
+
 test('a cause to leave records out is told with the first, the tenth and the hundredth', () => {
   const told: unknown[] = []
   const leftOut = new LeftOut({ log: (_level, _event, fields) => told.push(fields?.['reason']) })
