@@ -6,6 +6,7 @@
  *   10:00  the source ends at 900, the copy at 500
  *   10:20  the copy is committed up to 900: it is current as of 10:00, and the source's end of 10:20 is the next goal
  */
+import { Ages, type Moment } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
 import { type Halt, type PartitionCopy } from '../api/mirrors.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
@@ -15,15 +16,16 @@ import { firstGap } from '../record/copied-batches.ts'
 const staleShare = 0.1
 const staleMsMin = 60_000
 
-/** Where the source's log ended, by an answer to a fetch that was sent at `atMs`. Times are those of the wall clock. */
+/** Where the source's log ended, by an answer to a fetch that was sent `at` that moment. */
 interface SourceEnd {
   readonly endOffset: number
-  readonly atMs: number
+  readonly at: Moment
 }
 
 /** The progress of a copy under one leader, which learns about earlier leaders only from the note. */
 export class CopyProgress {
-  #currentAtMs: number | undefined
+  readonly #noteAge = new Ages()
+  #currentAt: Moment | undefined
   #goal: SourceEnd | undefined
   #sourceEndOffset: number | undefined
 
@@ -37,7 +39,7 @@ export class CopyProgress {
     const isCurrent = copy.endOffset === 0 || copy.highWatermark >= source.endOffset
     const goal = isCurrent ? source : (this.#goal ?? source)
     const isReached = isCurrent || copy.highWatermark >= goal.endOffset
-    if (isReached) this.#currentAtMs = goal.atMs
+    if (isReached) this.#currentAt = goal.at
     this.#goal = isReached ? source : goal
   }
 
@@ -50,10 +52,10 @@ export class CopyProgress {
   judge(
     noted: PartitionCopy,
     config: TopicConfig,
-    fetched: { readonly batches: Uint8Array; readonly endOffset: Offset; readonly wallMs: number },
+    fetched: { readonly batches: Uint8Array; readonly endOffset: Offset; readonly now: Moment },
   ): Halt | undefined {
     const keptMs = config['delete.retention.ms']
-    const behindMs = fetched.wallMs - (this.#currentAtMs ?? noted.currentAtMs ?? fetched.wallMs)
+    const behindMs = this.#behindMs(noted, fetched.now)
     if (!isCompacted(config) || fetched.endOffset === 0 || behindMs <= keptMs) return undefined
     const gap = firstGap(fetched.batches, fetched.endOffset)
     if (gap === undefined) return undefined
@@ -62,10 +64,18 @@ export class CopyProgress {
   }
 
   /** The note that tells later leaders of a compacted topic how current it is; `noted` itself when that says enough. */
-  planNote(noted: PartitionCopy, config: TopicConfig, wallMs: number): PartitionCopy {
-    const currentAtMs = Math.floor(this.#currentAtMs ?? noted.currentAtMs ?? wallMs)
+  planNote(noted: PartitionCopy, config: TopicConfig, now: Moment): PartitionCopy {
+    const currentAtMs = Math.floor(now.wallMs - this.#behindMs(noted, now))
     const staleMs = Math.max(staleMsMin, staleShare * config['delete.retention.ms'])
-    const isDue = isCompacted(config) && currentAtMs - (noted.currentAtMs ?? -Infinity) > staleMs
-    return isDue ? { ...noted, currentAtMs } : noted
+    // After the clock was set back the noted time lies ahead, and would let a later leader miss deletions.
+    const isStale = Math.abs(currentAtMs - (noted.currentAtMs ?? -Infinity)) > staleMs
+    return isCompacted(config) && isStale ? { ...noted, currentAtMs } : noted
+  }
+
+  /** The greater count of the two clocks: the time of day may be set back, and the monotonic clock stands still in a machine's sleep. */
+  #behindMs({ currentAtMs }: PartitionCopy, now: Moment): number {
+    const at = this.#currentAt
+    if (at !== undefined) return Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)
+    return currentAtMs === undefined ? 0 : this.#noteAge.at(now)('note', currentAtMs)
   }
 }

@@ -8,6 +8,7 @@
  *   was found to agree.
  * - Its epoch at the source is in the metadata before it is in the log.
  */
+import { type Moment } from '../../base/ages.ts'
 import { type Budget } from '../../base/budget.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
@@ -21,7 +22,7 @@ import { StorageFault, TransportFault } from '../ports/fault.ts'
 import { Bell } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { compareCopies, type PlacedCopy, refusedSentence } from './compare.ts'
-import { haltNote, type LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { haltNote, type LedCopy, type Note, progressTime, storeNotes } from './led-copy.ts'
 import { type MirrorParts } from './mirror-parts.ts'
 import { byTopic, nameOf } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
@@ -40,7 +41,7 @@ type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions']
 interface AskedCopy extends PlacedCopy {
   /** Where the log must end for the answer to be appended. */
   readonly endOffset: Offset
-  readonly askedAtMs: number
+  readonly askedAt: Moment
 }
 
 interface Answer {
@@ -180,10 +181,10 @@ export class Fetcher {
     turnCount: number,
     endOf: (copy: C) => Offset,
   ): AskedCopy[] {
-    const askedAtMs = this.#parts.ports.clock.wallMs()
+    const askedAt = progressTime(this.#parts)
     const first = turnCount % copies.length
     const turned = [...copies.slice(first), ...copies.slice(0, first)]
-    return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), askedAtMs }))
+    return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), askedAt }))
   }
 
   #connection(): string {
@@ -253,7 +254,7 @@ export class Fetcher {
 
   /** The batches to append, or the note that stops the copy; undefined when it rests. */
   #check(asked: AskedCopy, fetched: Fetched): CopiedBatches | Note | undefined {
-    const { led, endOffset, askedAtMs } = asked
+    const { led, endOffset, askedAt } = asked
     const { hosted, progress } = led
     if (fetched.errorCode !== 0) {
       led.rest(refusedSentence(fetched.errorCode))
@@ -263,9 +264,9 @@ export class Fetcher {
     const checked = checkCopied(fetched.records ?? nothing, endOffset)
     if (checked.ok) {
       led.goOn()
-      const source = { endOffset: fetched.highWatermark, atMs: askedAtMs }
+      const source = { endOffset: fetched.highWatermark, at: askedAt }
       progress.heard(source, { highWatermark: hosted.state.highWatermark(), endOffset })
-      const arrived = { ...checked, endOffset, wallMs: this.#parts.ports.clock.wallMs() }
+      const arrived = { ...checked, endOffset, now: progressTime(this.#parts) }
       const halt = progress.judge(led.noted(), hosted.config(), arrived)
       if (halt !== undefined) return haltNote(led, halt)
       const next = led.nextOffset()

@@ -1,4 +1,5 @@
 /** The copy of one partition while this broker leads it, and the notes that its leader makes in the metadata. */
+import { type Moment } from '../../base/ages.ts'
 import { type Epoch, type Offset, offset } from '../../base/id.ts'
 import { type Halt, type PartitionCopy } from '../../core/api/mirrors.ts'
 import { copyAt } from '../../core/metadata/image/mirrors.ts'
@@ -13,6 +14,8 @@ import { type SourcePartition } from './source-cluster.ts'
 const noteTimeoutMs = 3000
 /** A copy that cannot go on is left alone for so long. */
 const restMs = 500
+/** The greatest jump ahead of the clock that a copy passes over. */
+const jumpMsMax = 61 * 60_000
 
 /** It lives for one leader epoch: all that the next leader needs is in the log and in the notes. */
 export class LedCopy {
@@ -46,11 +49,7 @@ export class LedCopy {
 
   /** `noted`, or a note with a newer time at which the copy was current. */
   planNote(): PartitionCopy {
-    return this.progress.planNote(
-      this.noted(),
-      this.hosted.config(),
-      this.#parts.ports.clock.wallMs(),
-    )
+    return this.progress.planNote(this.noted(), this.hosted.config(), progressTime(this.#parts))
   }
 
   topic(): MirroredTopicRecord | undefined {
@@ -110,6 +109,16 @@ export class LedCopy {
   where(): { readonly topic: string; readonly partition: number } {
     return { topic: this.hosted.topicName, partition: this.hosted.partition }
   }
+}
+
+/**
+ * Now, for `CopyProgress`. A clock that is an hour ahead for a while stops no copy. A greater jump counts at once: the machine may
+ * have slept while the source dropped deletions.
+ */
+export function progressTime({ time, ports }: MirrorParts): Moment {
+  const steady = time.now()
+  const wallMs = ports.clock.wallMs()
+  return wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady
 }
 
 /** A change of what is noted of a copy. */

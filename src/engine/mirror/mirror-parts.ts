@@ -10,9 +10,11 @@ import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Bell } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { type SteadyTime } from '../runtime/steady-time.ts'
 
 export interface MirrorParts {
   readonly ports: Ports
+  readonly time: SteadyTime
   readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
   readonly viewer: ConfigViewer
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>

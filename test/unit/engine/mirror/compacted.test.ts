@@ -91,3 +91,49 @@ test('a compacted copy that keeps up takes gaps however old it is, under a new l
     expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: 4 })
   })
 })
+
+const hourMs = 3_600_000
+
+test.each([
+  { jumpMs: hourMs, awayMs: keptMs / 10, state: 'caught-up' },
+  { jumpMs: -hourMs, awayMs: keptMs / 10, state: 'caught-up' },
+  { jumpMs: hourMs, awayMs: keptMs, state: 'stopped' },
+  { jumpMs: -hourMs, awayMs: keptMs, state: 'stopped' },
+  // This is how a machine sees that it has slept.
+  { jumpMs: 24 * hourMs, awayMs: keptMs / 10, state: 'stopped' },
+] as const)(
+  'a compacted copy whose source is away for $awayMs ms while the clock jumps by $jumpMs ms is $state at a gap',
+  async ({ jumpMs, awayMs, state }) => {
+    await besideKafka(1, async (stage) => {
+      const { brokers, kafka } = stage
+      kafka.create('orders', 1, keeping)
+      leaveGap(stage, 'orders')
+      await stage.start({ syncMs: 60_000 })
+      await stage.reaches('caught-up')
+      kafka.away.set(1, 'down')
+      await brokers.sleep(1000)
+      brokers.node(1).machine.wallSkewMs += jumpMs
+      leaveGap(stage, 'orders')
+      await brokers.sleep(awayMs)
+      kafka.away.clear()
+      expect(await stage.reaches(state)).toMatchObject({ endOffset: state === 'stopped' ? 2 : 4 })
+    })
+  },
+)
+
+test('after the clock was set back, a new leader of a compacted copy still knows for how long it is behind', async () => {
+  await besideKafka(1, async (stage) => {
+    const { brokers } = stage
+    stage.kafka.create('orders', 1, keeping)
+    leaveGap(stage, 'orders')
+    await stage.start({ syncMs: 60_000 })
+    await stage.reaches('caught-up')
+    brokers.node(1).machine.wallSkewMs -= hourMs
+    await brokers.sleep(10_000)
+    brokers.cluster.stop(brokers.node(1), 'power-loss')
+    leaveGap(stage, 'orders')
+    await brokers.sleep(keptMs)
+    brokers.cluster.start(brokers.node(1))
+    expect(await stage.reaches('stopped')).toMatchObject({ endOffset: 2 })
+  })
+})
