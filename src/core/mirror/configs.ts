@@ -14,7 +14,9 @@ export interface PlannedConfigs {
   readonly configs: SurveyedTopic['configs']
   /** A sentence for each setting that is not taken here. */
   readonly leftOut: readonly string[]
-  /** False when one of those says which records are kept: such a topic is not made. */
+  /** The topic's own settings of throttles and object stores, as `KEY of TOPIC`: no copy gets them. */
+  readonly ofSourceAlone: readonly string[]
+  /** False when one of `leftOut` says which records are kept: such a topic is not made. */
   readonly isSafe: boolean
 }
 
@@ -58,6 +60,11 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
   return {
     configs: configs.toSorted((one, other) => (one.key < other.key ? -1 : 1)),
     leftOut,
+    ofSourceAlone: described
+      .filter(
+        ({ name, configSource }) => configSource === origins.topic && ofSourceAlone.test(name),
+      )
+      .map(({ name }) => `${name} of ${topic}`),
     isSafe,
   }
 }

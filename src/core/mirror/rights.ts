@@ -15,6 +15,8 @@ export interface PlannedRights {
   readonly acls: readonly Acl[]
   /** Entries about the cluster itself, and about things that do not exist here, such as delegation tokens. */
   readonly leftOutCount: number
+  /** The name of the resource that the first of those is about. */
+  readonly firstLeftOut: string | undefined
 }
 
 /**
@@ -26,12 +28,12 @@ export function planRights(
   taken: { readonly topics: readonly string[]; readonly groups: Matches },
 ): PlannedRights {
   const acls: Acl[] = []
-  let leftOutCount = 0
+  const leftOut: string[] = []
   for (const { resourceName: name, acls: entries, ...resource } of resources) {
     const resourceType = wordOf(resourceTypeNumbers, resource.resourceType)
     const patternType = wordOf(patternTypeNumbers, resource.patternType)
     if (resourceType === undefined || resourceType === 'cluster' || patternType === undefined) {
-      leftOutCount += entries.length
+      leftOut.push(...entries.map(() => name))
       continue
     }
     const isLiteral = patternType === 'literal'
@@ -41,9 +43,9 @@ export function planRights(
     for (const { principal, host, ...entry } of entries) {
       const operation = wordOf(operationNumbers, entry.operation)
       const permission = wordOf(permissionNumbers, entry.permissionType)
-      if (operation === undefined || permission === undefined) leftOutCount += 1
+      if (operation === undefined || permission === undefined) leftOut.push(name)
       else acls.push({ resourceType, patternType, name, principal, host, operation, permission })
     }
   }
-  return { acls, leftOutCount }
+  return { acls, leftOutCount: leftOut.length, firstLeftOut: leftOut[0] }
 }

@@ -41,6 +41,7 @@ interface Round {
 
 const timeoutMs = 3000
 const groupsAtOnceMax = 16
+const toldCountMax = 10
 const thoroughEveryMs = 60_000
 /** How a group that has members refuses the commit of an operator. */
 const ofMembers: readonly ErrorCode[] = [
@@ -73,9 +74,8 @@ export class GroupSync {
       ),
     )
     const faults = answers.filter((answer) => answer instanceof TransportFault)
-    const groups = new Map(
-      answers.flatMap((one) => (one instanceof TransportFault ? [] : [...one])),
-    )
+    const told = answers.flatMap((one) => (one instanceof TransportFault ? [] : [one]))
+    const groups = new Map(told.flatMap(({ offsets }) => [...offsets]))
     const request = { sourceId: this.#sourceId, aborted: [] }
     const { reports } = await gatherReports(this.#parts, request, timeoutMs)
     const nowMs = this.#parts.ports.clock.nowMs()
@@ -96,8 +96,19 @@ export class GroupSync {
       else failed.push(`Offsets of ${group} are not copied: ${error.message}`)
     })
     const members = `Offsets are not copied for groups that have members here: ${someOf(moved.toSorted())}.`
+    const shares = told.flatMap(({ shareGroups }) => shareGroups).toSorted()
+    const untoldCount = failed.length - toldCountMax
     return {
-      problems: [...failed.slice(0, 10), ...(moved.length > 0 ? [members] : [])],
+      problems: [
+        ...failed.slice(0, toldCountMax),
+        ...(untoldCount > 0 ? [`Offsets of ${untoldCount} more groups are not copied.`] : []),
+        ...(moved.length > 0 ? [members] : []),
+        ...(shares.length > 0
+          ? [
+              `Share groups commit no offsets, so their positions are not copied: ${someOf(shares)}.`,
+            ]
+          : []),
+      ],
       isWhole: (topic) => failed.length === 0 && !round.unstable.has(topic),
     }
   }

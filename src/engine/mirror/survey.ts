@@ -1,7 +1,7 @@
 /** Asks a source what a mirror takes besides records: topics with their settings, access entries, users, and the offsets of groups. */
 import { type SurveyedTopic, type SyncMirrorRequest } from '../../core/api/mirrors.ts'
 import { planConfigs } from '../../core/mirror/configs.ts'
-import { type Chosen, type Matches } from '../../core/mirror/names.ts'
+import { type Chosen, type Matches, someOf } from '../../core/mirror/names.ts'
 import { planRights } from '../../core/mirror/rights.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { errorNumbers } from '../../core/wire/error-numbers.ts'
@@ -46,9 +46,14 @@ export async function survey(
   if (typeof acls === 'string') problems.push(acls)
   if (typeof users === 'string') problems.push(users)
   const taken = { topics: names, groups: chosen.groups }
+  const rights = typeof acls === 'string' ? undefined : planRights(acls, taken)
+  if (rights?.firstLeftOut !== undefined)
+    problems.push(
+      `Access entries about the cluster itself, or of a kind that does not exist here, are not copied: ${rights.leftOutCount}, the first about ${rights.firstLeftOut}.`,
+    )
   return {
     ...common,
-    ...(typeof acls !== 'string' && { rights: { acls: planRights(acls, taken).acls } }),
+    ...(rights && { rights: { acls: rights.acls } }),
     ...(typeof users !== 'string' && { logins: { users } }),
   }
 }
@@ -60,6 +65,7 @@ async function surveyTopics(
   problems: string[],
 ): Promise<readonly SurveyedTopic[]> {
   const surveyed: SurveyedTopic[] = []
+  const ofSourceAlone: string[] = []
   for (const { resourceName: name, errorCode, configs } of await askConfigs(link, 'topic', names)) {
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
@@ -71,10 +77,15 @@ async function surveyTopics(
     }
     const planned = planConfigs(name, configs)
     problems.push(...planned.leftOut)
+    ofSourceAlone.push(...planned.ofSourceAlone)
     if (!planned.isSafe || partitions.length === 0) continue
     const topic = { name, partitionCount: partitions.length, configs: planned.configs }
     surveyed.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
   }
+  if (ofSourceAlone.length > 0)
+    problems.push(
+      `Settings of the source's throttles and object store are not copied: ${someOf(ofSourceAlone.toSorted())}.`,
+    )
   return surveyed
 }
 
@@ -147,14 +158,22 @@ export async function askGroups(
   throw new TransportFault('rejected', `a broker lists no groups: ${errorName(errorCode)}`)
 }
 
-/** The offsets of the groups that one broker coordinates, by group; for one that it does not tell, Kafka's name for why. */
-export async function askOffsets(
-  link: SourceLink,
-  takes: Matches,
-): Promise<ReadonlyMap<string, readonly SourceOffset[] | string>> {
-  const names = (await askGroups(link))
-    .filter(({ groupId, protocolType }) => takes(groupId) && protocolType !== 'share')
-    .map(({ groupId }) => groupId)
+/** The groups that one broker coordinates. */
+interface SourceGroups {
+  /** By group; for one that the broker does not tell, Kafka's name for why. */
+  readonly offsets: ReadonlyMap<string, readonly SourceOffset[] | string>
+  /** Share groups commit no offsets. */
+  readonly shareGroups: readonly string[]
+}
+
+/** Rejects with `TransportFault`. */
+export async function askOffsets(link: SourceLink, takes: Matches): Promise<SourceGroups> {
+  const names: string[] = []
+  const shareGroups: string[] = []
+  for (const { groupId, protocolType } of await askGroups(link)) {
+    const sort = protocolType === 'share' ? shareGroups : names
+    if (takes(groupId)) sort.push(groupId)
+  }
   const isBatched = link.newestVersion(offsetFetchApi) >= 8
   const found = new Map<string, readonly SourceOffset[] | string>()
   for (const some of inChunks(names, isBatched ? askedCountMax : 1)) {
@@ -174,7 +193,7 @@ export async function askOffsets(
       found.set(group.groupId, group.errorCode === 0 ? offsets : errorName(group.errorCode))
     }
   }
-  return found
+  return { offsets: found, shareGroups }
 }
 
 function inChunks(names: readonly string[], size = askedCountMax): readonly (readonly string[])[] {

@@ -1,6 +1,7 @@
 /** How a broker of the simulated Kafka cluster answers the requests that a mirror sends, byte for byte. */
 import { present } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
+import { type Address } from '../../core/client/address.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { type Acl } from '../../core/security/acl.ts'
 import {
@@ -38,9 +39,12 @@ export interface KafkaState {
   readonly clusterId: string
   readonly isOld: boolean
   readonly brokerIds: readonly number[]
+  readonly addressOf: (brokerId: number) => Address
   readonly topics: ReadonlyMap<string, SimTopic>
   /** By group, then by `TOPIC-PARTITION`. `unstable`: a transaction is about to change the offset. */
   readonly groups: ReadonlyMap<string, ReadonlyMap<string, number | 'unstable'>>
+  /** The names of those of `groups` that are share groups. */
+  readonly shareGroups: ReadonlySet<string>
   readonly acls: readonly Acl[]
   readonly users: readonly string[]
   /** Topics whose settings the mirror may not see. */
@@ -113,7 +117,7 @@ const served: readonly Served[] = [
   serve(metadataApi, [9, 13], ({ topics }, { kafka }) => ({
     errorCode: 0,
     clusterId: kafka.clusterId,
-    brokers: kafka.brokerIds.map((nodeId) => ({ nodeId, host: `kafka-${nodeId}`, port: 9092 })),
+    brokers: kafka.brokerIds.map((nodeId) => ({ nodeId, ...kafka.addressOf(nodeId) })),
     topics: (topics?.map(({ name }) => name ?? '') ?? [...kafka.topics.keys()]).map((name) => {
       const { id: topicId = noTopicId, logs = [] } = kafka.topics.get(name) ?? {}
       const partitions = logs.map(({ leaderId, leaderEpoch }, partitionIndex) => {
@@ -181,7 +185,7 @@ const served: readonly Served[] = [
       )
       .map((groupId) => ({
         groupId,
-        protocolType: 'consumer',
+        protocolType: kafka.shareGroups.has(groupId) ? 'share' : 'consumer',
         groupState: 'Empty',
         groupType: 'classic',
       })),

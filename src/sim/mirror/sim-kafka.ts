@@ -4,6 +4,7 @@
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
+import { type Address } from '../../core/client/address.ts'
 import { type Acl } from '../../core/security/acl.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type KafkaLine, type KafkaLines } from '../../engine/ports/kafka-lines.ts'
@@ -23,6 +24,7 @@ export class SimKafka implements KafkaState {
   readonly brokerIds = [1, 2]
   readonly topics = new Map<string, SimTopic>()
   readonly groups = new Map<string, Map<string, number | 'unstable'>>()
+  readonly shareGroups = new Set<string>()
   acls: readonly Acl[] = []
   users: readonly string[] = []
   readonly deniedTopics = new Set<string>()
@@ -40,6 +42,10 @@ export class SimKafka implements KafkaState {
   constructor(timeline: Timeline) {
     this.#timeline = timeline
     this.#random = timeline.random.fork('kafka')
+  }
+
+  addressOf(brokerId: number): Address {
+    return { host: `kafka-${brokerId}`, port: 9092 }
   }
 
   /** Makes a topic, in place of one with the same name. */

@@ -1,0 +1,93 @@
+/** A mirror passes nothing over in silence: its status and one warning of the log say what does not come along. */
+import { expect, test } from 'vitest'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+import { besideKafka, type MirrorStage } from './stage.ts'
+
+const guarded = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+const entry: Acl = {
+  resourceType: 'topic',
+  patternType: 'literal',
+  name: 'orders',
+  principal: 'User:ann',
+  host: '*',
+  operation: 'all',
+  permission: 'deny',
+}
+
+/** Each thing that a source can have and a copy cannot, and the words that say so. */
+const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown, string]>> = {
+  'a setting that is unknown here': [
+    ({ kafka }) => kafka.create('a', 1, { 'confluent.tier': 'x' }),
+    'confluent.tier=x of a is not copied',
+  ],
+  'a setting of the object store': [
+    ({ kafka }) => kafka.create('b', 1, { 'remote.storage.enable': 'true' }),
+    'object store are not copied: remote.storage.enable of b.',
+  ],
+  'a topic whose retention cannot be read': [
+    ({ kafka }) => kafka.create('c', 1, { 'retention.ms': 'long' }),
+    'retention.ms=long of c is not copied',
+  ],
+  'a topic whose settings are hidden': [
+    ({ kafka }) => {
+      kafka.deniedTopics.add('d')
+      kafka.create('d', 1)
+    },
+    'does not tell the settings of d',
+  ],
+  'a topic whose name is taken': [
+    async ({ kafka, client }) => client.admin.createTopic('e').then(() => kafka.create('e', 1)),
+    'e is a topic of this cluster',
+  ],
+  'an entry about the cluster': [
+    ({ kafka }) => (kafka.acls = [{ ...entry, resourceType: 'cluster', name: 'kafka-cluster' }]),
+    'are not copied: 1, the first about kafka-cluster.',
+  ],
+  'an entry that can match nothing': [
+    ({ kafka }) => (kafka.acls = [{ ...entry, host: 'localhost' }]),
+    'An access entry about orders is not copied',
+  ],
+  'a share group': [
+    ({ kafka }) => {
+      kafka.shareGroups.add('workers')
+      kafka.groups.set('workers', new Map())
+    },
+    'their positions are not copied: workers.',
+  ],
+  'a group that has members here': [
+    async (stage) => {
+      await stage.client.consumer({ group: 'g', from: 'earliest' }).subscribe('orders').next()
+      stage.kafka.commit('g', 'orders-0', 2)
+    },
+    'groups that have members here: g.',
+  ],
+}
+
+test('each thing that a mirror leaves out is in its status, and once in the log', async () => {
+  await besideKafka(
+    1,
+    async (stage) => {
+      stage.fill(stage.log(), 2)
+      await stage.start()
+      for (const [name, [leaveOut, words]] of Object.entries(causes)) {
+        await leaveOut(stage)
+        await stage.brokers.sleep(1000)
+        const warnings = stage.brokers.cluster.telemetry
+          .lines()
+          .filter(
+            ({ level, fields }) => level === 'warn' && String(fields['reason']).includes(words),
+          )
+        const { problems } = await stage.mirrors.describe()
+        expect([name, warnings.length, problems.join()]).toEqual([
+          name,
+          1,
+          expect.stringContaining(words),
+        ])
+      }
+    },
+    guarded,
+  )
+})
