@@ -149,7 +149,7 @@ export class ManifestKeeper {
    * something. A claim would begin at the local start: readers would pass the older records by, and the sweeper would remove them.
    */
   async #refuseIfLost(leader: Leader, found: Manifest | undefined): Promise<void> {
-    const { bucket, errands, image } = this.#parts
+    const { bucket, errands, image, ports } = this.#parts
     const { prefix } = this.#stored
     const { log, topicName, partition } = this.#hosted
     const localStart = log.startOffset()
@@ -161,6 +161,8 @@ export class ManifestKeeper {
       this.assertLeads(leader)
       // Removed before the claim, so that it cannot stay and allow a later loss.
       await errands.run(async () => bucket.remove(prefix + beginAnewName))
+      const reason = `The records of ${topicName}-${partition} below offset ${localStart} are given up, as ${prefix}${beginAnewName} has asked.`
+      ports.telemetry.log('warn', 'old-records-given-up', { topic: topicName, partition, reason })
       return
     }
     const hasObjects = names.some((name) => writerEpoch(name) !== undefined)
@@ -181,8 +183,7 @@ export class ManifestKeeper {
     const bytes = encodeManifest({ ...found, pages: [] })
     await errands.run(async () => bucket.put(this.#stored.prefix + name, [bytes]))
     const { topicName: topic, partition } = this.#hosted
-    const reason =
-      'This leader lacks records that the object store has. They are set aside there: see sluice backup list'
+    const reason = `This leader of ${topic}-${partition} lacks records that the object store has. Offsets ${found.start} to ${endOf(found) - 1} are set aside there: see sluice backup list`
     ports.telemetry.log('warn', 'objects-set-aside', { topic, partition, to: endOf(found), reason })
     return { name, atMs: ports.clock.wallMs() }
   }

@@ -1,0 +1,70 @@
+/** Tiered storage passes nothing over in silence: whenever it goes on without an object, the log says which, and why. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { onTiers, type TieredStage } from './tiered-stage.ts'
+
+function restart(stage: TieredStage): void {
+  stage.on.cluster.stop(stage.node(1), 'kill')
+  stage.on.cluster.start(stage.node(1))
+}
+
+interface Cause {
+  readonly replicas: readonly number[]
+  /** Called when offsets 0 to 4 have left the brokers. */
+  readonly leaveOut: (stage: TieredStage) => Promise<void>
+  readonly reason: RegExp
+}
+
+const causes: Readonly<Record<string, Cause>> = {
+  'the producers of a damaged object are forgotten': {
+    replicas: [1],
+    leaveOut: async (stage) => {
+      stage.store.objects.get(present(stage.keys('.records').at(-1), 'an object'))?.fill(0)
+      restart(stage)
+      await stage.send(5, 6)
+    },
+    reason: /\.records in sim:\/\/bucket cannot be used/,
+  },
+  'an operator has a partition begin anew': {
+    replicas: [1],
+    leaveOut: async (stage) => {
+      const key = present(stage.keys('.records')[0], 'an object')
+      stage.store.objects.clear()
+      stage.store.objects.set(key.replace(/[^/]*$/, 'begin-anew'), new Uint8Array())
+      restart(stage)
+      await stage.send(5, 6)
+    },
+    reason: /records of t-0 below offset 5 are given up/,
+  },
+  'an unclean leader lacks what the store has': {
+    replicas: [1, 2],
+    leaveOut: async (stage) => {
+      stage.on.cluster.stop(stage.node(2), 'kill')
+      await stage.send(5, 10)
+      await stage.leftBrokers([1], 10)
+      stage.on.cluster.start(stage.node(2))
+      await stage.failOver(1, 2)
+    },
+    reason: /t-0 lacks records .* Offsets 0 to 9 are set aside/,
+  },
+}
+
+test.each(Object.entries(causes))('%s: the log says so once', async (_, cause) => {
+  const { replicas, leaveOut, reason } = cause
+  await onTiers(2 * replicas.length - 1, async (stage) => {
+    await stage.create(replicas, {
+      'unclean.leader.election.enable': 'true',
+      'min.insync.replicas': '1',
+    })
+    await stage.send(0, 5)
+    await stage.leftBrokers(replicas, 5)
+    await leaveOut(stage)
+    const told = (): readonly string[] =>
+      stage.on.cluster.telemetry
+        .lines()
+        .flatMap(({ level, fields }) => (reason.test(String(fields['reason'])) ? level : []))
+    await stage.on.until(() => told().length > 0)
+    await stage.on.sleep(1000)
+    expect(told()).toEqual([expect.stringMatching(/warn|error/)])
+  })
+})
