@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { refuseEntry } from '../../src/core/controller/security/check-entry.ts'
 import { refuseName } from '../../src/core/controller/topics/limits.ts'
+import { parseNames, refuseImpossible } from '../../src/core/mirror/names.ts'
 import {
   type Acl,
   operationNames,
@@ -103,5 +104,41 @@ test('an address has one spelling, that of Node', () => {
       expect(plainAddress(address)).toBe(spelled)
     }),
     { numRuns: 3000 },
+  )
+})
+
+test('a pattern of a mirror is refused exactly when no name of a topic matches it', () => {
+  const atom = fc.constantFrom(
+    'a',
+    '.',
+    '\\d',
+    '[ -a]',
+    '^',
+    '$',
+    ' ',
+    ';',
+    '\\s',
+    '[/:]',
+    '(a|;)',
+    '(;|/)',
+  )
+  const piece = fc.tuple(atom, fc.constantFrom('', '?', '*', '+')).map((two) => two.join(''))
+  const pattern = fc.array(piece, { minLength: 1, maxLength: 4 }).map((all) => `(${all.join('')})`)
+  // An atom that takes any letter of a name takes `a` or `1`, so these names stand for all.
+  const longer = (some: readonly string[]): readonly string[] =>
+    some.flatMap((name) => [`${name}a`, `${name}1`])
+  const [one, two] = [longer(['']), longer(longer(['']))]
+  const topics = [...one, ...two, ...longer(two), ...longer(longer(two))]
+  fc.assert(
+    fc.property(pattern, (text) => {
+      const parsed = parseNames(text)
+      const isPossible = parsed.ok && topics.some(parsed.matches)
+      const choices = [{ topics: `orders,${text}` }, { topics: '.*', except: text }]
+      expect(choices.map((choice) => refuseImpossible(choice) === undefined)).toEqual([
+        isPossible,
+        isPossible,
+      ])
+    }),
+    { numRuns: 1000 },
   )
 })

@@ -13,7 +13,13 @@ import { type RequestContext } from '../../core/api/request-context.ts'
 import { mirroredNamed } from '../../core/controller/mirrors/sync.ts'
 import { refuseExtension } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
-import { type Chosen, parseChoice, someOf } from '../../core/mirror/names.ts'
+import {
+  type Chosen,
+  idlePatterns,
+  parseChoice,
+  refuseImpossible,
+  someOf,
+} from '../../core/mirror/names.ts'
 import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
@@ -68,6 +74,7 @@ export class Mirrors {
     const chosen =
       refuseExtension(metadata.current(), 'A mirror') ??
       refuseNumbers(settings) ??
+      refuseImpossible(settings) ??
       parseChoice(settings)
     if (!chosen.ok) return chosen
     const source = new SourceCluster(ports, settings)
@@ -176,7 +183,10 @@ export class Mirrors {
       return refuse('INVALID_CONFIG', `${away[0] ?? ''} Look at advertised.listeners there.`)
     const surveyed = await survey(layout, chosen, settings.copiesAcls)
     if (surveyed.topics.length === 0) return refuse('INVALID_CONFIG', surveyed.problems.join(' '))
-    return { ...surveyed, problems: [...away, ...surveyed.problems] }
+    return {
+      ...surveyed,
+      problems: [...away, ...idlePatterns(settings, names), ...surveyed.problems],
+    }
   }
 
   async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {

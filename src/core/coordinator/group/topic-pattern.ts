@@ -7,7 +7,12 @@
 
 /** A function that matches names, or why the pattern cannot be read. */
 export type ParsedPattern =
-  | { readonly ok: true; readonly matches: (name: string) => boolean }
+  | {
+      readonly ok: true
+      readonly matches: (name: string) => boolean
+      /** Whether it matches any name that is not empty and has only these letters. */
+      readonly canMatch: (letters: string) => boolean
+    }
   | { readonly ok: false; readonly message: string }
 
 /** The longest pattern. With its repetitions written out it may have `stateCountMax` states. */
@@ -46,7 +51,11 @@ export function parseTopicPattern(pattern: string): ParsedPattern {
   try {
     if (pattern.length > patternLengthMax) throw new PatternError('it is too long')
     const program = new Program(new Parser(pattern).parse())
-    return { ok: true, matches: (name) => program.matches(name) }
+    return {
+      ok: true,
+      matches: (name) => program.matches(name),
+      canMatch: (letters) => program.canMatch(letters),
+    }
   } catch (cause) {
     if (!(cause instanceof PatternError)) throw cause
     return {
@@ -79,6 +88,19 @@ class Program {
       current = this.#reach(next, placeAt(index + 1))
     }
     return current.has(this.#end)
+  }
+
+  canMatch(letters: string): boolean {
+    const codes = Array.from(letters, (letter) => letter.charCodeAt(0))
+    const met = this.#reach([this.#start], { start: true, end: false })
+    const afterLetter: number[] = []
+    for (const at of met) {
+      const { test, anchor, next = [] } = this.#states[at] ?? {}
+      if (anchor !== undefined || (test !== undefined && !codes.some(test))) continue
+      if (test !== undefined) afterLetter.push(...next)
+      for (const one of next) met.add(one)
+    }
+    return this.#reach(afterLetter, { start: false, end: true }).has(this.#end)
   }
 
   /** All states that are reached from these without reading a character, at this place. */

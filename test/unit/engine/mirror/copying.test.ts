@@ -255,6 +255,8 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
         /No topic .* matches order, as a pattern of whole names. It has orders, taken/,
       ],
       [{ topics: '*' }, /Any text is written \.\*/],
+      [{ except: 'taken;audit' }, /No topic can match taken;audit/],
+      [{ topics: 'orders,a b' }, /No topic can match a b/],
       [{}, /taken is a topic of this cluster/],
       [{ syncMs: 0 }, /every 100 ms/],
     ] as const
@@ -267,6 +269,21 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
     await stage.client.admin.updateFeatures({ 'metadata.version': 4 })
     await stage.eventually(async () => stage.start({ topics: 'orders' }).catch(() => undefined))
     await expect(lower()).rejects.toThrow(/There is a mirror/)
+  })
+})
+
+test('a start names each pattern that matches no topic yet', async () => {
+  await besideKafka(1, async (stage) => {
+    for (const name of ['orders', 'orders.secret', '__own']) stage.log(name)
+    const { problems } = await stage.start({
+      topics: 'orders.*,audit,__own',
+      except: '.*secret,secret*',
+    })
+    expect(problems.map((one) => one.split(' no topic')[0])).toEqual([
+      'The pattern audit takes',
+      'The pattern __own takes',
+      'The pattern secret* leaves out',
+    ])
   })
 })
 
