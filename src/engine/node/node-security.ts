@@ -6,6 +6,7 @@ import { anonymous, ownNode } from '../../core/api/request-context.ts'
 import { hasLogin, protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Authorizer } from '../../core/access/authorizer.ts'
+import { wrongPrincipal } from '../../core/controller/security/check-entry.ts'
 import { type NodeLogin, readNodeLogin } from '../../core/security/node-login.ts'
 import { scramMechanisms } from '../../core/security/scram.ts'
 import { type Logins } from '../ports/logins.ts'
@@ -110,6 +111,11 @@ function checkSuperUsers(superUsers: ReadonlySet<string>): void {
       throw invalid(
         `super.users separates names by semicolons: ${name.replaceAll(',User:', ';User:')}`,
       )
+    if (/^[^=]*\*$/.test(name))
+      throw invalid(`super.users names each user by itself: * stands for nobody in ${name}`)
+    const wrong = wrongPrincipal(name)
+    if (wrong !== undefined)
+      throw new StartFailure('INVALID_CONFIG', `No caller has this name in super.users. ${wrong}`)
   }
 }
 

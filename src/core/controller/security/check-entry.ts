@@ -35,11 +35,12 @@ const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
 export function refuseEntry(acl: Acl): Refusal | undefined {
   const wrong = [acl.name, acl.principal, acl.host].some(({ length }) => length > lengthMax)
     ? `Names in an entry have at most ${lengthMax} letters.`
-    : (wrongPrincipal(acl) ?? wrongHost(acl) ?? wrongName(acl) ?? wrongOperation(acl))
+    : (wrongPrincipal(acl.principal) ?? wrongHost(acl) ?? wrongName(acl) ?? wrongOperation(acl))
   return wrong === undefined ? undefined : refuse('INVALID_REQUEST', wrong)
 }
 
-function wrongPrincipal({ principal }: Acl): string | undefined {
+/** A sentence that says why no caller has this principal; undefined when one can. */
+export function wrongPrincipal(principal: string): string | undefined {
   const shown = principal.slice(0, 100)
   const [, type = '', name = ''] = /^([^:]+):([^]*)$/.exec(principal) ?? []
   if (name === '') return `A principal is User:NAME, not '${shown}'.`

@@ -39,3 +39,19 @@ test('a node whose requests others would refuse does not start, and says what to
   expect(refusalOf({ ...sasl, 'sasl.jaas.config': 'X required;' })).toMatch(/names no user/)
   expect(refusalOf({ 'sasl.enabled.mechanisms': ['GSSAPI'] })).toMatch(/not 'GSSAPI'/)
 })
+
+test.each([
+  ['User:', 'A principal is User:NAME'],
+  ['User:*', '* stands for nobody'],
+  ['User:ops*', '* stands for nobody'],
+  ['user:ops', 'takes User:NAME'],
+  ['Group:ops', 'takes User:NAME'],
+  ['User:CN=ops, O=Example', 'without blanks'],
+  ['User:O = Example, CN = ops', 'without blanks'],
+  ['User:CN=*.example.com', undefined],
+  ['User:CN=Tkac\\, Adam,OU=ITZ', undefined],
+  ['User:a:b', undefined],
+])('the super user %s is refused if no caller can have that name', (name, words) => {
+  const refusal = refusalOf({ ...authorizer, ...sasl, 'super.users': `User:node;${name}` })
+  expect(refusal).toEqual(words === undefined ? undefined : expect.stringContaining(words))
+})
