@@ -71,8 +71,8 @@ export function wrongBrokerProtocol(
 
 /** As in Kafka, the case of a listener's name does not matter here. */
 function pairOf(entry: string): readonly [name: string, protocol: string] {
-  const [name = '', protocol = ''] = entry.split(':').map((word) => word.trim().toUpperCase())
-  return [name, protocol]
+  const [name = '', ...rest] = entry.split(':').map((word) => word.trim().toUpperCase())
+  return [name, rest.join(':')]
 }
 
 export function protocolNamed(name: string | undefined): SecurityProtocol | undefined {

@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { protocolOf, wrongProtocolMap } from '../../../../src/core/config/security-protocol.ts'
 
@@ -20,8 +21,30 @@ test('a map that leaves a protocol open is refused', () => {
   expect(wrongProtocolMap(mapped(), ['CLIENT', 'CONTROLLER'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('client:SSL', 'SSL:SSL'), ['CLIENT', 'SSL'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
+  expect(wrongProtocolMap(mapped('A:PLAINTEXT:SSL'), [])).toContain("not 'A:PLAINTEXT:SSL'")
   expect(wrongProtocolMap(mapped('A:SSL', 'a:SSL'), [])).toContain('names A twice')
   expect(wrongProtocolMap(mapped('CLEINT:SSL'), ['CLIENT'])).toContain('add CLIENT:PLAINTEXT')
   const controllers = { ...mapped('CLIENT:SSL'), 'controller.listener.names': ['CONTROLLER'] }
   expect(wrongProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
+})
+
+test('an entry of the map is read as Kafka reads it, up to its last colon and from there, or refused', () => {
+  const unit = fc.constantFrom('a', 'B', ':', ':', ' ', 'SSL', 'plaintext', 'SASL_')
+  fc.assert(
+    fc.property(
+      fc.string({ unit, maxLength: 3 }),
+      fc.constantFrom(':SSL', ': ssl', ':SSL:', ':SSL:a'),
+      (start, end) => {
+        const entry = `A${start}${end}`
+        if (wrongProtocolMap(mapped(entry), []) !== undefined) return
+        const at = entry.lastIndexOf(':')
+        expect(protocolOf(mapped(entry), entry.slice(0, at).trim())).toBe(
+          entry
+            .slice(at + 1)
+            .trim()
+            .toUpperCase(),
+        )
+      },
+    ),
+  )
 })

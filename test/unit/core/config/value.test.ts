@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nearestWord } from '../../../../src/core/config/nearest.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
@@ -29,6 +30,24 @@ test('a value out of bounds is refused with what was expected', () => {
 test('lists are split at commas and trimmed', () => {
   expect(parseSettingValue(settings['log.dirs'], 'a, b')).toEqual({ ok: true, value: ['a', 'b'] })
   expect(parseSettingValue(settings['log.dirs'], '')).toEqual({ ok: true, value: [] })
+})
+
+test('any list reads back, whatever blanks stand beside its commas', () => {
+  const unit = fc.oneof(
+    fc.constantFrom(' ', ';', ':', '=', '\\', '#', '[', ']'),
+    fc.string({ unit: 'grapheme', maxLength: 1 }),
+  )
+  // Kafka's lists have no way to write a comma. Quotes at the ends of an item are taken off or refused here.
+  const item = fc
+    .string({ unit, minLength: 1 })
+    .map((text) => text.trim())
+    .filter((text) => text !== '' && !/,|^["'“”‘’`]|["“”`]$/.test(text))
+  fc.assert(
+    fc.property(fc.array(item), fc.constantFrom(',', ', ', ' ,\t'), (value, comma) => {
+      for (const text of [printSettingValue(value), value.join(comma)])
+        expect(parseSettingValue(settings['log.dirs'], text)).toEqual({ ok: true, value })
+    }),
+  )
 })
 
 test('the nearest word is the one with the fewest edits', () => {

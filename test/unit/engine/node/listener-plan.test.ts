@@ -1,5 +1,7 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
+import { addressText, parseAddresses } from '../../../../src/core/client/address.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { advertise, planListeners, rolesOf } from '../../../../src/engine/node/listener-plan.ts'
@@ -57,4 +59,30 @@ test('roles are broker, controller, or both', () => {
     'controller',
   ])
   expect(() => rolesOf(settingsWith({ 'process.roles': 'janitor' }))).toThrow('process.roles')
+})
+
+test('any listener reads back, and so does its address in a list of bootstrap servers', () => {
+  const endpoint = fc.record({
+    listener: fc.stringMatching(/^L[A-Z0-9_-]{0,8}$/),
+    host: fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6(), fc.constantFrom('fe80::1%eth0', 'my_host')),
+    port: fc.integer({ min: 1, max: 65_535 }),
+  })
+  fc.assert(
+    fc.property(endpoint, ({ listener, host, port }) => {
+      const address = addressText({ host, port })
+      const text = `${listener}://${address}`
+      const listeners = `${text}, CLIENT://h:1,CONTROLLER://h:2`
+      const [planned] = planListeners(settingsWith({ listeners, 'advertised.listeners': text }))
+      expect(planned).toMatchObject({
+        endpoint: { listener, host, port },
+        advertised: { listener, host, port },
+      })
+      expect(parseAddresses(`${address}, h:1`)).toMatchObject({
+        addresses: [
+          { host, port },
+          { host: 'h', port: 1 },
+        ],
+      })
+    }),
+  )
 })
