@@ -28,6 +28,8 @@ export interface AskOptions {
    * Absent: any broker.
    */
   readonly to?: number | (() => Promise<number>)
+  /** Whether a second try of this request does no harm. Default: as the operation's row says. */
+  readonly isRepeatable?: boolean
 }
 
 /** Asks one broker after the other, or only the broker `to`, until one answers. Rejects with `SluiceError`. */
@@ -53,7 +55,7 @@ async function askInTurn<A extends AnyBrokerApi>(
     readonly request: Apis[A]['request']
     readonly tries: { wasAnswerLost: boolean }
   },
-  { deadline, to }: AskOptions,
+  { deadline, to, isRepeatable = operationOf(call.api).isRepeatable === true }: AskOptions,
 ): Promise<Apis[A]['response']> {
   const { api, request, tries } = call
   const { clock, entropy } = cluster.ports
@@ -74,8 +76,7 @@ async function askInTurn<A extends AnyBrokerApi>(
       if (outcome.ok) return outcome.value
       const { error } = outcome
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
-      if (isLost && error.outcome === 'unknown' && operationOf(api).isRepeatable === true)
-        tries.wasAnswerLost = true
+      if (isLost && error.outcome === 'unknown' && isRepeatable) tries.wasAnswerLost = true
       else if (error.outcome === 'unknown' || !error.isRetriable) throw error
       // A broker's own error says more than that another is away, and that more than an answer that did not come.
       const isSilence = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'

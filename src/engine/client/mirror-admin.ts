@@ -12,6 +12,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
+import { unlessDoneBefore } from './lost-answer.ts'
 import { type CallOptions } from './records.ts'
 import { type Deadline, deadlineOf, leftMs } from './waiting.ts'
 
@@ -144,7 +145,10 @@ export class MirrorAdmin {
   /** Ends the copying, and has the cluster forget the source's login. Copies stay read-only, and `start` goes on where they end. */
   async stop(choice: MirrorChoice = {}): Promise<void> {
     const { sourceId } = await this.describe(choice)
-    await this.#alter({ sourceId, action: 'stop', topics: [] }, choice)
+    // A mirror without topics is gone once it has stopped.
+    await this.#alter({ sourceId, action: 'stop', topics: [] }, choice).catch(
+      unlessDoneBefore('RESOURCE_NOT_FOUND'),
+    )
   }
 
   async #describe(deadline: Deadline, findsTorn = false): Promise<readonly MirrorStatus[]> {
@@ -154,7 +158,10 @@ export class MirrorAdmin {
 
   async #alter(request: AlterMirrorRequest, options: CallOptions): Promise<readonly string[]> {
     const deadline = this.#deadline(options)
-    return (await askAnyBroker(this.#cluster, 'alter-mirror', request, { deadline })).topics
+    // A second restart would delete the copies that were made since the first.
+    const isRepeatable = request.action !== 'restart'
+    return (await askAnyBroker(this.#cluster, 'alter-mirror', request, { deadline, isRepeatable }))
+      .topics
   }
 
   async #pause(

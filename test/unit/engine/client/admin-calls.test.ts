@@ -5,11 +5,14 @@ import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { apiNames, operationOf } from '../../../../src/core/api/operations.ts'
+import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { type CallOptions } from '../../../../src/engine/client/records.ts'
 import { type NamedTopic, topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
+import { besideKafka, type MirrorStage } from '../mirror/stage.ts'
+import { clientBehind, startCluster, transportBehind } from './start-cluster.ts'
 
 type Admin = Client['admin']
 
@@ -167,12 +170,69 @@ test.each(['before it happened', 'after it happened'] as const)(
   },
 )
 
+type Mirrors = MirrorStage['mirrors']
+
+const copying = { from: simKafkaAddress, topics: 'a,b,c', syncMs: 200 }
+
+/** One after the other: each change of a mirror, and the phases that it and its topics have afterwards. */
+const mirrorChanges: readonly (readonly [(mirrors: Mirrors) => Promise<unknown>, string])[] = [
+  [async (mirrors) => mirrors.start(copying), 'running: copying,copying,copying'],
+  [async (mirrors) => mirrors.promote({ topics: 'a' }), 'running: promoted,copying,copying'],
+  [async (mirrors) => mirrors.stop(), 'stopped: promoted,copying,copying'],
+  [
+    async (mirrors) => mirrors.promote({ topics: 'b', now: true }),
+    'stopped: promoted,promoted,copying',
+  ],
+  [async (mirrors) => mirrors.start(copying), 'running: promoted,promoted,copying'],
+  [async (mirrors) => mirrors.promote(), 'stopped: promoted,promoted,promoted'],
+]
+
+test.each(['before it happened', 'after it happened'] as const)(
+  'a change of a mirror whose answer is lost %s is made; only a restart is not sent again',
+  async (when) => {
+    await besideKafka(1, async (stage) => {
+      for (const name of ['a', 'b', 'c']) stage.fill(stage.log(name), 1)
+      let isLost = false
+      const ports = stage.brokers.cluster.clientPorts()
+      const transport = transportBehind(ports.transport, async (api, ask) => {
+        if (isLost || (api !== 'start-mirror' && api !== 'alter-mirror')) return ask()
+        isLost = true
+        if (when === 'after it happened') await ask()
+        throw new TransportFault('disconnected', 'the broker is gone')
+      })
+      const bootstrap = stage.brokers.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+      await using client = new ClusterClient({ ...ports, transport }, { bootstrap })
+      const { mirrors } = client.admin
+      const phases = async (): Promise<string> =>
+        (await mirrors.list())
+          .map(({ phase, topics }) => `${phase}: ${topics.map((one) => one.phase).join()}`)
+          .join()
+      const losing = async (call: () => Promise<unknown>): Promise<void> => {
+        isLost = false
+        await call()
+        await stage.brokers.sleep(1000)
+      }
+      for (const [make, after] of mirrorChanges) {
+        await losing(async () => make(mirrors))
+        expect([isLost, await phases()]).toEqual([true, after])
+      }
+      for (const name of ['a', 'b', 'c']) await client.admin.deleteTopic(name)
+      await losing(async () => mirrors.stop())
+      expect(await phases()).toBe('')
+      await mirrors.start(copying)
+      await expect(losing(async () => mirrors.restart('a'))).rejects.toMatchObject({
+        outcome: 'unknown',
+      })
+    })
+  },
+)
+
 test('only deletions are not asked for again: they could take what was made since', () => {
   const once = apiNames.filter((api) => {
     const { viaBrokers, isRead, isRepeatable } = operationOf(api)
     return viaBrokers === true && isRead !== true && isRepeatable !== true
   })
-  // The restart of a mirror deletes its copies.
+  // The restart of a mirror deletes its copies. The SDK repeats the other actions of that request.
   expect(once.filter((api) => !api.startsWith('delete-'))).toEqual(['alter-mirror'])
 })
 

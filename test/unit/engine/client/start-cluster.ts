@@ -5,7 +5,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
-import { type Channel } from '../../../../src/engine/ports/transport.ts'
+import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { type Stage } from './cluster.ts'
 
 /** Starts a cluster that soon misses a dead broker, and has its groups on two partitions. */
@@ -82,13 +82,24 @@ export function clientBehind(
   const parts = cluster.parts()
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
   const { transport, ...ports } = parts.clientPorts()
-  const connect: typeof transport.connect = (to) => {
+  return new Client(
+    { bootstrap, ...options },
+    { ...ports, transport: transportBehind(transport, between) },
+  )
+}
+
+/** A transport whose requests pass through `between`. */
+export function transportBehind<T extends Pick<Transport, 'connect'>>(
+  transport: T,
+  between: Between,
+): T {
+  const connect: Transport['connect'] = (to) => {
     const channel = transport.connect(to)
     const request = async (...[api, body, how]: Parameters<Channel['request']>) =>
       between(api, async () => channel.request(api, body, how), body)
     return { ...channel, request: request as Channel['request'] }
   }
-  return new Client({ bootstrap, ...options }, { ...ports, transport: { ...transport, connect } })
+  return { ...transport, connect }
 }
 
 /** A logger for clients that hears only warnings. */
