@@ -18,6 +18,7 @@ import { supportedFeatures } from '../../core/metadata/features.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Bell } from '../runtime/bell.ts'
+import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
@@ -67,9 +68,11 @@ export class BrokerLifecycle {
   #refused: RegistrationRefused | undefined
   /** The controller's reason for not taking this broker yet. */
   #waitsFor: string | undefined
+  readonly #beatRefusals: RefusalWatch
 
   constructor(parts: BrokerLifecycleParts) {
     this.#parts = parts
+    this.#beatRefusals = new RefusalWatch(parts.ports, 'broker-heartbeat')
   }
 
   /** Set when the controller refused the registration for good. */
@@ -245,7 +248,11 @@ export class BrokerLifecycle {
     }
     const outcome = await this.#send(request, signal, isOverdue)
     if (typeof outcome === 'string') return outcome
-    if (outcome.ok) return outcome.value
+    if (outcome.ok) {
+      this.#beatRefusals.passed()
+      return outcome.value
+    }
+    this.#beatRefusals.refused(outcome)
     return goneCodes.has(outcome.code) ? 'gone' : 'silent'
   }
 

@@ -88,6 +88,7 @@ export class Broker {
         findCoordinator(parts, { type: 'group', keys: [groupId] }, context),
       markers: new Markers({
         clock: ports.clock,
+        telemetry: ports.telemetry,
         image: () => metadata.current(),
         send: async (to, request) => {
           const call = { api: 'write-transaction-markers', request } as const

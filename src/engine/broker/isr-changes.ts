@@ -16,6 +16,7 @@ import { type Clock } from '../ports/clock.ts'
 import { type Entropy } from '../ports/entropy.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Bell } from '../runtime/bell.ts'
+import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type ControllerLink } from './controller-link.ts'
@@ -58,9 +59,11 @@ export class IsrChanges {
     { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
   >()
   readonly #added = new Bell()
+  readonly #refusals: RefusalWatch
 
   constructor(parts: IsrChangesParts) {
     this.#parts = parts
+    this.#refusals = new RefusalWatch(parts, 'alter-partition')
   }
 
   /** Proposes another ISR if a follower of this partition may join it or has to leave it. */
@@ -142,7 +145,11 @@ export class IsrChanges {
     try {
       const options = { timeoutMs: requestTimeoutMs, signal }
       const outcome = await link.request('alter-partition', request, options)
-      if (!outcome.ok) return false
+      if (!outcome.ok) {
+        this.#refusals.refused(outcome)
+        return false
+      }
+      this.#refusals.passed()
       // A partition may be in the list twice, with a resignation and then a proposal. The map keeps the resignation.
       const byKey = new Map(alterations.toReversed().map((asked) => [partitionKey(asked), asked]))
       const isMany = alterations.length > loggedCountMax
@@ -150,6 +157,8 @@ export class IsrChanges {
       let isSettled = true
       for (const answer of outcome.value.partitions) {
         const [key, code] = [partitionKey(answer), answer.error?.code]
+        if (answer.error === undefined) this.#refusals.passed(key)
+        else this.#refusals.refused(answer.error, key)
         this.#log(byKey.get(key), code, isMany)
         if (!this.#answered(key, byKey.get(key), code)) isSettled = false
       }

@@ -13,6 +13,7 @@ import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Bell } from '../runtime/bell.ts'
+import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Standing } from './standing.ts'
 
@@ -31,12 +32,14 @@ const requestTimeoutMs = 2000
 /** Gives out producer ids, each once. */
 export class ProducerIds {
   readonly #parts: ProducerIdsParts
+  readonly #refusals: RefusalWatch
   #next = 0
   #end = 0
   #asking: Promise<void> | undefined
 
   constructor(parts: ProducerIdsParts) {
     this.#parts = parts
+    this.#refusals = new RefusalWatch(parts, 'allocate-producer-ids')
   }
 
   /** A producer id that nobody has. */
@@ -79,7 +82,8 @@ export class ProducerIds {
       if (outcome.ok) {
         this.#next = outcome.value.firstProducerId
         this.#end = this.#next + outcome.value.producerIdCount
-      } else telemetry.log('debug', 'no-producer-ids', { code: outcome.code })
+        this.#refusals.passed()
+      } else this.#refusals.refused(outcome)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       telemetry.log('debug', 'no-producer-ids', { cause })

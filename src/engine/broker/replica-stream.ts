@@ -18,6 +18,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type Channel } from '../ports/transport.ts'
 import { Bell } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -70,6 +71,7 @@ export class ReplicaStream {
   readonly #members = new Map<string, HostedPartition>()
   readonly #sent = new Map<string, ReplicaPosition>()
   readonly #changed = new Bell()
+  readonly #refusals: RefusalWatch
   readonly #moveOver: (hosted: HostedPartition) => void
   #waiting: AbortController | undefined
   /** Has the leader answer the request in flight; absent when that was asked for, or none is in flight. */
@@ -84,6 +86,7 @@ export class ReplicaStream {
   ) {
     this.#parts = parts
     this.#name = name
+    this.#refusals = new RefusalWatch(parts.ports, 'replica-fetch')
     this.#moveOver = moveOver
   }
 
@@ -195,8 +198,10 @@ export class ReplicaStream {
       this.#hurry = undefined
       if (!outcome.ok) {
         this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
+        this.#refusals.refused(outcome, this.#name.leaderId)
         return 'badly'
       }
+      this.#refusals.passed(this.#name.leaderId)
       await this.#apply(outcome.value.partitions)
       return 'well'
     } catch (cause) {
@@ -411,6 +416,9 @@ export class ReplicaStream {
 
   async #refused(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
     this.#log('replica-fetch-refused', { ...nameOf(hosted), ...fetched.error })
+    // A partition without news is in no answer, so only another epoch ends its row of refusals.
+    const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
+    if (fetched.error !== undefined) this.#refusals.refused(fetched.error, subject)
     if (fetched.error?.code === 'OFFSET_OUT_OF_RANGE') {
       await this.#cut(hosted, async (log) => log.restartAt(fetched.logStartOffset))
     } else this.#retryLater(hosted)

@@ -12,6 +12,8 @@ import {
 import { type EndingTransaction } from '../../core/coordinator/transaction/transactions.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Clock } from '../ports/clock.ts'
+import { type Telemetry } from '../ports/telemetry.ts'
+import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { sleep } from '../runtime/sleep.ts'
 
 const pauseMsMin = 20
@@ -19,6 +21,7 @@ const pauseMsMax = 500
 
 export interface MarkersParts {
   readonly clock: Clock
+  readonly telemetry: Telemetry
   readonly image: () => MetadataImage
   /** Sends to a broker, this one included; undefined when no answer came. */
   readonly send: (
@@ -50,9 +53,11 @@ export type MarkersEnd = 'written' | 'followed' | 'stopped'
 export class Markers {
   readonly #parts: MarkersParts
   readonly #leaving = new Map<NodeId, Leaving>()
+  readonly #refusals: RefusalWatch
 
   constructor(parts: MarkersParts) {
     this.#parts = parts
+    this.#refusals = new RefusalWatch(parts, 'write-transaction-markers')
   }
 
   /** Resolves once each partition has its marker, with `stopped` when `signal` aborted before. */
@@ -76,7 +81,12 @@ export class Markers {
       const answered = (await Promise.all(failed)).flat()
       left = answered.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
       if (left.length < answered.length) end = 'followed'
-      if (left.length === 0) return end
+      if (left.length === 0) {
+        this.#refusals.passed(ending.producerId)
+        return end
+      }
+      const error = left.find((place) => place.error !== undefined)?.error
+      if (error !== undefined) this.#refusals.refused(error, ending.producerId)
       await sleep(this.#parts.clock, pauseMs, by.signal)
     }
     return 'stopped'
@@ -102,6 +112,7 @@ export class Markers {
       topics,
       ...(hasNewEpoch && { hasNewEpoch }),
     })
+    if (outcome?.ok === false) this.#refusals.refused(outcome, producerId)
     if (outcome?.ok !== true) return places
     return outcome.value.failed.filter((failed) => failed.producerId === producerId)
   }

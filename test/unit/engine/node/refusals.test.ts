@@ -1,0 +1,102 @@
+/** Whoever is refused hears it, nodes too: a loop that asks again says why within seconds, in the words that it was given. */
+import { expect, test } from 'vitest'
+import { type ApiName } from '../../../../src/core/api/apis.ts'
+import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'
+import { ClusterClient } from '../../../../src/engine/client/client.ts'
+import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type Between, transportBehind } from '../client/start-cluster.ts'
+
+const words = 'the other node has its reasons'
+const codes: readonly ErrorCode[] = [
+  'CLUSTER_AUTHORIZATION_FAILED',
+  'NOT_READY',
+  'UNKNOWN_SERVER_ERROR',
+]
+
+interface Loop {
+  readonly api: ApiName
+  /** Gives the loop something to ask for. The topic `t` is on brokers 1 and 2, and `u` on broker 2. */
+  readonly begin?: (stage: BrokerStage, client: ClusterClient) => unknown
+  /** The request is answered, with an error for each partition. */
+  readonly isEach?: true
+}
+
+function restart(stage: BrokerStage): void {
+  stage.cluster.stop(stage.node(2), 'kill')
+  stage.cluster.start(stage.node(2))
+}
+
+/** The call ends with its client. */
+function send(_: BrokerStage, client: ClusterClient): void {
+  client
+    .producer()
+    .send('t', { value: 'x' })
+    .catch(() => undefined)
+}
+
+const loops: Readonly<Record<string, Loop>> = {
+  registration: { api: 'register-broker', begin: restart },
+  heartbeats: { api: 'broker-heartbeat' },
+  'changes of the ISR': { api: 'alter-partition', begin: restart },
+  'producer ids': { api: 'allocate-producer-ids', begin: send },
+  'a follower': { api: 'replica-fetch', begin: send },
+  'a follower, by partition': { api: 'replica-fetch', begin: send, isEach: true },
+  markers: {
+    api: 'write-transaction-markers',
+    begin: (_, client) => {
+      client
+        .producer({ transactionalId: 'x' })
+        .transaction(async (tx) =>
+          Promise.all(['t', 'u'].map(async (name) => tx.send(name, { value: 'x' }))),
+        )
+        .catch(() => undefined)
+    },
+  },
+}
+
+test.each(
+  Object.entries(loops).flatMap(([name, loop]) => codes.map((code) => ({ name, code, ...loop }))),
+)('$name, refused with $code', async ({ api, code, begin, isEach }) => {
+  let now: (() => number) | undefined
+  let refusedAtMs: number | undefined
+  const between: Between = async (asked, ask, request) => {
+    if (asked !== api || now === undefined) return ask()
+    const { positions = [] } = request as { readonly positions?: readonly object[] }
+    if (isEach && positions.length === 0) return ask()
+    refusedAtMs ??= now()
+    if (!isEach) return refuse(code, words)
+    const error = { code, message: words }
+    return {
+      ok: true,
+      value: { partitions: positions.map((one) => ({ ...one, records: [], error })) },
+    }
+  }
+  await onBrokers(
+    3,
+    async (stage) => {
+      await stage.topic('t', [1, 2])
+      await stage.topic('u', [2])
+      const bootstrap = stage.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+      const client = new ClusterClient(stage.cluster.clientPorts(), { bootstrap })
+      now = () => stage.nowMs()
+      begin?.(stage, client)
+      await stage.until(() => refusedAtMs !== undefined)
+      const warnings = new Set<object>()
+      const countAfter = async (ms: number): Promise<number> => {
+        await stage.until(() => {
+          for (const line of stage.cluster.telemetry.lines())
+            if (line.level === 'warn' && String(line.fields['reason']).includes(words))
+              warnings.add(line)
+          return stage.nowMs() >= (refusedAtMs ?? 0) + ms
+        })
+        return warnings.size
+      }
+      expect(await countAfter(1000)).toBe(0)
+      // Each of the three brokers says it once at most.
+      expect(await countAfter(3000)).toBeOneOf([1, 2, 3])
+      await client.close({ timeoutMs: 0 }).catch(() => undefined)
+    },
+    { 'transaction.state.log.num.partitions': '1', 'broker.session.timeout.ms': '9000' },
+    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+  )
+})
