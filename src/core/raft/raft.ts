@@ -42,6 +42,8 @@ export interface RaftStatus {
 export class Raft {
   readonly #state: QuorumState
   #role: Role
+  /** The epoch in which this node last stopped following a leader for want of answers. */
+  #silentEpoch: number | undefined
 
   /** Starts without a leader. The first `tick` is due at once. */
   constructor(start: RaftStart, nowMs: number) {
@@ -80,6 +82,12 @@ export class Raft {
       logStartOffset: this.#state.snapshots().start().endOffset,
       snapshot: this.#state.snapshots().newest(),
     }
+  }
+
+  /** True while this node follows again a leader that it had given up, and that has not answered since: nobody else could be elected. */
+  isLeaderSilent(): boolean {
+    const isUnheard = this.#role instanceof Follower && !this.#role.hasFetched()
+    return isUnheard && this.#silentEpoch === this.#state.epoch()
   }
 
   /** The voter set in force at this offset, which is at or above the log's start: a snapshot names it. */
@@ -231,6 +239,9 @@ export class Raft {
     while (next !== undefined) {
       const former = this.#role
       const formerLeader = former instanceof Follower ? this.#state.leader() : undefined
+      const isLeft =
+        formerLeader !== undefined && (next.to === 'prospective' || next.to === 'unattached')
+      if (isLeft) this.#silentEpoch = this.#state.epoch()
       this.#role = this.#make(next, nowMs, formerLeader)
       if (former instanceof Leader) former.release()
       next = this.#role.act(nowMs)

@@ -58,6 +58,7 @@ export function quorumMetrics(
 ): readonly Metric[] {
   const one = (name: string, help: string, value: number): Metric =>
     gauge(`kafka_server_${name}`, help, [{ value }])
+  const { leaderId = -1, isSilent } = quorum.leadership()
   const ofSnapshot = taken && [
     one(
       'snapshotemitter_latestsnapshotgeneratedbytes',
@@ -80,7 +81,7 @@ export function quorumMetrics(
     one(
       'raftmetrics_current_leader',
       'Node that leads the quorum; -1 while none does.',
-      quorum.leadership().leaderId ?? -1,
+      isSilent === true ? -1 : leaderId,
     ),
     one('raftmetrics_log_end_offset', 'End of the metadata log.', quorum.endOffset()),
     gauge('sluice_metadata_log_start_offset', 'First offset of the metadata log.', [

@@ -205,8 +205,8 @@ export class Node {
   /** One sentence on what this node waits for, before it is ready. */
   whyNotReady(): string {
     const quorum = this.#quorumOpen()
-    const { leaderId } = quorum.leadership()
-    if (leaderId === undefined) return quorumSentence(quorum)
+    const { leaderId, isSilent } = quorum.leadership()
+    if (leaderId === undefined || isSilent === true) return quorumSentence(quorum)
     const why = this.#broker?.whyNot()
     if (why !== undefined) return why
     return `The quorum is led by node ${leaderId}, and the controller has not let this broker serve yet.`
@@ -239,14 +239,14 @@ export class Node {
   }
 
   status(): NodeStatus {
-    const { epoch, leaderId, isLeader } = this.#quorumOpen().leadership()
+    const { epoch, leaderId, isLeader, isSilent } = this.#quorumOpen().leadership()
     const broker = this.#broker?.status()
     return {
       ...this.#identity,
       roles: this.#roles,
       quorum: {
         epoch,
-        ...(leaderId !== undefined && { leaderId }),
+        ...(leaderId !== undefined && isSilent !== true && { leaderId }),
         isLeader,
         highWatermark: this.#quorumOpen().highWatermark(),
       },

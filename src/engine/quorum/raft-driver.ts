@@ -64,6 +64,8 @@ export interface Leadership {
   readonly leaderId?: NodeId
   readonly leaderEndpoint?: Endpoint
   readonly isLeader: boolean
+  /** The leader has stopped answering. Requests still go to it, but people are told that no controller is active. */
+  readonly isSilent?: true
 }
 
 type Handlers = {
@@ -189,7 +191,8 @@ export class Quorum {
     // While the disk is full this node still knows whom it followed; brokers go on talking to that one.
     const leader = this.#formerLeader ?? raft.status().leader
     if (leader.epoch > this.#savedEpoch) return { epoch: this.#savedEpoch, isLeader: false }
-    return { ...leader, isLeader: raft.leads(leader.epoch) }
+    const silent = raft.isLeaderSilent() && ({ isSilent: true } as const)
+    return { ...leader, isLeader: raft.leads(leader.epoch), ...silent }
   }
 
   /**

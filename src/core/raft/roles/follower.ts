@@ -100,6 +100,11 @@ export class Follower implements Role {
     return !this.#hasFetched || this.#refusedCount > 0
   }
 
+  /** Whether the leader has answered since this node began to follow it. */
+  hasFetched(): boolean {
+    return this.#hasFetched
+  }
+
   /** The leader spoke up (BeginQuorumEpoch): no need to wait out a pause. */
   hurry(nowMs: number): void {
     this.#fetchAtMs = Math.min(this.#fetchAtMs, nowMs)

@@ -51,12 +51,12 @@ function describe(
   const image = parts.metadata.current()
   if (!knowsPresent(parts))
     return refuse('NOT_READY', `broker ${parts.identity.nodeId} is starting`)
-  const { leaderId } = parts.leadership()
+  const { leaderId, isSilent } = parts.leadership()
   return {
     ok: true,
     value: {
       clusterId: parts.identity.clusterId,
-      ...(leaderId !== undefined && { controllerId: leaderId }),
+      ...(leaderId !== undefined && isSilent !== true && { controllerId: leaderId }),
       metadataOffset: image.offset,
       brokers: [...image.brokers.values()]
         .sort((left, right) => left.id - right.id)
