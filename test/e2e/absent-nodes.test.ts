@@ -65,13 +65,15 @@ test('without an active controller, each command that shows metadata says so', a
     ...[
       'features describe',
       'quota list',
+      'mirror status',
       'reassign plan',
       'why broker 2',
       'doctor --no-loss some',
     ],
   ]
   const refused = ['broker safe-to-stop 1', 'quorum status', 'metadata ls', 'reassign status']
-  for (const line of [...shown, ...refused.map((one) => `${one} --timeout 2s`)]) {
+  const ofRights = ['user list', 'acl list'].map((one) => `${one} --timeout 1s`)
+  for (const line of [...shown, ...refused.map((one) => `${one} --timeout 2s`), ...ofRights]) {
     const { stdout, stderr } = await run(line)
     expect([line, stdout + stderr]).toEqual([line, expect.stringMatching(saysSo)])
   }

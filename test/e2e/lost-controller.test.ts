@@ -51,8 +51,9 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   expect(created).toMatchObject({ status: 0 })
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
 
-  // Without a majority the JSON API says that its answers may be old.
-  const api = new WebApi(running.status.nodes.find(({ id }) => id === 2)?.http ?? '')
+  // Without a majority the JSON API and the metrics say that their answers may be old.
+  const http = running.status.nodes.find(({ id }) => id === 2)?.http ?? ''
+  const api = new WebApi(http)
   await expect
     .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
     .toMatchObject({ hasController: true })
@@ -60,6 +61,17 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   await expect
     .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
     .toMatchObject({ hasController: false })
+  const [doctor, state, metrics] = await Promise.all([
+    api.ask('GET /doctor'),
+    api.ask('GET /quorum'),
+    fetch(`http://${http}/metrics`).then(async (answer) => answer.text()),
+  ])
+  expect(doctor.findings.filter(({ ok }) => ok)).toEqual([])
+  expect([doctor.ok, state.leaderId]).toEqual([false, null])
+  expect(metrics).toMatch(/^kafka_server_raftmetrics_current_leader\S* -1$/m)
+  expect(metrics).toMatch(/^kafka_controller_kafkacontroller_activecontrollercount\S* 0$/m)
+  // These would be the counts of the last active controller.
+  expect(metrics).not.toMatch(/offlinepartitionscount|activebrokercount/)
 
   const recover = ['quorum', 'recover', '--config', configFileOf(nodeDirOf(running.dir, 2))]
   expect(await sluice([...recover, '--yes']), 'beside its running node').toMatchObject({
