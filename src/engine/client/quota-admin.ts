@@ -51,7 +51,8 @@ export class QuotaAdmin {
   }
 
   /**
-   * Sets quotas, and removes those that are undefined; all or nothing. They hold at once. `INVALID_CONFIG`, `INVALID_REQUEST`.
+   * Sets quotas, and removes those that are undefined; all or nothing. Each broker learns of them a moment later.
+   * `INVALID_CONFIG`, `INVALID_REQUEST`.
    *
    * @example
    * await client.admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1_048_576, request_percentage: 20 })

@@ -39,7 +39,8 @@ export class AclAdmin {
   }
 
   /**
-   * Adds entries, which count at once on every broker. One that is there already stays. Rejects with the first
+   * Adds entries. Each broker learns of them from its copy of the metadata log, a moment after the call has
+   * resolved, and decides without them until then. One that is there already stays. Rejects with the first
    * error; the others are added.
    *
    * @example
@@ -64,7 +65,7 @@ export class AclAdmin {
     throwFirst(results)
   }
 
-  /** Removes the entries that a filter selects, and returns them. */
+  /** Removes the entries that a filter selects, and returns them. They count on each broker for a moment longer. */
   async remove(filter: AclFilter, options: CallOptions = {}): Promise<readonly Acl[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { filters: [filter] }
