@@ -8,10 +8,12 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
+import { openKafkaSource } from '../processes/kafka-source.ts'
 
 const entry = (name: string): string =>
   new URL(`../../src/app/${name}/index.ts`, import.meta.url).href
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-awaited-'))
+const source = await openKafkaSource('copied')
 let running: TestCluster
 let client: Client
 let ticking: NodeJS.Timeout
@@ -33,6 +35,7 @@ afterAll(async () => {
   clearInterval(ticking)
   await client.close()
   await running.close()
+  await source[Symbol.asyncDispose]()
   rmSync(scratch, { recursive: true })
 })
 
@@ -81,6 +84,19 @@ const programs: Readonly<Record<string, string>> = {
     const { scheduleId } = await client.producer().send(notes, { value: '1', delayMs: 60_000 })
     await client.admin.scheduled.cancel(scheduleId)
     await client.admin.mirrors.list()`,
+  'dead letters': `await client.admin.createTopic('NAME')
+    await client.producer().sendMany('NAME', ['bad', 'bad', 'last'].map((value) => ({ value })))
+    const stop = new AbortController()
+    const fail = ({ offset }) => { if (offset < 2) throw new Error('bad'); stop.abort() }
+    const quiet = new Client({ bootstrap, logger: { debug() {}, info() {}, warn() {}, error() {} } })
+    const options = { retry: { attempts: 1 }, deadLetter: 'NAME.failed', signal: stop.signal }
+    await client.admin.createTopic('NAME.failed')
+    await quiet.consumer({ group: 'NAME', from: 'earliest' }).run('NAME', fail, options)
+    const { letters } = await client.admin.deadLetters.list('NAME.failed')
+    await client.admin.deadLetters.retry('NAME.failed', { ids: [letters[0].id] })
+    await client.admin.deadLetters.delete('NAME.failed')`,
+  'mirrors.promote': `await client.admin.mirrors.start({ from: '${source.address}', topics: 'copied' })
+    await client.admin.mirrors.promote()`,
   'client.close': `void client.producer({ lingerMs: 300 }).send('written', { value: '1' })
     await client.close()`,
   'admin of topics': `await client.admin.createTopic('NAME')
@@ -111,7 +127,8 @@ test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
     file,
     `import { Client } from '${entry('sdk')}'
     import { serde, StreamsApp, StreamsBuilder, topic } from '${entry('streams')}'
-    const client = new Client({ bootstrap: '${running.bootstrap}' })
+    const bootstrap = '${running.bootstrap}'
+    const client = new Client({ bootstrap })
     ${lines.replaceAll('NAME', name)}
     console.log('came')
     process.exit()`,

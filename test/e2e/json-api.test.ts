@@ -1,11 +1,14 @@
 /** The JSON API of one node: what it says to bad input, and that the command shown with a change does the same. */
 import { execFileSync } from 'node:child_process'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { endpoints } from '../../src/core/web/endpoints.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
 
 const patiently = { timeout: 60_000 }
+/** Stands for a password. */
+const mark = 'hUnTeR2x'
 
 let running: TemporaryCluster
 let api: WebApi
@@ -13,7 +16,12 @@ let api: WebApi
 beforeAll(async () => {
   running = await startTemporaryCluster({
     nodeCount: 1,
-    set: ['auto.create.topics.enable=true', 'log.cleaner.backoff.ms=100'],
+    set: [
+      'auto.create.topics.enable=true',
+      'log.cleaner.backoff.ms=100',
+      `ssl.key.password=${mark}`,
+      `sasl.jaas.config=M required username="admin" password="${mark}";`,
+    ],
   })
   api = new WebApi(running.status.nodes[0]?.http ?? '')
   await api.ask('POST /topics', { asked: { name: 'orders', partitions: 3 } })
@@ -169,4 +177,54 @@ test('of a compacted topic what is left comes from either end, and odd records c
   expect(await keysOf('oldest')).toEqual(['odd', 'often', 'last'])
   const { records } = await api.ask('GET /topics/{topic}/records', { name, asked: { max: 1 } })
   expect(Object.entries(records[0]?.headers ?? {})).toEqual(Object.entries(odd.headers))
+})
+
+test('no answer of the HTTP port has a password: not of a setting, of a user, or of a request that is wrong', async () => {
+  const answerTo = async (
+    line: string,
+    init: RequestInit = {},
+  ): Promise<readonly [number, string]> => {
+    const [method = '', path = ''] = line.split(' ')
+    const answer = await fetch(`http://${running.status.nodes[0]?.http ?? ''}${path}`, {
+      method,
+      ...init,
+    })
+    return [answer.status, JSON.stringify([...answer.headers]) + (await answer.text())]
+  }
+  const user = 'PUT /api/v1/users/ann'
+  const bodies = [
+    `{"password":"${mark}"}`,
+    `{"pasword":"${mark}"}`,
+    `{"password":["${mark}"]}`,
+    `{"password":${mark}}`,
+    `"${mark}"`,
+  ]
+  const logins = [
+    `Basic ${btoa(`ann:${mark}`)}`,
+    `Basic ${mark}`,
+    `Bearer ${mark}`,
+    `Session ${mark}`,
+    mark,
+  ]
+  const reads = Object.keys(endpoints).filter((name) => name.startsWith('GET'))
+  const requests: readonly Parameters<typeof answerTo>[] = [
+    ...bodies.flatMap((body): Parameters<typeof answerTo>[] => [
+      [user, { body }],
+      [`${user}?dryRun=true`, { body }],
+    ]),
+    [`${user}?password=${mark}`],
+    ...logins.map((authorization): Parameters<typeof answerTo> => [
+      'POST /api/v1/session',
+      { headers: { authorization } },
+    ]),
+    ...reads.map((name): [string] => [name.replace(' ', ' /api/v1').replace(/\{\w+\}/, 'orders')]),
+    ...['/api/v1/metadata?path=/configs/broker/1', '/metrics'].map((path): [string] => [
+      `GET ${path}`,
+    ]),
+  ]
+  for (const request of requests) {
+    const [status, text] = await answerTo(...request)
+    expect([request, status < 500, text.includes(mark)]).toEqual([request, true, false])
+  }
+  expect(await api.ask('GET /users')).toMatchObject([{ name: 'ann' }])
 })

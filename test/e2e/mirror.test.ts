@@ -19,6 +19,7 @@ const printed: string[] = []
 let issuer: Server
 let tokenUrl: string
 let tokenCount = 0
+let isWithdrawn = false
 let old: TemporaryCluster
 let there: Client
 let here: TestCluster
@@ -28,8 +29,11 @@ beforeAll(async () => {
   const key = { ...(await exportJWK(keys.publicKey)), alg: 'ES256' }
   issuer = createServer(({ url, headers }, response) => {
     if (url === '/jwks') response.end(JSON.stringify({ keys: [key] }))
-    else if (headers.authorization !== `Basic ${btoa(`admin:${encodeURIComponent(password)}`)}`)
-      response.writeHead(401).end()
+    else if (
+      isWithdrawn ||
+      headers.authorization !== `Basic ${btoa(`admin:${encodeURIComponent(password)}`)}`
+    )
+      response.writeHead(401).end(JSON.stringify({ error: `not ${password}` }))
     else {
       tokenCount += 1
       const token = new SignJWT({ sub: 'admin' }).setProtectedHeader({ alg: 'ES256' })
@@ -160,6 +164,11 @@ test('a topic moves in with its group, under every kind of login, and moves back
   }
   const countBefore = tokenCount
   await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
+  // The issuer refuses the login of the running mirror, and repeats its password.
+  isWithdrawn = true
+  expect((await run('mirror', 'status')).stderr).toContain('refuses the client admin')
+  await expect.poll(() => JSON.stringify(logged), { timeout: 60_000 }).toContain('"mirror-waits"')
+  isWithdrawn = false
   await there.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })
   expect(
     (await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'early\n' }))

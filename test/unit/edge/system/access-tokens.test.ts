@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import { type AddressInfo } from 'node:net'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { expect, test } from 'vitest'
+import { type Settings } from '../../../../src/core/config/settings.ts'
 import { AccessTokens } from '../../../../src/edge/system/access-tokens.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
@@ -56,3 +57,48 @@ test('the last keys count while their issuer is away, and a new key as soon as i
   nowMs += 60_000
   expect([await check(fresh), await check(old)]).toEqual(['ann', 'SASL_AUTHENTICATION_FAILED'])
 })
+
+const refused = 'SASL_AUTHENTICATION_FAILED'
+
+// Without these settings the token is ann's both times.
+test.each<[Partial<Settings>, first: string, later: string]>([
+  [{}, 'ann', 'ann'],
+  [{ 'sasl.oauthbearer.expected.issuer': 'https://other.example' }, refused, refused],
+  [{ 'sasl.oauthbearer.expected.audience': ['others'] }, refused, refused],
+  [{ 'sasl.oauthbearer.sub.claim.name': 'email' }, 'ann@example.com', 'ann@example.com'],
+  [{ 'sasl.oauthbearer.clock.skew.seconds': 0 }, refused, refused],
+  [{ 'sasl.oauthbearer.jwks.endpoint.refresh.ms': 1000 }, 'ann', refused],
+])(
+  'with %j a token that has just ended gives %s, and after its key is withdrawn %s',
+  async (settings, ...ends) => {
+    const { publicKey, privateKey } = await generateKeyPair('ES256')
+    const token = await new SignJWT({
+      sub: 'ann',
+      email: 'ann@example.com',
+      iss: 'https://issuer.example',
+      aud: 'sluice',
+      exp: 990,
+    })
+      .setProtectedHeader({ alg: 'ES256' })
+      .sign(privateKey)
+    let keys = [await exportJWK(publicKey)]
+    let nowMs = 0
+    await using issuer = createServer((_, response) =>
+      response.end(JSON.stringify({ keys })),
+    ).listen(0, '127.0.0.1')
+    await once(issuer, 'listening')
+    const url = `http://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`
+    const tokens = new AccessTokens(
+      settingsWith({ ...settings, 'sasl.oauthbearer.jwks.endpoint.url': url }),
+      {
+        clock: { ...systemClock(), nowMs: () => nowMs, wallMs: () => 1_000_000 },
+        telemetry: { log: () => undefined },
+      },
+    )
+    const first = await tokens.check(token)
+    keys = []
+    nowMs += 2000
+    const outcomes = [first, await tokens.check(token)]
+    expect(outcomes.map((one) => (one.ok ? one.value.name : one.code))).toEqual(ends)
+  },
+)

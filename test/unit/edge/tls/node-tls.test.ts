@@ -61,6 +61,54 @@ test('versions and ciphers of TLS are those of the settings', () => {
   expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow('one is malformed')
 })
 
+/** Each setting that says who gets in, with a value, and the place at which a connection meets it. */
+const effects: readonly (readonly [
+  string,
+  string,
+  (tls: NodeTls, listener: string) => unknown,
+  unknown,
+])[] = [
+  ['ssl.client.auth', 'required', (tls, at) => tls.entrance(at)?.clientAuth, 'required'],
+  ['ssl.truststore.location', authority.file, authorityCount, 1],
+  ['ssl.truststore.certificates', authority.text, authorityCount, 1],
+  ['ssl.endpoint.identification.algorithm', '', (tls, at) => tls.caller(at)?.checksHost, false],
+  [
+    'ssl.enabled.protocols',
+    'TLSv1.3',
+    (tls, at) => tls.entrance(at)?.certificates.newest().pem.minVersion,
+    'TLSv1.3',
+  ],
+  [
+    'ssl.cipher.suites',
+    'TLS_AES_256_GCM_SHA384',
+    (tls, at) => tls.entrance(at)?.certificates.newest().pem.ciphers,
+    'TLS_AES_256_GCM_SHA384',
+  ],
+  [
+    'ssl.principal.mapping.rules',
+    'RULE:^CN=(.*?),.*$/$1/',
+    (tls, at) => tls.entrance(at)?.nameOf('CN=ann,O=Example'),
+    'ann',
+  ],
+]
+
+function authorityCount(tls: NodeTls, listener: string): number | undefined {
+  return tls.entrance(listener)?.certificates.newest().pem.ca?.length
+}
+
+test.each(effects)(
+  '%s counts on all listeners, or on the one that it names',
+  (key, value, look, effect) => {
+    const countsOn = (values: Readonly<Record<string, string>>): readonly string[] => {
+      const tls = open({ ...halfway, 'ssl.keystore.location': node, ...values })
+      return ['SECURE', 'QUORUM'].filter((listener) => look(tls, listener) === effect)
+    }
+    expect(
+      [{}, { [key]: value }, { [`listener.name.secure.${key}`]: value }].map(countsOn),
+    ).toEqual([[], ['SECURE', 'QUORUM'], ['SECURE']])
+  },
+)
+
 test('an encrypted listener needs a certificate, and calling one does not', () => {
   expect(() => open(halfway)).toThrow('set ssl.keystore.location')
   const client = { listeners: 'CLIENT://h:1', 'listener.security.protocol.map': 'CONTROLLER:SSL' }

@@ -1,0 +1,66 @@
+/** A port on this machine that answers a mirror as a broker of Kafka does. It has one topic with one record, and needs no cluster. */
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { answerFrame, type KafkaState } from '../../src/sim/mirror/kafka-answers.ts'
+import { SourceLog } from '../../src/sim/mirror/source-log.ts'
+
+export async function openKafkaSource(
+  topic: string,
+): Promise<{ readonly address: string } & AsyncDisposable> {
+  const sockets = new Set<Socket>()
+  const server = createServer((socket) => {
+    sockets.add(socket)
+    serve(socket, kafka)
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const log = new SourceLog(1, () => undefined)
+  log.write({ values: ['old'], timestampMs: Date.now() })
+  const kafka: KafkaState = {
+    clusterId: 'the-source',
+    isOld: true,
+    brokerIds: [1],
+    addressOf: () => ({ host: '127.0.0.1', port }),
+    topics: new Map([[topic, { id: 'A'.repeat(22), configs: {}, logs: [log] }]]),
+    groups: new Map(),
+    shareGroups: new Set(),
+    acls: [],
+    users: [],
+    deniedTopics: new Set(),
+    partitionBytesMax: Infinity,
+    damaged: (records) => records,
+  }
+  return {
+    address: `127.0.0.1:${port}`,
+    [Symbol.asyncDispose]: async () => {
+      for (const socket of sockets) socket.destroy()
+      await server[Symbol.asyncDispose]()
+    },
+  }
+}
+
+/** A mirror has one request at a time on a connection. */
+function serve(socket: Socket, kafka: KafkaState): void {
+  let bytes = Buffer.alloc(0)
+  let parked: NodeJS.Timeout | undefined
+  const answer = (frame: Uint8Array, mayWait: boolean): void => {
+    const answered = answerFrame(kafka, { brokerId: 1, frame, mayWait })
+    if (typeof answered === 'number') {
+      parked = setTimeout(answer, answered, frame, false)
+      return
+    }
+    const size = Buffer.alloc(4)
+    size.writeInt32BE(answered.length)
+    socket.write(Buffer.concat([size, answered]))
+  }
+  socket.on('data', (piece: Buffer) => {
+    bytes = Buffer.concat([bytes, piece])
+    if (bytes.length < 4 || bytes.length < 4 + bytes.readInt32BE()) return
+    answer(bytes.subarray(4), true)
+    bytes = Buffer.alloc(0)
+  })
+  socket.on('error', () => undefined) // a mirror that ends resets its connections
+  socket.on('close', () => {
+    clearTimeout(parked)
+  })
+}
