@@ -114,6 +114,14 @@ export class ClassicDesk {
     return { ok: true, value }
   }
 
+  /** Ends the sessions of a group that are over by now; its timer may fire a few ms later. */
+  catchUp(groupId: string): void {
+    const group = this.#served.get(groupId)
+    if (group === undefined || group.wakeAtMs() > this.#nowMs()) return
+    group.tick(this.#nowMs())
+    this.#follow(group)
+  }
+
   /** Refuses all requests that wait. */
   close(refusal: Refusal): void {
     for (const { entry } of this.#wakes.values()) entry.cancel()

@@ -345,6 +345,7 @@ export class GroupCoordinator {
     for (const [partition, ids] of this.#byPartition(groupIds)) {
       const desk = await this.#deskFor(partition)
       const about = { groupIds: ids }
+      if (desk.ok) desk.value.catchUp(ids)
       const outcome = desk.ok
         ? await desk.value.ask((view) => decide(view, about), deadlineAtMs)
         : desk

@@ -268,6 +268,11 @@ export class GroupDesk {
     return outcome
   }
 
+  /** Called before a question about these groups: who waited for the end of a session finds its member gone. */
+  catchUp(groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#classic.catchUp(groupId)
+  }
+
   /** Forgets offsets that have expired, and classic groups that are gone. */
   async expireOffsets(): Promise<void> {
     for (const groupId of this.#classic.served.keys()) {

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest'
+import { onBrokers } from '../broker/stage.ts'
+
+const sessionTimeoutMs = 6000
+
+test('a classic group can be deleted from the moment on when its last session is over', async () => {
+  await onBrokers(1, async (stage) => {
+    for (const groupId of ['a', 'b', 'c', 'd', 'e']) {
+      const joining = {
+        groupId,
+        memberId: '',
+        sessionTimeoutMs,
+        rebalanceTimeoutMs: 60_000,
+        protocolType: 'connect',
+        protocols: [{ name: 'any', metadata: new Uint8Array() }],
+        isMemberIdRequired: false,
+        canSkipAssignment: false,
+      }
+      await stage.ask(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+      let joined = await stage.ask(1, 'join-group', joining)
+      for (; !joined.ok; await stage.sleep(50)) joined = await stage.ask(1, 'join-group', joining)
+      const { memberId, generation } = joined.value
+      await stage.ask(1, 'sync-group', { groupId, memberId, generation, assignments: [] })
+      const deletion = async (): Promise<unknown> => {
+        const outcome = await stage.ask(1, 'delete-groups', { groupIds: [groupId] })
+        return outcome.ok ? outcome.value.groups[0]?.error?.code : outcome.code
+      }
+      const endsAtMs = stage.nowMs() + sessionTimeoutMs
+      expect(await deletion()).toBe('NON_EMPTY_GROUP')
+      await stage.sleep(endsAtMs - stage.nowMs())
+      expect(await deletion()).toBeUndefined()
+      await stage.sleep(100)
+      expect(await deletion()).toBe('GROUP_ID_NOT_FOUND')
+    }
+  })
+})
