@@ -14,6 +14,7 @@ export class PlainWriter implements OutputWriter {
   #producer: Producer
   /** True from `drop` to `resume`. */
   #isDropping = false
+  #isClosing = false
   /** Ends the calls that wait for `#producer` when its records are dropped. */
   #dropping = new AbortController()
 
@@ -41,7 +42,7 @@ export class PlainWriter implements OutputWriter {
   async drop(): Promise<void> {
     this.#isDropping = true
     const dropped = this.#producer
-    this.#producer = this.#newProducer()
+    if (!this.#isClosing) this.#producer = this.#newProducer()
     this.#dropping.abort()
     this.#dropping = new AbortController()
     await dropped.close({ timeoutMs: 0 }).catch(() => undefined) // it tells of the dropped records
@@ -52,8 +53,10 @@ export class PlainWriter implements OutputWriter {
     this.#isDropping = false
   }
 
+  /** Sends what is left, unless `drop` comes meanwhile. */
   async close(): Promise<void> {
-    await this.#producer.close()
+    this.#isClosing = true
+    await this.#producer.close({ signal: this.#dropping.signal })
   }
 
   async #unlessDropped(

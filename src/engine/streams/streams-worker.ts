@@ -229,18 +229,18 @@ export class StreamsWorker {
       await this.#work(signal)
       await this.#commit({ isWhole: true }).catch(async (cause: unknown) => this.#beginAnew(cause))
     } finally {
-      stopMember.abort()
-      await this.#end()
+      await this.#end(stopMember)
     }
   }
 
   /** Closes everything. Errors in sending were reported before, or belong to records that are not committed. */
-  async #end(): Promise<void> {
+  async #end(stopMember: AbortController): Promise<void> {
     for (const abort of this.#starting.values()) abort.abort()
+    await this.#plain?.close().catch(() => undefined) // while heartbeats tell whether it may write
+    stopMember.abort()
     await this.#transactions?.abort()
     for (const task of this.#tasks.values()) await task.close()
     this.#tasks.clear()
-    await this.#plain?.close().catch(() => undefined) // while its tasks run nowhere else
     await this.#group.leave()
     await this.#standbys.close()
     const readings = [this.#reading, this.#restoring, this.#mailReading]

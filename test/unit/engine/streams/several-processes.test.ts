@@ -218,6 +218,48 @@ test.each(['breaks', 'is silent for a session'] as const)(
   },
 )
 
+test('a process that ends by an error sends nothing more once the group has given it up', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  for (const name of ['sales', 'copies']) await client.admin.createTopic(name, { partitions: 1 })
+  let phase: 'before' | 'waiting' | 'failed' | 'given up' | 'back' = 'before'
+  const changed = new Bell()
+  let sentCount = 0
+  const line = clientBehind(cluster, async (api, ask) => {
+    if (api === 'produce') sentCount += 1
+    if (api === 'init-producer-id') {
+      if (phase === 'before') phase = 'waiting'
+      await changed.until(() => phase === 'back')
+    }
+    if (api !== 'streams-group-heartbeat' || phase !== 'failed') return ask()
+    phase = 'given up'
+    return refuse('UNKNOWN_MEMBER_ID', 'the session has ended')
+  })
+  const builder = new StreamsBuilder()
+  const failAtTwo = (value: number): void => {
+    if (value !== 2) return
+    phase = 'failed'
+    throw new Error('two')
+  }
+  builder.stream(sales).peek(failAtTwo).to(client.topic('copies', sales))
+  const app = new StreamsApp(line, builder.build(), {
+    applicationId: 'shop',
+    commitIntervalMs: 60_000,
+  })
+  await app.start()
+  const ending = app.finished.catch((cause: unknown) => String(cause))
+  await client.producer().send(sales, { key: 'oslo', value: 1 })
+  await cluster.waitUntil(() => phase === 'waiting')
+  await client.producer().send(sales, { key: 'oslo', value: 2 })
+  await cluster.advance(6000)
+  expect(phase, 'its heartbeats go on while records wait').toBe('given up')
+  phase = 'back'
+  changed.ring()
+  expect(await ending).toContain('two')
+  expect(sentCount).toBe(0)
+  await line.close()
+})
+
 function countedByMinute() {
   const builder = new StreamsBuilder()
   const minute = windows.tumbling({ sizeMs: 60_000, graceMs: 0 })
