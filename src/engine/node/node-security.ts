@@ -25,7 +25,7 @@ export interface NodeSecurity {
 
 export interface SecurityParts {
   readonly settings: Settings
-  readonly ports: Pick<Ports, 'clock' | 'passwords' | 'tokens'>
+  readonly ports: Pick<Ports, 'clock' | 'passwords' | 'telemetry' | 'tokens'>
   readonly images: MetadataPublisher
   /** Whether the newest image is a present one: a node that starts replays old ones first. */
   readonly isPresent: () => boolean
@@ -42,7 +42,7 @@ export function nodeSecurity({ settings, ports, images, isPresent }: SecurityPar
   const superUsers = new Set(names.filter((name) => name !== ''))
   const isGuarded = settings['authorizer.class.name'] !== ''
   if (isGuarded) {
-    checkSuperUsers(superUsers)
+    checkSuperUsers(superUsers, ports.telemetry)
     checkNodes(settings, nodes, superUsers)
   }
   const { clock, passwords, tokens } = ports
@@ -103,7 +103,7 @@ function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
 }
 
 /** A name that nobody has would leave out a super user without a word. */
-function checkSuperUsers(superUsers: ReadonlySet<string>): void {
+function checkSuperUsers(superUsers: ReadonlySet<string>, telemetry: Ports['telemetry']): void {
   for (const name of superUsers) {
     if (!name.startsWith('User:'))
       throw invalid(`super.users takes User:NAME, separated by semicolons, not ${name}`)
@@ -111,11 +111,11 @@ function checkSuperUsers(superUsers: ReadonlySet<string>): void {
       throw invalid(
         `super.users separates names by semicolons: ${name.replaceAll(',User:', ';User:')}`,
       )
-    if (/^[^=]*\*$/.test(name))
-      throw invalid(`super.users names each user by itself: * stands for nobody in ${name}`)
-    const wrong = wrongPrincipal(name)
-    if (wrong !== undefined)
-      throw new StartFailure('INVALID_CONFIG', `No caller has this name in super.users. ${wrong}`)
+    // Nodes run with such names beside right ones, so they are no reason to refuse a start.
+    const reason = /^[^=]*\*$/.test(name)
+      ? 'Each user is named by itself: * stands for nobody.'
+      : wrongPrincipal(name)
+    if (reason !== undefined) telemetry.log('warn', 'super-user-is-nobody', { name, reason })
   }
 }
 

@@ -59,7 +59,7 @@ async function shownAt(input: {
     const images = new MetadataPublisher()
     const parts = { settings: read.settings, images, isPresent: () => true }
     for (const start of [
-      () => nodeSecurity({ ...parts, ports: { clock } }),
+      () => nodeSecurity({ ...parts, ports: { clock, telemetry: undefined as never } }),
       () => openNodeTls(read.settings, { clock, telemetry }),
     ]) {
       try {

@@ -12,11 +12,12 @@ const sasl = {
   'sasl.jaas.config': 'X required username="node" password="a \\"b\\"";',
 }
 
-/** Why a node with these settings does not start; undefined when it does. */
-function refusalOf(changes: Partial<Settings>): string | undefined {
+/** Why a node with these settings does not start; undefined when it does. `said` gets the fields of its log lines. */
+function refusalOf(changes: Partial<Settings>, said: unknown[] = []): string | undefined {
   try {
     const settings = settingsWith(changes)
-    const ports = { clock: undefined as never }
+    const log = (_level: string, _event: string, fields: unknown): void => void said.push(fields)
+    const ports = { clock: undefined as never, telemetry: { log } as never }
     nodeSecurity({ settings, ports, images: new MetadataPublisher(), isPresent: () => true })
     return undefined
   } catch (cause) {
@@ -44,14 +45,23 @@ test.each([
   ['User:', 'A principal is User:NAME'],
   ['User:*', '* stands for nobody'],
   ['User:ops*', '* stands for nobody'],
-  ['user:ops', 'takes User:NAME'],
-  ['Group:ops', 'takes User:NAME'],
   ['User:CN=ops, O=Example', 'without blanks'],
   ['User:O = Example, CN = ops', 'without blanks'],
   ['User:CN=*.example.com', undefined],
   ['User:CN=Tkac\\, Adam,OU=ITZ', undefined],
   ['User:a:b', undefined],
-])('the super user %s is refused if no caller can have that name', (name, words) => {
-  const refusal = refusalOf({ ...authorizer, ...sasl, 'super.users': `User:node;${name}` })
-  expect(refusal).toEqual(words === undefined ? undefined : expect.stringContaining(words))
+])(
+  'a node starts with the super user %s, and warns if no caller can have that name',
+  (name, words) => {
+    const said: unknown[] = []
+    const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
+    expect(refusalOf(settings, said)).toBeUndefined()
+    const reason: unknown = expect.stringContaining(words ?? '')
+    expect(said).toEqual(words === undefined ? [] : [{ name, reason }])
+  },
+)
+
+test.each(['user:ops', 'Group:ops'])('the super user %s is refused', (name) => {
+  const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
+  expect(refusalOf(settings)).toContain('takes User:NAME')
 })
