@@ -72,7 +72,7 @@ test('without an active controller, each command that shows metadata says so', a
     ],
   ]
   const refused = ['broker safe-to-stop 1', 'quorum status', 'metadata ls', 'reassign status']
-  const ofRights = ['user list', 'acl list'].map((one) => `${one} --timeout 1s`)
+  const ofRights = ['user list', 'acl list'].map((one) => `${one} --timeout 2s`)
   for (const line of [...shown, ...refused.map((one) => `${one} --timeout 2s`), ...ofRights]) {
     const { stdout, stderr } = await run(line)
     expect([line, stdout + stderr]).toEqual([line, expect.stringMatching(saysSo)])

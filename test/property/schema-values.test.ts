@@ -127,6 +127,13 @@ test.each<[string, Serde<unknown>, unknown]>([
   expect(() => readBack(of, value)).toThrow(sentence)
 })
 
+test.each([{ order_id: undefined }, { card: null }, { paid: {} }])(
+  'a field without a value is no misfit, whatever it is called: %j',
+  (value) => {
+    expect(readBack(order, value)).toMatchObject({ orderId: '', paid: { case: undefined } })
+  },
+)
+
 test.each<[Serde<unknown>, object]>([
   [order, { orderId: '7', paid: { case: 'card', value: '7' } }],
   [order, { orderId: '', paid: { case: undefined } }],

@@ -40,15 +40,19 @@ export function messageMisfit(message: DescMessage, value: unknown): Misfit | un
 /** Finds a field that is given as the .proto file has it, and not as the library reads it. */
 function misnamed(member: DescField | DescOneof, value: object): Misfit | undefined {
   const { name, localName } = member
-  if (name !== localName && Object.hasOwn(value, name) && !(localName in value))
+  if (name !== localName && isGiven(value, name) && !(localName in value))
     return { path: `.${name}`, what: `is called ${localName} in a value` }
   if (member.kind !== 'oneof') return undefined
   for (const field of member.fields) {
-    if (!Object.hasOwn(value, field.localName) && !Object.hasOwn(value, field.name)) continue
+    if (!isGiven(value, field.localName) && !isGiven(value, field.name)) continue
     const what = `is given as ${localName}: { case: '${field.localName}', value }`
     return { path: `.${field.localName}`, what }
   }
   return undefined
+}
+
+function isGiven(value: object, name: string): boolean {
+  return Object.hasOwn(value, name) && (Reflect.get(value, name) ?? undefined) !== undefined
 }
 
 function memberMisfit(member: DescField | DescOneof, value: unknown): Misfit | undefined {
@@ -64,6 +68,7 @@ function memberMisfit(member: DescField | DescOneof, value: unknown): Misfit | u
 }
 
 function oneofMisfit({ fields }: DescOneof, value: unknown): Misfit | undefined {
+  if (holdsFields(value) && Object.keys(value).length === 0) return undefined
   if (!holdsFields(value) || !('case' in value)) return misfitOf(value, '{ case, value }')
   const chosen = value['case'] ?? undefined
   if (chosen === undefined) return undefined
