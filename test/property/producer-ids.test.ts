@@ -153,7 +153,7 @@ test('a member gets a fresh id or the one that it names, also after a restart', 
   )
 })
 
-// `unit/core/schema/registry.test.ts` has the ids that a request chooses, compaction and restored logs.
+// The tests of `core/schema` have the ids that a request chooses, compaction and restored logs.
 test('no two schemas get one id, from callers at once, after deletions and a restart', async () => {
   await using cluster = await startCluster(1)
   const { schemas } = cluster.client().admin

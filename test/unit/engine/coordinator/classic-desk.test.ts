@@ -18,7 +18,10 @@ test('a classic group can be deleted from the moment on when its last session is
       }
       await stage.ask(1, 'find-coordinator', { type: 'group', keys: [groupId] })
       let joined = await stage.ask(1, 'join-group', joining)
-      for (; !joined.ok; await stage.sleep(50)) joined = await stage.ask(1, 'join-group', joining)
+      while (!joined.ok) {
+        await stage.sleep(50)
+        joined = await stage.ask(1, 'join-group', joining)
+      }
       const { memberId, generation } = joined.value
       await stage.ask(1, 'sync-group', { groupId, memberId, generation, assignments: [] })
       const deletion = async (): Promise<unknown> => {
