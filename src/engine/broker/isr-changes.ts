@@ -176,7 +176,9 @@ export class IsrChanges {
     code: ErrorCode | undefined,
   ): boolean {
     if (asked?.resigns === true) {
-      if (code === undefined) this.#resigning.delete(key)
+      // The new epoch may have come by the metadata log before this answer, and may have been given up in its turn.
+      const isSame = this.#resigning.get(key)?.alteration.leaderEpoch === asked.leaderEpoch
+      if (code === undefined && isSame) this.#resigning.delete(key)
       return code === undefined
     }
     const hosted = this.#asking.get(key)

@@ -1,0 +1,38 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { type AlterPartitionRequest } from '../../../../src/core/api/alter-partition.ts'
+import { type PartitionId, partitionKey } from '../../../../src/core/replica/fetch-plan.ts'
+import { IsrChanges } from '../../../../src/engine/broker/isr-changes.ts'
+import { Bell } from '../../../../src/engine/runtime/bell.ts'
+
+// Seed 179826479372010 of the scenario queues.
+test('the late answer to one resignation does not settle the next one of the same partition', async () => {
+  const askedEpochs: number[] = []
+  const answering = new Bell()
+  const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {
+    askedEpochs.push(...partitions.map(({ leaderEpoch }) => leaderEpoch))
+    await answering.wait()
+    return { ok: true, value: { partitions } }
+  }
+  const changes = new IsrChanges({
+    link: { request },
+    standing: { brokerEpoch: () => 1 },
+    telemetry: { log: () => undefined },
+  } as never)
+  const stop = new AbortController()
+  const running = changes.run(stop.signal)
+  let leaderEpoch = 0
+  const leader = { registration: () => ({ leaderEpoch, partitionEpoch: leaderEpoch, isr: [] }) }
+  const place = { topicId: 't', partition: 0 } as never as PartitionId
+  const hosted = { ...place, key: partitionKey(place), isDropped: () => false, state: leader }
+  for (leaderEpoch of [1, 2]) {
+    changes.resign(hosted as never, leader as never, false)
+    await nextTurn()
+  }
+  answering.ring()
+  await nextTurn()
+  expect(askedEpochs).toEqual([1, 2])
+  stop.abort()
+  answering.ring()
+  await running
+})
