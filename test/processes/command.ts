@@ -66,6 +66,8 @@ export async function sluice(
   const { input = '', isTyped = false, cwd = process.cwd(), env = {}, limitMs = 60_000 } = options
   const startedAtMs = performance.now()
   const host = idle.pop() ?? startHost()
+  // A kept process has the environment of the time when it was started.
+  const present = { ...(process.env as Record<string, string>), ...env }
   const texts = { stdout: '', stderr: '' }
   const limit = setTimeout(() => host.kill('SIGKILL'), limitMs)
   // The log of a node, which goes past `process.stderr`.
@@ -76,7 +78,7 @@ export async function sluice(
       else resolve(said.status)
     })
     host.on('exit', resolve)
-    host.send({ args, input, isTyped, cwd, env } satisfies Call)
+    host.send({ args, input, isTyped, cwd, env: present } satisfies Call)
   })
   clearTimeout(limit)
   await nextTurn() // for a log that came with the last message
