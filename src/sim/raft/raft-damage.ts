@@ -47,6 +47,7 @@ export class RaftDamage {
       this.#parts.checker.excuse(victim)
       this.#parts.restart(victim, 20)
       victim.disk().loseSynced(random)
+      this.#parts.operator.noteDamage(victim)
       cutOff(leader, 4000)
     })
   }
@@ -70,6 +71,7 @@ export class RaftDamage {
       checker.excuse(victim)
       restart(victim, 20)
       disk.damageSnapshots(Infinity)
+      operator.noteDamage(victim)
     } else if (sound.length > 1 || start === 0) {
       count('snapshots damaged')
       disk.damageSnapshots(1)

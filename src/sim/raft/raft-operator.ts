@@ -21,6 +21,8 @@ export interface OperatorParts {
 
 export class RaftOperator {
   readonly #parts: OperatorParts
+  /** Nodes whose disks have lost batches, until they are seen to have them again: one that is down cannot tell. */
+  readonly #damaged = new Set<SimRaftNode>()
 
   constructor(parts: OperatorParts) {
     this.#parts = parts
@@ -51,6 +53,11 @@ export class RaftOperator {
     checker.excuse(victim)
     replace(victim)
     return true
+  }
+
+  /** The disk of this node has lost batches. Nothing is changed that would leave too few voters beside it. */
+  noteDamage(node: SimRaftNode): void {
+    this.#damaged.add(node)
   }
 
   /**
@@ -85,7 +92,9 @@ export class RaftOperator {
 
   #isWhole(voters: VoterSet): boolean {
     const present = this.#parts.members.voters(voters)
-    const isShort = present.some((node) => node.raft()?.isShortOfMark() === true)
+    for (const node of this.#damaged)
+      if (node.raft()?.isShortOfMark() === false) this.#damaged.delete(node)
+    const isShort = present.some((node) => node.raft()?.isShortOfMark() ?? this.#damaged.has(node))
     return !isShort && this.#lostVoter(voters) === undefined
   }
 
