@@ -38,6 +38,8 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     ...found,
     name: 'a replica goes on from a snapshot that its log does not reach',
+    firstSeed: 812,
+    seedCountMax: 10,
     file: `${core}/raft-start.ts`,
     find: 'newest.endOffset <= endOffset &&',
     replacement: '',
