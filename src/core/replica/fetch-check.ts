@@ -72,7 +72,9 @@ function checkPosition(
   if (lastFetchedEpoch === undefined) {
     if (fetchOffset > end) return refusal('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
     // An empty log says nothing of its history: after an unclean election there would be a hole before it.
-    if (leader.countsOn(fetcher.replicaId)) return { type: 'serve' }
+    // A position that was taken once stays good: the leader may be about to ask for the replica's place in the ISR by it.
+    const wasTaken = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
+    if (wasTaken || leader.countsOn(fetcher.replicaId)) return { type: 'serve' }
     return refusal('OFFSET_OUT_OF_RANGE', `an empty log begins where this one does, at ${start}`)
   }
   const agreed = log.epochs().endOffsetFor(lastFetchedEpoch, end)

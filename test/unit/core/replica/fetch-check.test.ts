@@ -117,6 +117,21 @@ test('the walk back over several epochs ends where both logs agree', () => {
   expect(log.endOffset()).toBe(90)
 })
 
+// Seed 1071 of the scenario cluster: the replica began anew while its leader asked for its place in the ISR.
+test('the position of an empty log that was taken once is not refused later', () => {
+  const stage = leading()
+  stage.partition.leader()?.followerFetched({
+    brokerId: nodeId(2),
+    brokerEpoch: firstLife(2),
+    durableOffset: offset(60),
+    logStartOffset: offset(60),
+    nowMs: 0,
+  })
+  stage.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })
+  expect(check(stage, { fetchOffset: 60 })).toEqual({ type: 'serve' })
+  expect(check(stage, { fetchOffset: 70 })).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
+})
+
 test('an empty log begins where the leader’s does, unless the replica is counted on', () => {
   const stage = leading()
   expect(check(stage, { fetchOffset: 60 })).toEqual({ type: 'serve' })
