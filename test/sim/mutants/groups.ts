@@ -60,12 +60,12 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 13,
-    seedCountMax: 5,
     name: 'offsets expire while the group has members',
     file: `${group}/offsets.ts`,
     find: 'if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })',
     replacement: '',
+    firstSeed: 1122,
+    seedCountMax: 10,
   },
   {
     ...found,
@@ -136,11 +136,11 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 3_305_459_932,
-    seedCountMax: 5,
     name: 'records of a lost partition that wait for a handler are begun',
     file: 'src/engine/client/group/run.ts',
     find: 'return reader.isPaused || isGivenUp() ? undefined',
     replacement: 'return reader.isPaused ? undefined',
+    firstSeed: 1019,
+    seedCountMax: 10,
   },
 ]

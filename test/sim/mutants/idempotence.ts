@@ -36,22 +36,22 @@ export const idempotenceMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 2001,
-    seedCountMax: 30,
     name: 'sequences are not compared: whatever is no duplicate is next',
     file: state,
     find: '?? outOfOrder(claim, next)',
     replacement: `?? { type: 'accept' }`,
+    firstSeed: 1007,
+    seedCountMax: 10,
   },
   {
     ...found,
-    firstSeed: 3041,
-    seedCountMax: 10,
     name: 'the producers of what was cut off stay remembered',
     file: producers,
     find: `    this.#generation += 1
     this.#state = undefined`,
     replacement: '    this.#state?.skipTo(this.#log.endOffset())',
+    firstSeed: 1024,
+    seedCountMax: 10,
   },
   {
     ...found,

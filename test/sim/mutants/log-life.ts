@@ -47,12 +47,12 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 16,
-    seedCountMax: 6,
     name: 'a copy takes the place of its log before it is durable',
     file: 'src/engine/partitions/log-move.ts',
     find: 'await Promise.all(planned.runs.map(async (run) => copy.appendFetched(run)))',
     replacement: 'for (const run of planned.runs) copy.appendFetched(run).catch(() => undefined)',
+    firstSeed: 1032,
+    seedCountMax: 10,
   },
   {
     ...found,
@@ -60,6 +60,8 @@ export const logLifeMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/storage-failures.ts',
     find: '      this.failed(hosted, cause)\n',
     replacement: '',
+    firstSeed: 1001,
+    seedCountMax: 10,
   },
   {
     ...found,

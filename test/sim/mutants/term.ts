@@ -19,7 +19,8 @@ export const termMutants: readonly Mutant[] = [
     find: 'committed.then(settle, () => {',
     replacement: 'Promise.resolve(true).then(settle); committed.catch(() => {',
     scenario: 'counters',
-    seedCountMax: 5,
+    firstSeed: 1000,
+    seedCountMax: 10,
   },
   {
     name: 'a machine goes on after a cut below what it replayed',
