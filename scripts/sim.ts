@@ -3,7 +3,7 @@
  * rule was broken, and then the seed and the command that replays it stand above.
  *
  *   npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|transactions|streams|later|tiered|mirror]
- *   npm run sim -- --seed 17 --scenario cluster
+ *   npm run sim -- --seed 17 --scenario cluster [--lines 60]
  *   npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
  *   npm run sim -- --mutants [--scenario transactions] [--name "a marker"]
  */
@@ -25,6 +25,8 @@ interface Options {
   readonly fresh: { readonly minutes: number; readonly seedCount: number } | undefined
   /** Part of the names of the planted bugs to look for. */
   readonly name: string
+  /** How many of the newest log lines are shown with a violation. */
+  readonly lineCount: number
 }
 
 /** A mistake in the command line. Its message is one sentence. */
@@ -81,6 +83,7 @@ function readOptions(): Options {
       fresh: { type: 'boolean' },
       minutes: { type: 'string' },
       name: { type: 'string' },
+      lines: { type: 'string' },
     },
   } as const
   let values: ReturnType<typeof parseArgs<typeof config>>['values']
@@ -109,19 +112,20 @@ function readOptions(): Options {
     scenario: values.scenario,
     mutants: values.mutants === true,
     name: values.name ?? '',
+    lineCount: numberOf('--lines', values.lines) ?? logLinesShown,
   }
 }
 
 async function runScenario(
   name: Scenario,
   runSeed: RunSeed,
-  { firstSeed, seedCount }: Options,
+  { firstSeed, seedCount, lineCount }: Options,
 ): Promise<{ readonly verdict: SeedsVerdict; readonly line: string }> {
   const { runSeeds } = await import('../src/sim/run-seeds.ts')
   const startedAtMs = performance.now()
   const verdict = await runSeeds(runSeed, { firstSeed, seedCount }, openSimHost())
   const seconds = (performance.now() - startedAtMs) / 1000
-  if (verdict.broken !== undefined) report(name, verdict.broken)
+  if (verdict.broken !== undefined) report(name, verdict.broken, lineCount)
   return { verdict, line: lineOf(name, verdict, seconds) }
 }
 
@@ -153,8 +157,9 @@ function lineOf(name: string, verdict: SeedsVerdict, seconds: number): string {
     : `sim ${name}: ${facts}: seed ${broken.seed} violates ${broken.violations[0]?.rule ?? '?'}`
 }
 
-function report(name: Scenario, broken: SeedResult): void {
-  for (const { atMs, node, level, event, fields } of broken.log.slice(-logLinesShown))
+function report(name: Scenario, broken: SeedResult, lineCount: number): void {
+  const lines = broken.log.slice(Math.max(0, broken.log.length - lineCount))
+  for (const { atMs, node, level, event, fields } of lines)
     console.log(`  ${atMs.toFixed(3)} ${node} ${level} ${event} ${textOf(fields)}`)
   for (const { rule, message } of broken.violations) console.log(`${rule}: ${message}`)
   console.log(`trace ${broken.traceHash}`)

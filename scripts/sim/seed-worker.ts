@@ -15,6 +15,8 @@ export interface SeedAnswer {
 }
 
 const host = openSimHost()
+// Faults are errors by the thousand, and nobody reads their stacks. The replay of a seed has them.
+Error.stackTraceLimit = 0
 
 process.on('message', (task: SeedTask) => {
   answerOf(task).then(

@@ -191,7 +191,7 @@ class SimFile implements File {
     await acting(this.#on, isDurable ? 'sync' : 'write', () => {
       if ('code' in fault)
         throw new StorageFault(fault.code, `injected ${fault.code} on write of ${this.#path}`)
-      if (isDurable) this.#inode.settle([fault.write], position + fault.write.bytes.length)
+      if (isDurable) this.#inode.settle([fault.write], position + fault.write.length)
     })
   }
 

@@ -4,6 +4,7 @@
  * Invariants:
  * - `#pages` has the bytes that reads see; `#durablePages` those that surely survive;
  * - a page shared by both is never written to: a write replaces it;
+ * - what becomes durable is the present content of pages, as in a kernel, so an old write never replaces a later one;
  * - absent pages are zeros, so a preallocated file costs nothing.
  */
 import { assert } from '../base/assert.ts'
@@ -11,12 +12,14 @@ import { type Random } from '../base/random.ts'
 
 const pageBytes = 4096
 const sectorBytes = 512
-const zeros = new Uint8Array(pageBytes)
+/** Pages are cut from larger pieces: memory of its own for each would cost more than all copying. */
+const pagesPerSlab = 16
+let slab = new Uint8Array(0)
 
-/** A write that is not yet durable. */
+/** The place of a write that is not yet durable. */
 export interface PendingWrite {
   readonly position: number
-  readonly bytes: Uint8Array
+  readonly length: number
 }
 
 /** One file, with or without a name. */
@@ -44,10 +47,13 @@ export class SimInode {
 
   /** Takes bytes into the page cache; they survive only after `settle`. */
   write(position: number, slices: readonly Uint8Array[]): PendingWrite {
-    const bytes = joined(slices)
-    copyIn(this.#pages, this.#durablePages, position, bytes)
-    this.#size = Math.max(this.#size, position + bytes.length)
-    const pending = { position, bytes }
+    let end = position
+    for (const slice of slices) {
+      copyIn(this.#pages, this.#durablePages, end, slice)
+      end += slice.length
+    }
+    this.#size = Math.max(this.#size, end)
+    const pending = { position, length: end - position }
     this.#pending.push(pending)
     return pending
   }
@@ -65,7 +71,7 @@ export class SimInode {
   /** Makes writes durable, and the size at least `size`. */
   settle(writes: readonly PendingWrite[], size: number): void {
     const done = new Set(writes)
-    for (const write of this.#pending) if (done.has(write)) this.#harden(this.#asItIsNow(write))
+    for (const write of this.#pending) if (done.has(write)) this.#harden(write)
     this.#pending = this.#pending.filter((write) => !done.has(write))
     this.#durableSize = Math.max(this.#durableSize, Math.min(size, this.#size))
   }
@@ -82,9 +88,8 @@ export class SimInode {
   /** Power loss: of the writes that were not durable, whole ones survive, or parts of 512-byte sectors, or none. */
   crash(random: Random): void {
     const style = random.below(4)
-    for (const each of this.#pending) {
+    for (const write of this.#pending) {
       if (style === 0) break
-      const write = this.#asItIsNow(each)
       if (style === 1) this.#harden(write)
       else if (style === 2 && random.chance(0.5)) this.#harden(write)
       else this.#tear(write, random)
@@ -108,45 +113,47 @@ export class SimInode {
   /** Flips one bit for good. */
   flipBit(position: number, bit: number): void {
     for (const pages of [this.#pages, this.#durablePages]) {
-      const page = (pages.get(Math.floor(position / pageBytes)) ?? zeros).slice()
+      const page = pageLike(pages.get(Math.floor(position / pageBytes)))
       const at = position % pageBytes
       page[at] = (page[at] ?? 0) ^ (1 << bit)
       pages.set(Math.floor(position / pageBytes), page)
     }
   }
 
-  /** The kernel writes the present content of pages, so an old write never replaces a later one. */
-  #asItIsNow({ position, bytes }: PendingWrite): PendingWrite {
-    return { position, bytes: copyOut(this.#pages, position, bytes.length) }
-  }
-
-  #harden(write: PendingWrite): void {
-    copyIn(this.#durablePages, this.#pages, write.position, write.bytes)
-    this.#durableSize = Math.max(this.#durableSize, write.position + write.bytes.length)
+  #harden({ position, length }: PendingWrite): void {
+    const end = position + length
+    for (let at = position; at < end; at += pageBytes - (at % pageBytes)) {
+      const index = Math.floor(at / pageBytes)
+      const page = this.#pages.get(index)
+      if (page === undefined || page === this.#durablePages.get(index)) continue
+      const part = page.subarray(at % pageBytes, Math.min(pageBytes, end - index * pageBytes))
+      if (part.length === pageBytes) this.#durablePages.set(index, page)
+      else copyIn(this.#durablePages, this.#pages, at, part)
+    }
+    this.#durableSize = Math.max(this.#durableSize, end)
   }
 
   #tear(write: PendingWrite, random: Random): void {
     const keepsPrefix = random.chance(0.5)
-    const cutAt = random.below(write.bytes.length + 1)
+    const cutAt = random.below(write.length + 1)
     let at = 0
-    while (at < write.bytes.length) {
+    while (at < write.length) {
       const sectorEnd = sectorBytes - ((write.position + at) % sectorBytes) + at
-      const end = Math.min(sectorEnd, write.bytes.length)
+      const end = Math.min(sectorEnd, write.length)
       if (keepsPrefix ? end <= cutAt : random.chance(0.5))
-        this.#harden({ position: write.position + at, bytes: write.bytes.subarray(at, end) })
+        this.#harden({ position: write.position + at, length: end - at })
       at = end
     }
   }
 }
 
-function joined(slices: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(slices.reduce((sum, slice) => sum + slice.length, 0))
-  let at = 0
-  for (const slice of slices) {
-    bytes.set(slice, at)
-    at += slice.length
-  }
-  return bytes
+/** A new page with the bytes of `model`, or with zeros. */
+function pageLike(model: Uint8Array | undefined): Uint8Array {
+  if (slab.length === 0) slab = new Uint8Array(pagesPerSlab * pageBytes)
+  const page = slab.subarray(0, pageBytes)
+  slab = slab.subarray(pageBytes)
+  if (model !== undefined) page.set(model)
+  return page
 }
 
 function copyOut(
@@ -179,10 +186,10 @@ function copyIn(
     const count = Math.min(pageBytes - inPage, bytes.length - at)
     let page = pages.get(index)
     if (page === undefined || page === other.get(index)) {
-      page = (page ?? zeros).slice()
+      page = pageLike(page)
       pages.set(index, page)
     }
-    page.set(bytes.subarray(at, at + count), inPage)
+    page.set(count === bytes.length ? bytes : bytes.subarray(at, at + count), inPage)
     at += count
   }
 }

@@ -10,7 +10,7 @@ export interface SimLogLine {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-const linesMax = 400
+const linesMax = 10_000
 
 export class SimTelemetry {
   readonly #scheduler: Timeline

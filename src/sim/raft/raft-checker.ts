@@ -36,6 +36,8 @@ interface CheckedLife {
   state: SimState
 }
 
+/** To put a name together at each step would take a tenth of a seed's time. */
+const names = new WeakMap<ReplicaKey, string>()
 const violationsMax = 5
 
 export class RaftChecker {
@@ -392,6 +394,10 @@ function differenceOf(left: VoterSet, right: VoterSet): number {
 }
 
 /** Node and directory: with a new disk, a node is another replica. */
-function nameOf({ nodeId, directoryId }: ReplicaKey): string {
-  return `${nodeId}/${directoryId}`
+function nameOf(key: ReplicaKey): string {
+  const known = names.get(key)
+  if (known !== undefined) return known
+  const name = `${key.nodeId}/${key.directoryId}`
+  names.set(key, name)
+  return name
 }

@@ -141,10 +141,17 @@ export class LogModel {
     this.#former = []
   }
 
-  /** The bytes that a read from the batch over `from` must start with. */
-  bytesFrom(from: number): Uint8Array {
-    const { batches } = this.#current()
-    return concatBytes(batches.filter(({ next }) => next > from).map(({ bytes }) => bytes))
+  /** The bytes that a read from the batch over `from` must start with: whole batches, until there are `enoughBytes`. */
+  bytesFrom(from: number, enoughBytes = Infinity): Uint8Array {
+    const taken: Uint8Array[] = []
+    let length = 0
+    for (const { next, bytes } of this.#current().batches) {
+      if (length >= enoughBytes) break
+      if (next <= from) continue
+      taken.push(bytes)
+      length += bytes.length
+    }
+    return concatBytes(taken)
   }
 
   /** The start was moved, and that was answered, after a snapshot of producers was saved. */

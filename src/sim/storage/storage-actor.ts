@@ -220,7 +220,8 @@ export class StorageActor {
     )
     const read = await log.read({ from, bytesMax: 200 + random.below(20_000) })
     const bytes = concatBytes(read.slices)
-    if (!this.#isHeld(bytes, model.bytesFrom(from), from))
+    const enoughBytes = model.compacted === undefined ? bytes.length : Infinity
+    if (!this.#isHeld(bytes, model.bytesFrom(from, enoughBytes), from))
       violated(`log ${model.index}: wrong bytes from ${from}`)
     if (bytes.length === 0 && from < log.endOffset())
       violated(`log ${model.index}: nothing at ${from} of ${log.endOffset()}`)

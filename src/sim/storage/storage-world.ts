@@ -216,7 +216,8 @@ export function makeBatch(of: {
   const count = of.count ?? 1
   const value = new Uint8Array(Math.max(1, Math.floor((of.bytes ?? 100) / count)))
   const tag = utf8(of.tag)
-  for (let at = 0; at < value.length; at++) value[at] = tag[at % tag.length] ?? 0
+  value.set(tag.subarray(0, value.length))
+  for (let at = tag.length; at > 0 && at < value.length; at *= 2) value.copyWithin(at, 0, at)
   return encodeBatch({
     records: Array.from({ length: count }, () => ({
       value,
