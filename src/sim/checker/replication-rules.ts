@@ -59,6 +59,7 @@ export class ReplicationRules {
   readonly #uncleanWaiting: UncleanRegistration[] = []
   /** Views that were looked at. A replica that changes gets a new view. */
   readonly #known = new WeakSet<ReplicaView>()
+  readonly #uncleanEpochs = new Set<number>()
   #image: MetadataImage | undefined
   #isDeletionNew = false
 
@@ -79,8 +80,10 @@ export class ReplicationRules {
     this.#isDeletionNew = true
   }
 
-  /** A broker was registered with unclean logs. */
+  /** A broker was registered with unclean logs. The answer to a repeated request may come when they are in sync again. */
   registeredUnclean(registration: UncleanRegistration): void {
+    if (this.#uncleanEpochs.has(registration.brokerEpoch)) return
+    this.#uncleanEpochs.add(registration.brokerEpoch)
     this.#uncleanWaiting.push(registration)
   }
 

@@ -199,6 +199,15 @@ test('P6: a replica that registered as unclean still counts', () => {
       rules.observe(imageOf({}), [])
     }),
   ).toEqual(['P6'])
+  // `counters` 179826960650240: a repeated registration is answered when the replica is in sync again.
+  expect(
+    rulesBroken((rules) => {
+      rules.registeredUnclean(unclean)
+      rules.observe(imageOf({ isr: ids(1, 2) }), [])
+      rules.registeredUnclean(unclean)
+      rules.observe(imageOf({ partitionEpoch: partitionEpoch(9) }), [])
+    }),
+  ).toEqual([])
 })
 
 test('P7: a high watermark beyond what a member of the maximal ISR has on disk', () => {
