@@ -1,6 +1,7 @@
 /** The ids by which other nodes know this broker. They stay the same as long as the process runs. */
 import { type ClusterId, type DirectoryId, type IncarnationId, type NodeId } from '../../base/id.ts'
 import { protocolVersions, type Hello } from '../../core/api/hello.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Standing } from './standing.ts'
 
 export interface BrokerIdentity {
@@ -8,6 +9,11 @@ export interface BrokerIdentity {
   readonly nodeId: NodeId
   /** New at each start. */
   readonly incarnationId: IncarnationId
+}
+
+/** Whether an image has the registration of this process: then it is not one from before its start. */
+export function isPresentImage(image: MetadataImage, identity: BrokerIdentity): boolean {
+  return image.brokers.get(identity.nodeId)?.incarnationId === identity.incarnationId
 }
 
 /** The Hello with which the broker opens its connections to other nodes. */

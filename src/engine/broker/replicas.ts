@@ -50,7 +50,8 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type Announcer } from '../partitions/announcer.ts'
-import { type BrokerIdentity } from './broker-identity.ts'
+import { AbsentLogs, directoryOf } from './absent-logs.ts'
+import { type BrokerIdentity, isPresentImage } from './broker-identity.ts'
 import { HostedPartition, type HostPartition, logPolicy } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type IsrChanges } from './isr-changes.ts'
@@ -79,6 +80,7 @@ const noConfigs = {}
 export class Replicas {
   readonly #parts: ReplicasParts
   readonly #partitions: Partitions
+  readonly #absent: AbsentLogs
   readonly #opening = new Set<string>()
   readonly #dropping = new Set<string>()
   /** Rings after each image that was replayed here. */
@@ -96,6 +98,7 @@ export class Replicas {
   constructor(parts: ReplicasParts) {
     this.#parts = parts
     this.#partitions = parts.partitions
+    this.#absent = new AbsentLogs(parts)
   }
 
   /** The offset up to which the metadata log is applied here. */
@@ -308,13 +311,8 @@ export class Replicas {
 
   #open(topicName: string, id: PartitionId): void {
     const key = partitionKey(id)
-    if (this.#dropping.has(key)) return
-    const { directories } = this.#parts
-    const found = directories.find(id.topicId, id.partition)
-    // The directory that the image names is not open. A log in another one may be the remains of a move.
-    const home = this.#directoryOf(this.#image, id)
-    const isElsewhere = directories.unopened.length > 0 && directories.withId(home) === undefined
-    if (found !== undefined && isElsewhere) return
+    if (this.#dropping.has(key) || this.#absent.has(this.#image, id)) return
+    const found = this.#parts.directories.find(id.topicId, id.partition)
     if (found !== undefined) {
       this.#host(topicName, found)
       return
@@ -444,10 +442,8 @@ export class Replicas {
     return log.home().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
   }
 
-  /** Whether an image has the registration of this process: then it is not one from before its start. */
   #isPresent(image: MetadataImage): boolean {
-    const { nodeId, incarnationId } = this.#parts.identity
-    return image.brokers.get(nodeId)?.incarnationId === incarnationId
+    return isPresentImage(image, this.#parts.identity)
   }
 
   #isReplica(image: MetadataImage, id: PartitionId): boolean {
@@ -455,11 +451,8 @@ export class Replicas {
     return registration?.replicas.includes(this.#parts.identity.nodeId) === true
   }
 
-  /** The directory in which the controller wants this broker's replica. */
   #directoryOf(image: MetadataImage, id: PartitionId): DirectoryId | undefined {
-    const registration = image.topics.get(id.topicId)?.partitions[id.partition]
-    const at = registration?.replicas.indexOf(this.#parts.identity.nodeId) ?? -1
-    return registration?.directories[at]
+    return directoryOf(image, id, this.#parts.identity.nodeId)
   }
 
   #logRole(hosted: HostedPartition): void {

@@ -78,4 +78,13 @@ export const logLifeMutants: readonly Mutant[] = [
     find: 'if (this.#isDropped) return undefined',
     replacement: '',
   },
+  {
+    scenario: 'later',
+    firstSeed: 179826960650215,
+    seedCountMax: 1,
+    name: 'an empty log takes the place of one in a directory that is not open',
+    file: 'src/engine/broker/absent-logs.ts',
+    find: 'if (directories.unopened.length === 0) return false',
+    replacement: 'if (directories.find(id.topicId, id.partition) === undefined) return false',
+  },
 ]

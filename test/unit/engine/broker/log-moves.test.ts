@@ -158,6 +158,58 @@ test('a power loss at any step of a move leaves one whole log', async () => {
   expect(write).toBeGreaterThan(10)
 })
 
+test.each([
+  ['has heard of the move', false],
+  ['has not heard of the move', true],
+])(
+  'no empty log takes the place of one that moved to a directory which does not open, if the controller %s',
+  async (_, isCutOff) => {
+    await onBrokers(
+      3,
+      async (stage) => {
+        const { cluster } = stage
+        const leader = await stage.ask(1, 'describe-quorum', {})
+        const id = leader.ok && leader.value.leaderId === 3 ? 2 : 3
+        const node = stage.node(id)
+        const topic = await stage.topic('t', [id])
+        await stage.produce(id, topic)
+        // A start begins with the newest snapshot: this one is from before the move.
+        const hasSnapshot = (): boolean =>
+          cluster.telemetry
+            .lines()
+            .some((line) => line.node === node.host && line.event === 'snapshot-taken')
+        for (let count = 0; !hasSnapshot(); count++) await stage.topic(`other-${count}`, [1])
+        const to = otherThan(homeOf(stage, id, 't'))
+        if (isCutOff)
+          for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
+        expect(await move(stage, id, 't', to)).toBe('taken on')
+        await stage.until(() => homeOf(stage, id, 't') === to)
+        await stage.sleep(500)
+        cluster.stop(node, 'power-loss')
+        cluster.network.links.healAll()
+        const { faults } = node.machine.disk
+        faults.inject({
+          on: 'read',
+          code: 'io',
+          afterCount: 0,
+          isLasting: true,
+          pathPrefix: `${to}/journal`,
+        })
+        cluster.start(node)
+        await stage.until(() => stage.isRunning(node))
+        await stage.sleep(1000)
+        expect(stage.replica(id, 't')?.log.endOffset()).toBeUndefined()
+        cluster.stop(node, 'kill')
+        faults.clear()
+        cluster.start(node)
+        await stage.until(() => stage.replica(id, 't')?.state.leader() !== undefined)
+        expect(await readAll(stage, id, 't')).toBe(1)
+      },
+      { ...settings, 'metadata.log.max.record.bytes.between.snapshots': '3000' },
+    )
+  },
+)
+
 test('a move that cannot end does not hold up the next one', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
   await onBrokers(
