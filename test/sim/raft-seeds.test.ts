@@ -13,3 +13,7 @@ test('60 seeds of the raft core keep every rule of the quorum', async () => {
 test('a snapshot is whole, though the disk had lost the one before it while the node ran', async () => {
   expect((await runRaftSeed({ seed: 179822370538944 })).violations).toEqual([])
 })
+
+test('a node may cut its own entries beside a snapshot that came too late to be installed', async () => {
+  expect((await runRaftSeed({ seed: 179826682168713 })).violations).toEqual([])
+})

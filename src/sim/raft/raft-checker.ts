@@ -22,6 +22,8 @@ export interface WatchedNode {
   readonly hasLostState: () => boolean
   /** The log as its process sees it. */
   readonly log: () => readonly SimBatch[]
+  /** Where its entries start, and those alone, without what snapshots stand for. */
+  readonly entries: () => { readonly start: Offset; readonly batches: readonly SimBatch[] }
   /** The log that a power loss would leave. */
   readonly durable: () => readonly SimBatch[]
 }
@@ -195,7 +197,10 @@ export class RaftChecker {
     const lost = this.#committed.find((batch) => batch.endOffset > endOffset)
     if (lost === undefined) return
     const own = node.log().find((batch) => batch.baseOffset === lost.baseOffset)
-    if (own?.chain === lost.chain) {
+    // A leader's snapshot that came too late to be installed stands beside the entries. It stays when they are cut.
+    const { start, batches } = node.entries()
+    const isCut = lost.baseOffset < start || batches.some(({ chain }) => chain === lost.chain)
+    if (own?.chain === lost.chain && isCut) {
       this.#broken(
         'R8',
         `node ${node.key.nodeId} cuts to ${endOffset} below committed ${lost.endOffset}`,

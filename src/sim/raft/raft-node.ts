@@ -121,6 +121,10 @@ export class SimRaftNode implements WatchedNode {
     return this.#make.disk.log()
   }
 
+  entries(): ReturnType<WatchedNode['entries']> {
+    return this.#make.disk.contents()
+  }
+
   snapshots(): readonly SimSnapshot[] {
     return this.#make.disk.snapshots()
   }
