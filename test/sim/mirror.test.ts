@@ -18,3 +18,8 @@ test('a history that the source has lost stays as its copies saw it, with its ga
   expect(log.history).toMatchObject([{ isCompacted: false }])
   expect(log.lostHistories).toMatchObject([[{ isCompacted: true }, { isCompacted: false }]])
 })
+
+test('a copy is judged only when flipped bits in its records were found and mended', async () => {
+  const { violations } = await runMirrorSeed({ seed: 179826682168257, host: openSimHost() })
+  expect(violations).toEqual([])
+})

@@ -161,11 +161,15 @@ function logsOf(
 }
 
 /** The batches of a log from its start up to an offset. */
-export async function contentOf(log: PartitionLog, upTo: number): Promise<Uint8Array> {
+export async function contentOf(
+  log: PartitionLog,
+  upTo: number,
+  provesBodies = false,
+): Promise<Uint8Array> {
   const slices: Uint8Array[] = []
   let from = log.startOffset()
   while (from < upTo) {
-    const read = await log.read({ from, upTo: offset(upTo), bytesMax: readBytesMax })
+    const read = await log.read({ from, upTo: offset(upTo), bytesMax: readBytesMax, provesBodies })
     if (read.nextOffset <= from) break
     slices.push(...read.slices)
     from = read.nextOffset

@@ -105,7 +105,10 @@ function isSame(copy: Uint8Array, original: Uint8Array): boolean {
   )
 }
 
-/** Reads all replicas of a topic to their ends; true when one of them turns out to be damaged. */
+/**
+ * Reads all replicas of a topic to their ends; true when one of them turns out to be damaged. An ordinary read proves
+ * headers alone, and leaves a flipped bit in a record to the consumer's checksum.
+ */
 export async function hasFoundRot(
   cluster: Parameters<typeof replicasOf>[0],
   topic: string,
@@ -114,7 +117,7 @@ export async function hasFoundRot(
   try {
     for (let partition = 0; partition < partitionCount; partition++)
       for (const { log } of replicasOf(cluster, topic, partition))
-        await contentOf(log, log.endOffset())
+        await contentOf(log, log.endOffset(), true)
     return false
   } catch (cause) {
     if (cause instanceof StorageFault && cause.code === 'corrupt') return true
