@@ -339,9 +339,9 @@ export class Quorum {
       onFault: (cause) => {
         if (!isOver()) this.#fail(cause)
       },
-      onInstalled: () => {
-        const image = this.#receiver.takeImage()
-        ports.telemetry.log('info', 'snapshot-installed', { endOffset: image?.offset })
+      onInstalled: async (snapshot) => {
+        const image = await this.#receiver.takeImage(snapshot)
+        ports.telemetry.log('info', 'snapshot-installed', { endOffset: image.offset })
         this.#committed.goOnFrom(image)
       },
       onAnswer: this.#incoming.answer.bind(this.#incoming),

@@ -5,6 +5,7 @@
  */
 import { assert, present, unreachable } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
+import { type SnapshotId } from '../../core/api/quorum.ts'
 import {
   type ChangeAnswer,
   type LogOperation,
@@ -29,8 +30,8 @@ export interface PerformerParts {
   readonly lifecycle: Lifecycle
   /** The log operation with this number and all before it are durable. */
   readonly onSynced: (number: number) => void
-  /** The log goes on from the snapshot that was received last. */
-  readonly onInstalled: () => void
+  /** The log goes on from this snapshot, which was received. */
+  readonly onInstalled: (snapshot: SnapshotId) => Promise<void>
   /** The store failed. */
   readonly onFault: (cause: unknown) => void
   readonly onAnswer: (answer: RaftAnswer) => void
@@ -86,7 +87,7 @@ export class ReadyPerformer {
       await this.#appended
       await log.restartAt(endOffset)
       await snapshots.deleteBefore(endOffset)
-      this.#parts.onInstalled()
+      await this.#parts.onInstalled(operation.snapshot)
       onSynced(operation.number)
       return
     }

@@ -37,7 +37,7 @@ export class SnapshotReceiver {
   /** The core may have given up waiting for the answer to one piece, and ask for the next. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: 100 })
   #gathering: Gathering | undefined
-  #image: MetadataImage | undefined
+  #last: { readonly id: SnapshotId; readonly image: MetadataImage } | undefined
 
   constructor(parts: ReceiverParts) {
     this.#parts = parts
@@ -66,7 +66,7 @@ export class SnapshotReceiver {
       const { image, voters } = reader.finish()
       await writer.finish()
       this.#gathering = undefined
-      this.#image = image
+      this.#last = { id: snapshot, image }
       return { leader, position: sizeBytes, loaded: { snapshot, voters } }
     } catch (cause) {
       const isExpected = cause instanceof MalformedBytesError || cause instanceof StorageFault
@@ -78,11 +78,15 @@ export class SnapshotReceiver {
     }
   }
 
-  /** The state of the snapshot that came last. */
-  takeImage(): MetadataImage | undefined {
-    const image = this.#image
-    this.#image = undefined
-    return image
+  /**
+   * The state of a snapshot that was received. That is mostly the last one; but the late answer of an earlier leader may have
+   * brought another since.
+   */
+  async takeImage(id: SnapshotId): Promise<MetadataImage> {
+    const last = this.#last
+    this.#last = undefined
+    if (last !== undefined && isSameSnapshot(last.id, id)) return last.image
+    return (await this.#parts.files.read(id)).image
   }
 
   /** Gives up what is unfinished. */

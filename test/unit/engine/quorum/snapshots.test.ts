@@ -4,6 +4,8 @@ import { type Offset } from '../../../../src/base/id.ts'
 import { type SnapshotId } from '../../../../src/core/api/quorum.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { encodeSnapshot } from '../../../../src/core/metadata/snapshot/snapshot-bytes.ts'
+import { SnapshotReceiver } from '../../../../src/engine/quorum/snapshot-receiver.ts'
+import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { QuorumStage, type StagedNode } from './quorum-stage.ts'
 
 /** Writes a snapshot of all that a node knows to be committed, as its keeper does. */
@@ -108,5 +110,26 @@ test('a voter whose snapshots are all damaged takes the state from the leader', 
     await stage.until(() => leader.quorum?.highWatermark() === next.log?.endOffset())
     expect(leader.log?.startOffset()).toBe(0)
     expect(await stage.committedAt(leader)).toEqual(['a', 'b', 'c', 'd'])
+  })
+})
+
+test('the state that is installed is that of the named snapshot, though a late answer brought another since', async () => {
+  const stage = new QuorumStage({ voters: 3 })
+  await stage.play(async () => {
+    const { leader, taken } = await cutLeader(stage)
+    const follower = present(
+      stage.nodes.find((node) => node !== leader),
+      'a follower',
+    )
+    const { clock, telemetry } = new SimMachine(stage.sim, 'receiver').start().ports
+    const files = present(follower.snapshots, 'its snapshots')
+    const receiver = new SnapshotReceiver({ files, clock, telemetry })
+    for (const id of taken.toReversed()) {
+      const piece = await leader.snapshots?.piece(id, { position: 0, bytesMax: 100_000 })
+      const request = { snapshot: id, position: 0 }
+      const answer = await receiver.receive(request as never, piece as never)
+      expect(answer.loaded?.snapshot).toEqual(id)
+    }
+    expect((await receiver.takeImage(taken[1])).offset).toBe(taken[1].endOffset)
   })
 })
