@@ -9,3 +9,7 @@ test('a machine on a compacted partition answers one history, whatever fails', a
   expect(verdict.counts['answered']).toBeGreaterThan(800)
   expect(verdict.counts['compactions']).toBeGreaterThan(16)
 })
+
+test('a leader that was replaced and moved away without hearing of it answers no old read', async () => {
+  expect((await runCountersSeed({ seed: 1084, host: openSimHost() })).violations).toEqual([])
+})

@@ -17,7 +17,7 @@ export interface FollowerProgress {
   /** When it last fetched, and what the leader's end was then. */
   readonly fetchedAtMs: number
   readonly endAtFetch: Offset
-  /** Connections to the follower are refused, so its process is probably gone. */
+  /** Connections to the follower are refused, so its process is probably gone; or it confirms no read. */
   readonly isSuspect: boolean
   /** Bytes of its log are damaged: it can neither keep up nor lead until it was sent them again. */
   readonly isDamaged: boolean

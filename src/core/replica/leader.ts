@@ -20,6 +20,7 @@ import {
   type PartitionEpoch,
 } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
+import { Confirmations } from './confirmations.ts'
 import { planIsr, type BrokerFacts, type FollowerProgress } from './isr-change.ts'
 import { type LogView } from './log-view.ts'
 
@@ -64,6 +65,10 @@ export class Leader {
   readonly #log: LogView
   readonly #followers = new Map<NodeId, FollowerProgress>()
   readonly epochStartOffset: Offset
+  /** Which followers have said lately that they still follow this epoch. */
+  readonly confirmations = new Confirmations(() =>
+    this.maximalIsr().filter((id) => id !== this.#localId),
+  )
   #registration: PartitionRegistration
   #minIsrCount: number
   #highWatermark: Offset
@@ -233,6 +238,8 @@ export class Leader {
 
   /** The change of the ISR to ask the controller for now; undefined when there is none, or one is pending. */
   decideIsr(inputs: IsrInputs): IsrProposal | undefined {
+    // A follower that has every record never lags, but reads wait for its confirmation.
+    for (const id of this.confirmations.owingSince(inputs.nowMs - inputs.lagMsMax)) this.suspect(id)
     if (this.#proposal !== undefined || this.#isAtRest()) return undefined
     const lacking = this.#lacking()
     const planned = planIsr({
@@ -259,16 +266,6 @@ export class Leader {
     const lost = lacking !== undefined && !isr.includes(lacking) ? { lacking } : {}
     this.#proposal = { leaderEpoch, partitionEpoch, newIsr, ...lost }
     return this.#proposal
-  }
-
-  /**
-   * Whether the pending change of the ISR may have ended a move that takes this replica away. The next leader then commits
-   * without its acknowledgement, perhaps before this one hears of it.
-   */
-  mayHaveMovedAway(): boolean {
-    return (
-      this.#proposal !== undefined && this.#registration.removingReplicas.includes(this.#localId)
-    )
   }
 
   /** The pending change of the ISR. */

@@ -6,6 +6,7 @@
  * Invariants:
  * - A stream has at most one request parked; a newer request of the stream ends the older one.
  * - The offsets that a fetch acknowledges are counted before any request is answered.
+ * - A position confirms only a round that began before the stream's last answer left: the follower sent it after that answer.
  */
 import { unreachable } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -17,6 +18,7 @@ import {
   type ReplicaPosition,
 } from '../../core/api/replica-fetch.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
+import { type Confirmations } from '../../core/replica/confirmations.ts'
 import { checkReplicaFetch, type FetchVerdict } from '../../core/replica/fetch-check.ts'
 import { LeaderSession, partitionKey } from '../../core/replica/fetch-plan.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -50,8 +52,22 @@ interface Parked {
   readonly timer: WheelEntry
 }
 
+/** A round of confirmations that had begun when an answer named its partition. */
+interface AskedRound {
+  readonly confirmations: Confirmations
+  readonly round: number
+}
+
+interface Collected {
+  readonly told: readonly ReplicaFetched[]
+  readonly reading?: Promise<ReplicaFetched>
+  readonly asked: readonly (readonly [string, AskedRound])[]
+}
+
 interface Stream {
   readonly session: LeaderSession
+  /** The rounds that the follower's next position confirms, by partition. */
+  readonly asked: Map<string, AskedRound>
   parked: Parked | undefined
   /** When the stream is told of a high watermark that moved, unless records come before. */
   telling: WheelEntry | undefined
@@ -99,7 +115,13 @@ export class ReplicaSessions {
     stream.seenAtMs = nowMs
     stream.parked?.answer({ partitions: [] })
     const response = this.#park(stream, request, context)
-    for (const position of request.positions) this.#acknowledge(stream, position)
+    // The first request of a session waits for no answer: it may be older than the rounds.
+    if (request.sequence === 0) stream.asked.clear()
+    for (const position of request.positions) {
+      // Confirmed first: a follower that owes a confirmation for long may not join the ISR.
+      if (stream.asked.size > 0) this.#confirm(stream, position)
+      this.#acknowledge(stream, position)
+    }
     this.#due.add(stream)
     this.flush()
     return { ok: true, value: await response }
@@ -160,6 +182,7 @@ export class ReplicaSessions {
     const session = new LeaderSession(request)
     const stream = {
       session,
+      asked: new Map<string, AskedRound>(),
       parked: undefined,
       telling: undefined,
       seenAtMs: 0,
@@ -218,17 +241,31 @@ export class ReplicaSessions {
     this.mark(hosted)
   }
 
+  /** Counts a position as the follower's word that it still follows the epoch that is led here. */
+  #confirm(stream: Stream, position: ReplicaPosition): void {
+    const key = partitionKey(position)
+    const asked = stream.asked.get(key)
+    if (asked === undefined) return
+    stream.asked.delete(key)
+    const hosted = this.#parts.partitions.withKey(key)
+    if (hosted?.state.checkEpoch(position.leaderEpoch) !== 'right') return
+    if (hosted.state.leader()?.confirmations !== asked.confirmations) return
+    asked.confirmations.confirm(stream.session.replicaId, asked.round)
+    this.#parts.purgatory.moved(hosted)
+  }
+
   #answer(stream: Stream, tellsAll = false): void {
     const { parked } = stream
     if (parked === undefined) return
-    const { told, reading } = this.#collect(stream, parked)
+    const { told, reading, asked } = this.#collect(stream, parked)
     if (told.length === 0 && reading === undefined) return
-    if (reading === undefined && !tellsAll && told.every(isWordOnly)) {
+    if (reading === undefined && !tellsAll && asked.length === 0 && told.every(isWordOnly)) {
       for (const partition of told) stream.session.mark(partitionKey(partition))
       this.#tellSoon(stream)
       return
     }
     stream.parked = undefined
+    for (const [key, round] of asked) stream.asked.set(key, round)
     // The answer tells all news up to now; a later move of the high watermark starts its own wait.
     stream.telling?.cancel()
     stream.telling = undefined
@@ -255,11 +292,9 @@ export class ReplicaSessions {
    * Collects news for the answer, partition by partition. A read from disk ends the round: its size is not
    * known yet.
    */
-  #collect(
-    stream: Stream,
-    { bytesMax, takesAtMs }: Parked,
-  ): { readonly told: readonly ReplicaFetched[]; readonly reading?: Promise<ReplicaFetched> } {
+  #collect(stream: Stream, { bytesMax, takesAtMs }: Parked): Collected {
     const told: ReplicaFetched[] = []
+    const asked: [string, AskedRound][] = []
     let bytesLeft = bytesMax
     for (const [key, position] of stream.session.candidates()) {
       if (bytesLeft <= 0) break
@@ -271,12 +306,15 @@ export class ReplicaSessions {
           ? undefined
           : this.#look(stream, hosted, { position, bytesMax: bytesLeft })
       stream.session.settle(key)
-      if (news instanceof Promise) return { told, reading: news }
       if (news === undefined) continue
+      const confirmations = hosted?.state.leader()?.confirmations
+      const round = confirmations?.owedBy(stream.session.replicaId)
+      if (confirmations && round !== undefined) asked.push([key, { confirmations, round }])
+      if (news instanceof Promise) return { told, reading: news, asked }
       told.push(news)
       for (const slice of news.records) bytesLeft -= slice.length
     }
-    return { told }
+    return { told, asked }
   }
 
   /** Holds a partition back whose records a throttle slows down; true when it does. */
@@ -349,7 +387,9 @@ export class ReplicaSessions {
     if (hosted.log.endOffset() <= fetchOffset) {
       const hasMoved =
         hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
-      return hasMoved ? fetchedOf(hosted, {}) : undefined
+      // A follower sends the position of each partition that an answer names.
+      const isAsked = hosted.state.leader()?.confirmations.owedBy(want.followerId) !== undefined
+      return hasMoved || isAsked ? fetchedOf(hosted, {}) : undefined
     }
     try {
       // A follower must not copy damaged records: those read from disk are verified, bodies included.

@@ -33,9 +33,8 @@ export class Standing {
   }
 
   /**
-   * Whether this broker is surely still in every ISR that it was in, unless its leaders took it out for lag:
-   * it is not shutting down and its session has not ended, not even if this process was held up. Then a newer
-   * leader commits nothing without its acknowledgement.
+   * Whether this broker is surely not fenced: it is not shutting down and its session has not ended, not even
+   * if this process was held up. Then only a member of the ISR can have taken its place as a leader.
    */
   isCertain(nowMs: number): boolean {
     return this.#state === 'running' && nowMs < this.#sessionEndsAtMs

@@ -184,7 +184,7 @@ export class GroupCoordinator {
       const desk = await this.#deskOf(seat)
       if (!desk.ok) continue
       const leftCount = countMax - foundCount
-      const some = await desk.value.ask(
+      const some = await desk.value.askUnconfirmed(
         (view) => decided([], committedPositions(view, leftCount)),
         deadlineAtMs,
       )

@@ -125,7 +125,7 @@ export class GroupDesk {
     parts: DeskParts,
   ): Promise<Outcome<GroupDesk>> {
     const deadlineAtMs = parts.ports.clock.nowMs() + storeTimeoutMs
-    const loaded = await seat.ask((groups) => decided([], groups), { deadlineAtMs })
+    const loaded = await seat.ask((groups) => decided([], groups), { deadlineAtMs, mayBeOld: true })
     if (!loaded.ok) return loaded
     const desk = new GroupDesk(seat, loaded.value, parts)
     seat.signal.addEventListener(
@@ -147,6 +147,14 @@ export class GroupDesk {
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
     return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs })
+  }
+
+  /** As `ask`, for the talk with members and for metrics: a decision without records waits for no follower. */
+  async askUnconfirmed<T>(
+    decide: (view: GroupsView) => GroupDecision<T>,
+    deadlineAtMs: number,
+  ): Promise<Outcome<T>> {
+    return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs, mayBeOld: true })
   }
 
   /** Commits offsets; those of a transaction wait for its end. */
@@ -281,7 +289,7 @@ export class GroupDesk {
     const ageOf = this.#ages.at(this.#parts.time.now())
     for (const groupId of this.#groups.ids()) {
       const deadlineAtMs = this.#parts.ports.clock.nowMs() + storeTimeoutMs
-      const outcome = await this.ask(
+      const outcome = await this.askUnconfirmed(
         (view) => decideExpireOffsets(view, groupId, ageOf),
         deadlineAtMs,
       )
@@ -348,7 +356,7 @@ export class GroupDesk {
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
     let before: Group | undefined
-    const outcome = await this.ask((view) => {
+    const outcome = await this.askUnconfirmed((view) => {
       before = view.groups.group(groupId)
       return decide(view)
     }, deadlineAtMs)

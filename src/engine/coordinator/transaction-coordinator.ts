@@ -339,8 +339,9 @@ export class TransactionCoordinator {
       await seat.ask((machine) => machine.decideNotBegun(ending), this.#soon())
   }
 
-  #soon(): { readonly deadlineAtMs: number } {
-    return { deadlineAtMs: this.#options.ports.clock.nowMs() + askTimeoutMs }
+  /** The context of upkeep. Partitions refuse the markers of a coordinator that was replaced. */
+  #soon(): { readonly deadlineAtMs: number; readonly mayBeOld: true } {
+    return { deadlineAtMs: this.#options.ports.clock.nowMs() + askTimeoutMs, mayBeOld: true }
   }
 
   /** Has the log note it with the next request for the id, or a moment later. */
@@ -372,7 +373,7 @@ export class TransactionCoordinator {
             begun = { topics: mergeTopics(topics, request.topics) ?? topics, startedAtMs }
             return decided([], true)
           },
-          { deadlineAtMs },
+          { deadlineAtMs, mayBeOld: true },
         )
         return outcome.ok && outcome.value
       }

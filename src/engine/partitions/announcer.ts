@@ -45,6 +45,12 @@ export class Announcer {
     for (const followers of this.#followers) followers.mark(hosted)
   }
 
+  /** A read waits for the followers' confirmation: they are asked now. */
+  askFollowers(hosted: HostedPartition): void {
+    for (const followers of this.#followers) followers.mark(hosted)
+    this.flush()
+  }
+
   /** Answers the followers that have news now. */
   flush(): void {
     for (const followers of this.#followers) followers.flush()

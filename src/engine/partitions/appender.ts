@@ -26,6 +26,9 @@ import { type ProducerUpkeep } from './producer-upkeep.ts'
 import { type Purgatory } from './purgatory.ts'
 import { type StorageFailures } from './storage-failures.ts'
 
+/** A read waits so long at most for the followers: then its client had better look for the coordinator again. */
+const confirmMsMax = 5000
+
 /** Whether this broker may serve. */
 export interface BrokerStanding {
   /** False while this broker is fenced: its leadership is over then, even if its image does not say so yet. */
@@ -161,10 +164,8 @@ export class Appender {
     const log: LedLog = {
       epoch: leader.registration().leaderEpoch,
       isLed,
-      isCertain: () =>
-        standing.isCertain(clock.nowMs()) &&
-        !leader.mayHaveMovedAway() &&
-        hosted.log.home().state() !== 'offline',
+      isCertain: () => standing.isCertain(clock.nowMs()) && hosted.log.home().state() !== 'offline',
+      confirm: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
       refusal: () => (isLed() ? this.#machineRefusal(hosted, leader) : notLed(hosted)),
       propose: ({ records }) => {
         const refusal = log.refusal()
@@ -175,6 +176,37 @@ export class Appender {
       },
     }
     return { log, startOffset: leader.epochStartOffset }
+  }
+
+  /** See `LedLog.confirm`. */
+  async #confirm(
+    hosted: HostedPartition,
+    leader: Leader,
+    deadlineAtMs: number,
+  ): Promise<Refusal | undefined> {
+    const { clock, announcer, purgatory } = this.#parts
+    const { confirmations } = leader
+    const round = confirmations.begin(clock.nowMs())
+    const isLed = (): boolean => hosted.state.leader() === leader && !hosted.isDropped()
+    const isOver = (): boolean => !isLed() || confirmations.isConfirmed(round)
+    if (!isOver())
+      await new Promise<void>((resolve) => {
+        purgatory.parkLook({
+          partitions: [hosted],
+          deadlineAtMs: Math.min(deadlineAtMs, clock.nowMs() + confirmMsMax),
+          look: () => {
+            if (!isOver()) return false
+            resolve()
+            return true
+          },
+          late: resolve,
+        })
+        announcer.askFollowers(hosted)
+      })
+    if (confirmations.isConfirmed(round)) return undefined
+    if (!isLed()) return notLed(hosted)
+    const message = `Not all replicas of ${hosted.topicName}-${hosted.partition} confirm that this broker leads it: try again shortly.`
+    return refuse('COORDINATOR_NOT_AVAILABLE', message)
   }
 
   #why(hosted: HostedPartition, isLed: boolean): Refusal {

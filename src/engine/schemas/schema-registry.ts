@@ -87,6 +87,7 @@ export class SchemaRegistry {
     const [seat] = coordinator.seats()
     const found = await seat?.ask((registry) => decided([], findingsOf(registry)), {
       deadlineAtMs: Infinity,
+      mayBeOld: true,
     })
     for (const reason of found?.ok === true ? found.value : [])
       ports.telemetry.log('warn', 'schemas-are-damaged', { reason })

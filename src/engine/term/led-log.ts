@@ -24,10 +24,14 @@ export interface LedLog {
   /** False once this node knows that it no longer leads the epoch; it never becomes true again. */
   readonly isLed: () => boolean
   /**
-   * False while another node may lead a later epoch without this one knowing: then the state here is not good
-   * for answers.
+   * False while this node may have been fenced without knowing it: then the state here is not good for answers.
    */
   readonly isCertain: () => boolean
+  /**
+   * Asks the followers whether this node still leads. Undefined when no other leader had committed anything at the
+   * time of the call, else why that is not known. The metadata log does not have it.
+   */
+  readonly confirm?: (deadlineAtMs: number) => Promise<Refusal | undefined>
   /**
    * Where the next record goes. Only the metadata log has it: there the quorum itself writes too, when its
    * voters change, and the term goes on behind that. Absent: the term is the only writer.

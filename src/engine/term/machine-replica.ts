@@ -151,7 +151,8 @@ export class MachineReplica<M extends Machine<R>, R> {
       partition: log.partition,
       epoch: term.epoch,
       signal: term.signal,
-      ask: async (decide, { deadlineAtMs }) => term.ask(() => decide(this.#machine), deadlineAtMs),
+      ask: async (decide, { deadlineAtMs, mayBeOld }) =>
+        term.ask(() => decide(this.#machine), deadlineAtMs, mayBeOld),
     }
     this.#taken = { term, seat }
     this.#told('coordinator-active', term)

@@ -28,9 +28,12 @@ export interface Seat<M extends Machine<R>, R> {
    * Calls `decide` on the machine, appends and replays the records, and answers when they are committed.
    * `decide` is called once, within a few milliseconds, and must not await; the decisions of that time share
    * one batch. After `deadlineAtMs` the answer is REQUEST_TIMED_OUT, and the records may be committed or not.
+   *
+   * A decision without records costs a round trip to the followers, which confirm that this broker still leads. `mayBeOld`
+   * saves that where the answer of a replaced leader does no harm: for upkeep, metrics and heartbeats.
    */
   readonly ask: <T>(
     decide: (machine: M) => Decision<R, T>,
-    context: { readonly deadlineAtMs: number },
+    context: { readonly deadlineAtMs: number; readonly mayBeOld?: boolean },
   ) => Promise<Outcome<T>>
 }

@@ -109,18 +109,26 @@ export class Term<R> {
   /**
    * Calls `decide` once, now or within `gatherMs`, appends and replays its records, and answers when they are
    * committed. With `gatherMs`, decisions that are asked for in one turn are in one batch. After the deadline
-   * the answer is REQUEST_TIMED_OUT, and the records may be committed or not.
+   * the answer is REQUEST_TIMED_OUT, and the records may be committed or not. A decision without records waits for
+   * the followers' confirmation instead, unless its answer `mayBeOld`.
    */
-  async ask<T>(decide: () => Decision<R, T>, deadlineAtMs = Infinity): Promise<Outcome<T>> {
+  async ask<T>(
+    decide: () => Decision<R, T>,
+    deadlineAtMs = Infinity,
+    mayBeOld = false,
+  ): Promise<Outcome<T>> {
     if (!this.isOn()) return this.#options.ended()
     if (this.#waitingCount >= waitingCountMax)
       return refuse('THROTTLED', 'Too many changes wait for their commit: try again shortly.')
     this.#waitingCount += 1
+    const { confirm } = this.#options.log
+    const made = { isRead: false }
     try {
       const answered = new Promise<Outcome<T>>((resolve, reject) => {
         this.#requests.push({
           decide: () => {
             const decision = decide()
+            made.isRead = !decision.ok || decision.records.length === 0
             if (!decision.ok)
               return {
                 records: [],
@@ -143,7 +151,9 @@ export class Term<R> {
       })
       if (this.#options.gatherMs > 0) await Promise.resolve()
       this.#runSoon()
-      return await answered
+      const outcome = await answered
+      if (!made.isRead || mayBeOld || confirm === undefined) return outcome
+      return (await confirm(deadlineAtMs)) ?? outcome
     } finally {
       this.#waitingCount -= 1
     }

@@ -8,7 +8,7 @@ const found = { scenario: 'streams', seedCountMax: 20 } as const
 export const streamsMutants: readonly Mutant[] = [
   {
     ...found,
-    firstSeed: 6,
+    firstSeed: 9,
     seedCountMax: 2,
     name: 'stores are read back with what aborted transactions wrote',
     inGate: true,

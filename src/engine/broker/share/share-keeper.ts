@@ -66,7 +66,7 @@ export class ShareKeeper {
       }
       for (const seat of this.#coordinator.seats()) {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
-        await seat.ask((states) => states.decideSweep(isGone), { deadlineAtMs })
+        await seat.ask((states) => states.decideSweep(isGone), { deadlineAtMs, mayBeOld: true })
       }
       missedBefore = missed
     }

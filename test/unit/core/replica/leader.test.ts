@@ -310,22 +310,17 @@ test('a replica that left the assignment is forgotten', () => {
   expect(stage.leader().highWatermark()).toBe(offset(0))
 })
 
-test.each([
-  { removing: [1], isInDoubt: true },
-  { removing: [2], isInDoubt: false },
-])(
-  'a leader whose change of the ISR may end its own move is in doubt: $removing',
-  ({ removing, isInDoubt }) => {
-    const stage = new Stage()
-    stage.image({ isr: [1, 2], removing })
-    stage.acknowledge(2, 0)
-    stage.acknowledge(3, 0)
-    const leader = stage.leader()
-    expect(leader.mayHaveMovedAway()).toBe(false)
-    expect(stage.wishes()).toEqual([1, 2, 3])
-    const asked = present(leader.proposal(), 'a change of the ISR')
-    expect(leader.mayHaveMovedAway()).toBe(isInDoubt)
-    leader.proposalRefused(asked)
-    expect(leader.mayHaveMovedAway()).toBe(false)
-  },
-)
+test('a read needs the word of each follower in the maximal ISR, for a round that is not older than it', () => {
+  const stage = leading([1, 2])
+  const { confirmations } = stage.leader()
+  const [first, second] = [confirmations.begin(0), confirmations.begin(0)]
+  confirmations.confirm(nodeId(2), first)
+  expect([first, second].map((round) => confirmations.isConfirmed(round))).toEqual([true, false])
+  stage.acknowledge(2, 0)
+  stage.acknowledge(3, 0)
+  expect(stage.wishes()).toEqual([1, 2, 3])
+  confirmations.confirm(nodeId(2), second)
+  expect(confirmations.isConfirmed(second)).toBe(false)
+  confirmations.confirm(nodeId(3), second)
+  expect(confirmations.isConfirmed(second)).toBe(true)
+})

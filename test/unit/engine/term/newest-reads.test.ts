@@ -1,0 +1,108 @@
+/** A coordinator answers no read from a state that another leader has gone beyond. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { partitionIndex } from '../../../../src/base/id.ts'
+import {
+  counterCodec,
+  Counters,
+  type CounterWish,
+} from '../../../../src/sim/counters/counter-machine.ts'
+import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+
+const partition = partitionIndex(0)
+
+interface Play {
+  readonly stage: BrokerStage
+  /** The brokers of the replicas, the leader first. None of them is the active controller. */
+  readonly ids: readonly [number, number, number]
+  readonly controller: number
+  /** The count that a broker answers, or its refusal. */
+  readonly ask: (id: number, type: CounterWish['type']) => Promise<number | string>
+  readonly cut: (id: number, others: readonly number[], how?: 'cut' | 'heal') => void
+}
+
+/** Runs a test on five nodes, three of which keep a counter that stands at 1. */
+async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
+  const settings = { 'replica.lag.time.max.ms': '1000', 'min.insync.replicas': '2' }
+  await onBrokers(
+    5,
+    async (stage) => {
+      const described = await stage.ask(1, 'describe-quorum', {})
+      const controller = present(
+        described.ok ? described.value.leaderId : undefined,
+        'a controller',
+      )
+      const [first = 0, second = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
+      const ids = [first, second, third] as const
+      await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
+      const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
+      const machines = new Map(
+        ids.map((id) => [id, stage.node(id).node?.parts().broker()?.coordinate(plan)]),
+      )
+      const ask: Play['ask'] = async (id, type) => {
+        const seatOf = () => present(machines.get(id), 'a coordinator').seat(partition)
+        if (type === 'add') await stage.until(() => seatOf().ok)
+        const seat = seatOf()
+        const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
+        const outcome = seat.ok ? await seat.value.ask(decide, { deadlineAtMs: Infinity }) : seat
+        return outcome.ok ? outcome.value.count : outcome.code
+      }
+      const cut: Play['cut'] = (id, others, how = 'cut') => {
+        for (const other of others) {
+          stage.cluster.network.links[how](stage.node(id).host, stage.node(other).host)
+          stage.cluster.network.links[how](stage.node(other).host, stage.node(id).host)
+        }
+      }
+      expect(await ask(first, 'add')).toBe(1)
+      await work({ stage, ids, controller, ask, cut })
+    },
+    settings,
+  )
+}
+
+test('a read takes a round trip to the followers, and does not wait for their fetches to end', async () => {
+  await onCounter(async ({ stage, ids: [leader], ask }) => {
+    await stage.sleep(100)
+    const fromMs = stage.nowMs()
+    for (let count = 0; count < 5; count++) expect(await ask(leader, 'read')).toBe(1)
+    expect(stage.nowMs() - fromMs).toBeLessThan(10)
+  })
+})
+
+test('a leader that was moved away within its session, unheard of, answers no read', async () => {
+  await onCounter(async ({ stage, ids: [old, next, third], controller, ask, cut }) => {
+    cut(old, [controller])
+    const replicas = [next, third].map((id) => stage.node(id).planned.id) as never
+    await stage.ask(controller, 'alter-reassignments', {
+      partitions: [{ topic: 'counters', partition, replicas }],
+    })
+    expect(await ask(next, 'add')).toBe(2)
+    expect(await ask(old, 'read')).toMatch(/COORDINATOR/)
+  })
+})
+
+test('a follower that confirms nothing leaves the ISR though it has every record, and comes back', async () => {
+  await onCounter(async ({ stage, ids: [leader, follower], ask, cut }) => {
+    const isrCount = () => stage.replica(leader, 'counters')?.state.registration()?.isr.length
+    cut(follower, [leader])
+    expect(await ask(leader, 'read')).toBe(1)
+    expect(isrCount()).toBe(2)
+    cut(follower, [leader], 'heal')
+    await stage.until(() => isrCount() === 3)
+  })
+})
+
+test('a leader without followers in sync that was held up beyond its session answers no read', async () => {
+  await onCounter(async ({ stage, ids: [old, ...others], ask, cut }) => {
+    cut(old, others)
+    expect(await ask(old, 'read')).toBe(1)
+    const process = present(stage.node(old).machine.process(), 'its process')
+    process.pause()
+    const next = () =>
+      others.find((id) => stage.replica(id, 'counters')?.state.leader()?.hasEnoughInSync() === true)
+    await stage.until(() => next() !== undefined)
+    expect(await ask(next() ?? 0, 'add')).toBe(2)
+    process.resume()
+    expect(await ask(old, 'read')).toBe('NOT_COORDINATOR')
+  })
+})
