@@ -77,6 +77,19 @@ export class ConsumedRecord<K, V> {
     this.#recordEnd = cursor.recordEnd
   }
 
+  /** @internal The same record in memory of its own, without the rest of its batch. */
+  static copyOf<K, V>(record: ConsumedRecord<K, V>): ConsumedRecord<K, V> {
+    const bytes = record.#bytes.part(record.#keyAt, record.#recordEnd - record.#keyAt).slice()
+    const cursor = new RecordCursor()
+    cursor.offset = record.offset
+    cursor.timestampMs = record.timestampMs
+    cursor.keyBytes = record.#keyBytes
+    cursor.valueBytes = record.#valueBytes
+    cursor.recordEnd = bytes.length
+    const own = { shared: new SharedBytes(bytes), fingerprint: record.fingerprint }
+    return new ConsumedRecord(record.#source, own, cursor)
+  }
+
   /** Name of the topic. */
   get topic(): string {
     return this.#source.topic.name
@@ -205,10 +218,26 @@ export interface OpenedBatch {
   readonly plain: Uint8Array | undefined
 }
 
-/** The same batch in memory of its own. */
-export function copyOfBatch({ stored, plain }: OpenedBatch): OpenedBatch {
-  const bytes = stored.bytes.slice(stored.at, stored.at + stored.length)
-  return { stored: { ...stored, bytes, at: 0 }, plain: plain?.slice() }
+/** Returns a record as it was read, in memory of its own, whatever a serde or a handler has done to the bytes that it got. */
+export type RecordAgain<K, V> = (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
+
+/** Keeps a copy of batches that no serde has seen yet: one copy for all their records costs less than one for each. */
+export function spareOf<K, V>(
+  source: RecordSource<K, V>,
+  parts: readonly OpenedBatch[],
+): RecordAgain<K, V> {
+  const spares = parts.map(copyOfBatch)
+  return (record) => {
+    const holding = spares.filter(({ stored }) => stored.nextOffset > record.offset)
+    const only = { from: record.offset, to: record.offset + 1 }
+    return ConsumedRecord.copyOf(new BatchIterator(source, holding, only).nextRecord() ?? record)
+  }
+}
+
+function copyOfBatch({ stored, plain }: OpenedBatch): OpenedBatch {
+  // Not by `slice`: the native codecs return a `Buffer`, whose `slice` is a view.
+  const bytes = new Uint8Array(stored.bytes.subarray(stored.at, stored.at + stored.length))
+  return { stored: { ...stored, bytes, at: 0 }, plain: plain && new Uint8Array(plain) }
 }
 
 /**
@@ -237,6 +266,11 @@ export class RecordBatch<K, V> {
     this.fingerprint = parts.reduce((sum, part) => sum ^ fingerprintOf(source, part.stored), 0)
     this.baseOffset = range.from
     this.nextOffset = range.to
+  }
+
+  /** @internal As `spareOf`, for the records of `batch`. */
+  static spareOf<K, V>(batch: RecordBatch<K, V>): RecordAgain<K, V> {
+    return spareOf(batch.#source, batch.#parts)
   }
 
   /** Name of the topic. */

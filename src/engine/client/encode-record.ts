@@ -72,13 +72,16 @@ export function iteratorOf<T>(records: Iterable<T>): Iterator<T> {
   throw new SluiceError('INVALID_ARGUMENT', 'sendMany takes an array of records, or an iterable')
 }
 
-/** The same record in memory of its own. */
+/** The same record in memory of its own. Not by `slice`, which is a view where the program gave a `Buffer`. */
 export function copyOf(record: RecordInput): RecordInput {
   return {
     ...record,
-    key: record.key?.slice(),
-    value: record.value?.slice(),
-    headers: record.headers.map(({ name, value }) => ({ name, value: value?.slice() })),
+    key: record.key && new Uint8Array(record.key),
+    value: record.value && new Uint8Array(record.value),
+    headers: record.headers.map(({ name, value }) => ({
+      name,
+      value: value && new Uint8Array(value),
+    })),
   }
 }
 

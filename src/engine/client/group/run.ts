@@ -10,7 +10,7 @@ import { offset } from '../../../base/id.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { Gate } from '../../runtime/gate.ts'
-import { BatchIterator, type ConsumedRecord, copyOfBatch } from '../consumed-record.ts'
+import { BatchIterator, type ConsumedRecord, spareOf } from '../consumed-record.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Handles } from '../topic-handle.ts'
 import { eitherOf } from '../waiting.ts'
@@ -146,14 +146,10 @@ export class HandlerRun<K, V> {
     const source = { topic, partition: reader.partition, owner }
     const range = { from: position, to: stored.nextOffset }
     const records = new BatchIterator(source, [opened], range)
-    // A handler may change the bytes that it gets: another try, and the dead letters, have them from a copy.
-    const spare = copyOfBatch(opened)
     const host: WorkHost<K, V> = {
       signals,
-      again: (record) => {
-        const only = { from: record.offset, to: offset(record.offset + 1) }
-        return new BatchIterator(source, [copyOfBatch(spare)], only).nextRecord() ?? record
-      },
+      // A handler may change the bytes that it gets: another try, and the dead letters, have them from a copy.
+      again: spareOf(source, [opened]),
       inTurn: async (work) => this.#inTurn(partition, owner, work),
       failed: (record, failure) => {
         partition.failed = { offset: record.offset, ...failure }

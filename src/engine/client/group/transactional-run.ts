@@ -10,7 +10,7 @@ import { Backoff } from '../../runtime/retry.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type Blame, blameFor } from '../blame.ts'
 import { type ClientPorts } from '../cluster-view.ts'
-import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
+import { type ConsumedRecord, type RecordAgain, RecordBatch } from '../consumed-record.ts'
 import { reasonOf } from '../dead-letter.ts'
 import { SluiceError } from '../errors.ts'
 import { type LongWaits } from '../long-waits.ts'
@@ -131,6 +131,7 @@ export class TransactionalRun<K, V> {
     const { partition } = progress
     if (partition === undefined) return // the transaction fails, since its records may be others'
     const owner = partition.owner()
+    const again = RecordBatch.spareOf(batch)
     for (const record of batch) {
       if (reading.isRestDue()) await reading.rest(signal)
       if (!owner.isCurrent()) return // the handler has sent the consumer elsewhere
@@ -143,7 +144,7 @@ export class TransactionalRun<K, V> {
       }
       progress.count += 1
       progress.last = record
-      await this.#deal(record, partition.signal, transaction)
+      await this.#deal(record, { signal: partition.signal, transaction, again })
     }
   }
 
@@ -163,9 +164,13 @@ export class TransactionalRun<K, V> {
 
   async #deal(
     record: ConsumedRecord<K, V>,
-    signal: AbortSignal,
-    transaction: Transaction,
+    how: {
+      readonly signal: AbortSignal
+      readonly transaction: Transaction
+      readonly again: RecordAgain<K, V>
+    },
   ): Promise<void> {
+    const { signal, transaction, again } = how
     const { handler } = this.#parts
     const { attempts = 1, when = () => true } = this.#options.retry ?? {}
     const failing = this.#failing.get(partitionText(record))
@@ -178,7 +183,7 @@ export class TransactionalRun<K, V> {
     const decoded = decode(record)
     if ('error' in decoded) {
       const failure = { attemptCount: 0, blame: 'record', ...known, ...decoded } as const
-      return this.#giveUp(record, failure, transaction)
+      return this.#giveUp(again(record), failure, transaction)
     }
     const attempt = (known?.attemptCount ?? 0) + 1
     try {

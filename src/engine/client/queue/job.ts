@@ -5,15 +5,22 @@ import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import {
   BatchIterator,
-  type ConsumedRecord,
-  copyOfBatch,
+  ConsumedRecord,
   type OpenedBatch,
+  type RecordAgain,
   type RecordSource,
+  spareOf,
 } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { openBatch } from '../reading.ts'
 import { ReadingSchemas } from '../schemas/reading.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
+
+/**
+ * The records of a larger batch are copied out of it one by one. Else each job would keep the batch and a copy of it in
+ * memory, up to twice 128 MiB, and a worker may get the same batch anew with each of its records.
+ */
+const sharedBytesMax = 1_048_576
 
 /** The partition that a record was read from. */
 export interface JobSource<K, V> extends RecordSource<K, V> {
@@ -32,8 +39,8 @@ export class Job<K, V> {
   isLost = false
   /** A warning has said that its handler does not end. */
   isToldStuck = false
-  /** The batch of the record, in memory that no handler sees. */
-  readonly #spare: OpenedBatch
+  /** Has the record in memory that no handler sees. */
+  readonly #spare: RecordAgain<K, V>
   /** Made when the handler looks at its signal: most never do. */
   #abort: AbortController | undefined
   #isAborted = false
@@ -41,7 +48,7 @@ export class Job<K, V> {
   constructor(
     source: JobSource<K, V>,
     record: ConsumedRecord<K, V>,
-    from: { readonly deliveryCount: number; readonly spare: OpenedBatch },
+    from: { readonly deliveryCount: number; readonly spare: RecordAgain<K, V> },
   ) {
     this.source = source
     this.record = record
@@ -67,10 +74,7 @@ export class Job<K, V> {
 
   /** The record as it was read, whatever a handler has done to the bytes that it got. */
   again(): ConsumedRecord<K, V> {
-    const only = { from: this.record.offset, to: this.record.offset + 1 }
-    return (
-      new BatchIterator(this.source, [copyOfBatch(this.#spare)], only).nextRecord() ?? this.record
-    )
+    return this.#spare(this.record)
   }
 }
 
@@ -98,17 +102,25 @@ export class JobContext<K, V> {
 export interface Delivery<K, V> {
   readonly jobs: readonly Job<K, V>[]
   readonly gaps: readonly AcquiredRange[]
+  /** Offsets whose batches found no room: they go back to the leader. */
+  readonly unopened: readonly AcquiredRange[]
+  readonly inflatedBytes: number
 }
 
-/**
- * Finds the acquired records in their batches. Rejects when those cannot be read. `stalled` is called each time that the
- * schema registry has not answered.
- */
+interface Opening {
+  readonly signal: AbortSignal
+  /** Called each time that the schema registry has not answered. */
+  readonly stalled: () => void
+  /** No further batch is opened once so many bytes are inflated. */
+  readonly roomBytes: number
+}
+
+/** Finds the acquired records in their batches. Rejects when those cannot be read. */
 export async function openDelivery<K, V>(
   cluster: ClusterView,
   source: JobSource<K, V>,
   answer: { readonly acquired: readonly AcquiredRange[]; readonly records: readonly Uint8Array[] },
-  { signal, stalled }: { readonly signal: AbortSignal; readonly stalled: () => void },
+  { signal, stalled, roomBytes }: Opening,
 ): Promise<Delivery<K, V>> {
   const { ports } = cluster
   const { acquired } = answer
@@ -121,26 +133,67 @@ export async function openDelivery<K, V>(
   }
   const jobs: Job<K, V>[] = []
   let at = 0
+  let inflatedBytes = 0
   for (const stored of reader.ahead(Infinity)) {
+    if (inflatedBytes >= roomBytes) {
+      const { before, after } = splitAt(acquired, stored.baseOffset)
+      return { jobs, gaps: gapsOf(before, jobs), unopened: after, inflatedBytes }
+    }
     const opened =
       stored.compression === 'none' ? { stored, plain: undefined } : await openBatch(ports, stored)
     while (
       hasSchemas(source.topic) &&
       !(await new ReadingSchemas(cluster).learn(source.topic, [opened]))
     ) {
-      if (signal.aborted) return { jobs: [], gaps: [] }
+      if (signal.aborted) return { jobs: [], gaps: [], unopened: [], inflatedBytes }
       stalled()
     }
-    const spare = copyOfBatch(opened)
+    inflatedBytes += opened.plain?.length ?? 0
+    const jobOf = jobMaker(source, opened)
     const records = new BatchIterator(source, [opened], { from: 0, to: Infinity })
     for (let record = records.nextRecord(); record !== undefined; record = records.nextRecord()) {
       while ((acquired[at]?.last ?? Infinity) < record.offset) at += 1
       const range = acquired[at]
       if (range !== undefined && range.first <= record.offset)
-        jobs.push(new Job(source, record, { deliveryCount: range.deliveryCount, spare }))
+        jobs.push(jobOf(record, range.deliveryCount))
     }
   }
-  return { jobs, gaps: gapsOf(acquired, jobs) }
+  return { jobs, gaps: gapsOf(acquired, jobs), unopened: [], inflatedBytes }
+}
+
+function splitAt(
+  ranges: readonly AcquiredRange[],
+  at: Offset,
+): Readonly<Record<'before' | 'after', readonly AcquiredRange[]>> {
+  return {
+    before: ranges
+      .filter(({ first }) => first < at)
+      .map((range) => ({ ...range, last: offset(Math.min(range.last, at - 1)) })),
+    after: ranges
+      .filter(({ last }) => last >= at)
+      .map((range) => ({ ...range, first: offset(Math.max(range.first, at)) })),
+  }
+}
+
+function jobMaker<K, V>(
+  source: JobSource<K, V>,
+  opened: OpenedBatch,
+): (record: ConsumedRecord<K, V>, deliveryCount: number) => Job<K, V> {
+  if ((opened.plain ?? opened.stored).length > sharedBytesMax)
+    return (record, deliveryCount) => jobApart(source, record, deliveryCount)
+  const spare = spareOf(source, [opened])
+  return (record, deliveryCount) => new Job(source, record, { deliveryCount, spare })
+}
+
+/** A job that keeps nothing of its batch in memory but its own record. */
+function jobApart<K, V>(
+  source: JobSource<K, V>,
+  record: ConsumedRecord<K, V>,
+  deliveryCount: number,
+): Job<K, V> {
+  const kept = ConsumedRecord.copyOf(record)
+  const spare = (): ConsumedRecord<K, V> => ConsumedRecord.copyOf(kept)
+  return new Job(source, spare(), { deliveryCount, spare })
 }
 
 function gapsOf<K, V>(

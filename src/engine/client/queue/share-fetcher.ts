@@ -48,6 +48,8 @@ type FetchWish = Pick<
 
 const waitMsMax = 1000
 const bytesMax = 1_048_576
+/** Compressed, the 1 MiB of an answer may be gigabytes. Its batches are opened up to so much, and the others handed back. */
+const inflatedBytesMax = 16 * bytesMax
 /** Time for the leader to claim and save, beyond its wait for records. */
 const answerMs = 9000
 const leaveMs = 2000
@@ -260,9 +262,15 @@ export class ShareFetcher<K, V> {
       unopened.clear()
       this.lookSoon()
     }
+    let roomBytes = inflatedBytesMax
     for (const [partition, answer] of unopened) {
-      const delivery = await openDelivery(cluster, partition.source, answer, { signal, stalled })
+      const opening = { signal, stalled, roomBytes }
+      const delivery = await openDelivery(cluster, partition.source, answer, opening)
       if (!unopened.delete(partition)) return
+      // Else a partition before it in the answers could take all room each time.
+      if (roomBytes <= 0) partition.isPassedOver = true
+      roomBytes -= delivery.inflatedBytes
+      for (const range of delivery.unopened) partition.say({ ...range, type: 'return' })
       for (const gap of delivery.gaps) partition.say({ ...gap, type: 'accept' })
       arrived(this.#hold(partition, delivery.jobs))
     }

@@ -2,7 +2,8 @@
 import { setMaxListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { type Client } from '../../../../src/app/sdk/client.ts'
+import { Client } from '../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { errorCodes } from '../../../../src/core/api/error-code.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { SluiceError, type SluiceErrorCode } from '../../../../src/engine/client/errors.ts'
@@ -134,6 +135,54 @@ test.each(ways)(
     }
   },
 )
+
+/** A client that inflates batches into a `Buffer`, as the native codecs do. */
+function clientWithBuffers(cluster: TestCluster): Client {
+  const parts = cluster.parts()
+  const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+  const { compressor, ...ports } = parts.clientPorts()
+  const decompress: typeof compressor.decompress = async (...given) =>
+    Buffer.from(await compressor.decompress(...given))
+  const logger = warningsTo(() => undefined)
+  return new Client({ bootstrap, logger }, { ...ports, compressor: { ...compressor, decompress } })
+}
+
+test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, part] as const)))(
+  '%s, the letter has the record as it was sent when the serde of its %s changes the bytes and throws',
+  async (way, part) => {
+    await using cluster = await startCluster(1)
+    await using client = clientWithBuffers(cluster)
+    for (const name of ['t', 'dead']) await client.admin.createTopic(name, { partitions: 1 })
+    const good = { key: 'good', value: 'good' }
+    const bad = { key: 'ann', value: `as it was${'.'.repeat(200)}`, headers: { a: 'b' } }
+    await client.producer().send('t', good)
+    await client
+      .producer({ compression: part === 'key' ? 'gzip' : 'none' })
+      .sendMany('t', [good, bad])
+    const deserialize: typeof careless.deserialize = (bytes) =>
+      careless.deserialize(bytes) === 'good' ? 'good' : expect.fail('not readable')
+    const serdes = { key: careless, value: careless, [part]: { ...careless, deserialize } }
+    const stop = new AbortController()
+    const options = { signal: stop.signal, deadLetter: 'dead' }
+    const running = run({ client, way }, client.topic('t', serdes), () => undefined, options)
+    expect(await firstLetter(client)).toMatchObject(bad)
+    stop.abort()
+    await running
+  },
+)
+
+test('a Buffer may be changed right after its send, also while the topic is looked up', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('dead', { partitions: 1 })
+  await using sender = cluster.client()
+  const bytes = Buffer.from('as it was')
+  const sent = sender.producer().send('dead', { key: bytes, value: bytes, headers: { a: bytes } })
+  bytes.fill(0)
+  await sent
+  const text = 'as it was'
+  expect(await firstLetter(client)).toEqual({ key: text, value: text, headers: { a: text } })
+})
 
 test('in streams, the dead letter has the record as it was sent, whatever onError does', async () => {
   await using cluster = await startCluster(1)

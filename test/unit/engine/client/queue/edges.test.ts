@@ -1,10 +1,20 @@
 /** Workers of a queue where they meet other things: tracers, topics that change, the schema registry, their own end. */
 import { channel } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test } from 'vitest'
+import { Client } from '../../../../../src/app/sdk/client.ts'
 import { type SendMessage, serde, topic } from '../../../../../src/app/sdk/index.ts'
+import { epoch, offset } from '../../../../../src/base/id.ts'
 import { refuse } from '../../../../../src/core/api/error-code.ts'
 import { type ShareFetchResponse } from '../../../../../src/core/api/share-groups.ts'
-import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { batchHeaderBytes } from '../../../../../src/core/record/batch-header.ts'
+import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
+import {
+  type Between,
+  clientBehind,
+  startCluster,
+  transportBehind,
+  warningsTo,
+} from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
 const quietly = { logger: warningsTo(() => undefined) }
@@ -177,3 +187,56 @@ test.each(['onFailure', 'catch'])(
     expect(partitions).toMatchObject([{ lag: 0, shared: { dead: 1 } }])
   },
 )
+
+test('a worker inflates a bounded part of an answer, and holds of a large batch only its record; no record loses a try by it', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('jobs', { partitions: 2 })
+  const producer = client.producer({ compression: 'gzip' })
+  const pair = ['a', 'b'].map((letter) => ({ value: letter.repeat(200) }))
+  for (const partition of [0, 0, 0, 1, 1, 1]) {
+    await producer.sendMany(
+      'jobs',
+      pair.map((record) => ({ ...record, partition })),
+    )
+    await producer.flush()
+  }
+  // The simulated codec is too slow for 60 MiB, so the batches get their size when they are inflated.
+  const records = [1, 10_000_000].map((size) => ({ value: new Uint8Array(size), timestampMs: 1 }))
+  const plain = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) }).subarray(
+    batchHeaderBytes,
+  )
+  const { cluster: nodes, clientPorts } = cluster.parts()
+  const { transport, compressor, ...ports } = clientPorts()
+  const inflatedByAnswer: number[] = []
+  const decompress = async (): Promise<Uint8Array> => {
+    inflatedByAnswer.push((inflatedByAnswer.pop() ?? 0) + 1)
+    return Promise.resolve(plain)
+  }
+  const between: Between = async (api, ask) => {
+    const answer = await ask()
+    if (api === 'share-fetch') inflatedByAnswer.push(0)
+    return answer
+  }
+  await using worker = new Client(
+    { bootstrap: nodes.bootstrap().map(({ host, port }) => `${host}:${port}`) },
+    {
+      ...ports,
+      transport: transportBehind(transport, between),
+      compressor: { ...compressor, decompress },
+    },
+  )
+  const seen = new Set<string>()
+  const extraBytes: number[] = []
+  const queue = worker.queue(topic('jobs', { value: serde.bytes }), group)
+  await queue.run(
+    async ({ partition, offset: at, value }, { attempt }) => {
+      extraBytes.push(value.buffer.byteLength - value.length)
+      if (seen.add(`${partition}/${at}/${attempt}`).size === 12) await queue.close()
+    },
+    { concurrency: 32 },
+  )
+  expect([...seen].sort()).toEqual([0, 1].flatMap((of) => numbers(6).map((at) => `${of}/${at}/1`)))
+  expect.soft(Math.max(...inflatedByAnswer)).toBe(2)
+  expect(Math.max(...extraBytes)).toBeLessThan(100)
+})
