@@ -10,20 +10,29 @@ export interface DerElement {
 
 /** The element at the start of these bytes. */
 export function firstElement(bytes: Uint8Array): DerElement {
-  const [tag, first] = bytes
-  if (tag === undefined || first === undefined) throw new MalformedBytesError('DER ends early')
+  const [tag = 0] = bytes
+  const value = valueRangeOf(bytes)
+  if (value === undefined) throw new MalformedBytesError('DER with a length that it does not have')
+  if (value.end > bytes.length) throw new MalformedBytesError('DER ends early')
+  return { tag, value: bytes.subarray(value.start, value.end), whole: bytes.subarray(0, value.end) }
+}
+
+/** Whether the bytes end before the element at their start does. */
+export function isCutShort(bytes: Uint8Array): boolean {
+  return (valueRangeOf(bytes)?.end ?? 0) > bytes.length
+}
+
+/** Where the first element says that its value lies; undefined when that is no length. */
+function valueRangeOf(
+  bytes: Uint8Array,
+): { readonly start: number; readonly end: number } | undefined {
+  const [, first = 0] = bytes
   const lengthBytes = first < 128 ? 0 : first - 128
+  if (lengthBytes > 4) return undefined
   const start = 2 + lengthBytes
-  if (lengthBytes > 4 || ((first & 127) === 0 && lengthBytes > 0))
-    throw new MalformedBytesError('DER with a length that it does not have')
   let length = lengthBytes === 0 ? first : 0
   for (const byte of bytes.subarray(2, start)) length = length * 256 + byte
-  if (start + length > bytes.length) throw new MalformedBytesError('DER ends early')
-  return {
-    tag,
-    value: bytes.subarray(start, start + length),
-    whole: bytes.subarray(0, start + length),
-  }
+  return { start, end: start + length }
 }
 
 /** The elements that a value consists of. */

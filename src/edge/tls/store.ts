@@ -1,4 +1,5 @@
 /** Reads a file with certificates and keys, whichever of Java's and OpenSSL's formats it has. */
+import { isCutShort } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import { OldEncryptionError, readPkcs12 } from './pkcs12.ts'
 
@@ -25,6 +26,10 @@ export function partsOfStore(path: string, bytes: Buffer, password: string): Pem
 }
 
 function partsOfPkcs12(path: string, bytes: Buffer, password: string): PemParts {
+  if (isCutShort(bytes))
+    throw new CertificateProblem(
+      `${path} is cut short: it ends after ${bytes.length} bytes, in the middle of its PKCS12. Copy or export it again.`,
+    )
   try {
     return readPkcs12(bytes, password)
   } catch (cause) {

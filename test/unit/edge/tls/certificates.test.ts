@@ -42,6 +42,13 @@ test('PEM and PKCS12 are taken, also with a password, and authorities from both'
   const trusted = { path: p12, password: 'secret' }
   expect(resultOf(node, { trusted })).toBe('cert,key,ca')
   expect(resultOf(p12, { password: 'wrong' })).toContain('check its password')
+  const whole = readFileSync(p12)
+  for (const size of [1, 2, 3, 4, 100, whole.length - 1]) {
+    const path = write('cut.p12', whole.subarray(0, size))
+    const words = `${path} is cut short: it ends after ${size} bytes, in the middle of its PKCS12. Copy or export it again.`
+    expect(resultOf(path, { password: 'secret' })).toContain(words)
+    expect(resultOf(node, { trusted: { path, password: 'secret' } })).toContain(words)
+  }
   const key = join(authority.dir, 'node.key')
   const locked = execFileSync('openssl', ['pkcs8', '-topk8', '-in', key, ...pass], {
     encoding: 'utf8',
