@@ -55,6 +55,7 @@ async function readByKafka(kafka: Kafka, name: string): Promise<readonly string[
 test('Kafka’s client reads committed records from the store, and from the topic that was restored after its deletion', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = ['--config', 'remote.storage.enable=true', '--config', 'local.retention.bytes=0']
+  config.push('--config', 'leader.replication.throttled.replicas=0:1')
   expect(await on('topic', 'create', 'orders', '--partitions', '1', ...config)).toMatchObject({
     status: 0,
     stderr: '',
@@ -88,7 +89,8 @@ test('Kafka’s client reads committed records from the store, and from the topi
   })
   expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
     status: 0,
-    stdout: 'Topic again restored: 6 offsets in 1 partition, and the positions of billing.\n',
+    stdout:
+      'Topic again restored: 6 offsets in 1 partition, and the positions of billing. Settings that name brokers of the old cluster are left out: leader.replication.throttled.replicas.\n',
   })
   await client.producer().send('again', { value: 'new' })
   expect((await readByKafka(kafka, 'again')).slice(0, 2)).toEqual(['first', 'last'])

@@ -429,7 +429,8 @@ function remarkOnRetention(
   )
 }
 
-function sentenceOn({ name, partitions, groups, groupsLeftOut, skipped }: RestoredTopic): string {
+function sentenceOn(restored: RestoredTopic): string {
+  const { name, partitions, groups, groupsLeftOut, settingsLeftOut, skipped } = restored
   const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
   const lostCount = skipped.reduce(
     (sum, { offsets }) => sum + (offsets ? offsets.to - offsets.from : 0),
@@ -441,6 +442,10 @@ function sentenceOn({ name, partitions, groups, groupsLeftOut, skipped }: Restor
   const leftOut = groupsLeftOut.map(
     ({ group, reason }) => ` Group ${group} keeps its own positions: ${reason}.`,
   )
+  if (settingsLeftOut.length > 0)
+    leftOut.push(
+      ` Settings that name brokers of the old cluster are left out: ${settingsLeftOut.join(', ')}.`,
+    )
   return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${lost}${leftOut.join('')}`
 }
 

@@ -46,6 +46,8 @@ export interface RestoredTopic {
   readonly groups: readonly string[]
   /** Groups whose positions the cluster did not take, each with the reason. */
   readonly groupsLeftOut: readonly { readonly group: string; readonly reason: string }[]
+  /** Settings of the backup that the topic does not get, since they name brokers of the old cluster. */
+  readonly settingsLeftOut: readonly string[]
   /** The losses of the backup that this run has passed by. */
   readonly skipped: readonly Damage[]
 }
@@ -136,7 +138,12 @@ class Restore {
     )
     const groups = await this.#commitAll(id, positions, partitions)
     await admin.alterConfig(resource, { [restoreKey]: undefined })
-    return { name, partitions, ...groups, skipped }
+    const { config = {} } = this.#parts.options
+    const settingsLeftOut = Object.entries(backup.facts.configs)
+      .filter(([key, value]) => leftBehind.test(key) && value !== '' && config[key] === undefined)
+      .map(([key]) => key)
+      .toSorted()
+    return { name, partitions, ...groups, settingsLeftOut, skipped }
   }
 
   /** Notes a damage; true when the restore goes on beyond it. */

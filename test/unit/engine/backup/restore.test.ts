@@ -41,7 +41,11 @@ async function afterDisaster(
 test('an empty cluster gets offsets, settings and positions; those beyond the backup are cut, and no new record counts as a repeated one', async () => {
   await afterDisaster(
     async (stage) => {
-      await stage.create([1], { 'max.message.bytes': '5000' })
+      await stage.create([1], {
+        'max.message.bytes': '5000',
+        'leader.replication.throttled.replicas': '0:1',
+        'follower.replication.throttled.replicas': '',
+      })
       await stage.admin.createPartitions('t', 2)
       await stage.send(0, 30)
       await stage.admin.deleteRecords('t', [{ partition: 0, before: 4 }])
@@ -61,6 +65,7 @@ test('an empty cluster gets offsets, settings and positions; those beyond the ba
         ],
         groups: ['quick', 'slow'],
         groupsLeftOut: [],
+        settingsLeftOut: ['leader.replication.throttled.replicas'],
         skipped: [],
       })
       const committed = async (group: string) =>
