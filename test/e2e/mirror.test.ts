@@ -75,6 +75,7 @@ beforeAll(async () => {
     config: { 'retention.ms': '123456789', 'compression.type': 'gzip' },
   })
   await there.admin.users.set('ann', 'hers')
+  await there.admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1_000_000 })
 }, 240_000)
 
 afterAll(async () => {
@@ -141,6 +142,8 @@ test('a source that cannot be reached as it is described is refused with what to
     const { status, stderr } = await run('mirror', 'start', ...from(changes), '--topics', 'orders')
     expect([status === 0, stderr]).toEqual([false, expect.stringMatching(why)])
   }
+  const impossible = await run('doctor', 'migrate', ...from(), '--except', 'a;b')
+  expect(impossible.stderr).toContain('No topic can match a;b')
   const itself = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
   expect(itself.stderr).toContain('is this cluster itself')
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
@@ -150,18 +153,24 @@ test('a topic moves in with its group, under every kind of login, and moves back
   const doctor = await run('doctor', 'migrate', ...from())
   expect(doctor.stdout).toMatch(/^ok +The source has 1 topics with 1 partitions/)
   expect(doctor.stdout).toMatch(/BAD +Kafka tells no passwords. Users who need one here: ann/)
+  const quotas = 'Quotas are not copied: 1, the first of user ann.'
+  expect(doctor.stdout).toContain(quotas)
   const producer = there.producer()
   const logins = [{}, { 'sasl.mechanism': 'PLAIN' }, byToken(password)]
   for (const [index, login] of logins.entries()) {
-    expect((await run('mirror', 'start', ...from(login), '--topics', 'ord.*')).stdout).toContain(
-      ': orders.',
-    )
+    const started = await run('mirror', 'start', ...from(login), '--topics', 'ord.*')
+    expect(started.stdout).toContain(': orders.')
+    expect(started.stderr).toContain(quotas)
     await producer.send('orders', { value: `old ${index}` })
     const caughtUp = new RegExp(`orders +caught-up +${index + 1} +0 +0`)
     await expect
       .poll(async () => (await run('mirror', 'status')).stdout, { timeout: 60_000 })
       .toMatch(caughtUp)
   }
+  await expect
+    .poll(async () => (await run('mirror', 'status')).stderr, { timeout: 60_000 })
+    .toContain(quotas)
+  expect(JSON.stringify(logged)).toContain(quotas)
   const countBefore = tokenCount
   await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
   // The issuer refuses the login of the running mirror, and repeats its password.
@@ -182,6 +191,7 @@ test('a topic moves in with its group, under every kind of login, and moves back
     0,
     expect.stringMatching(/^Promoted: orders. Nothing was left behind/),
   ])
+  expect(promoted.stdout).toContain(quotas)
   await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'new\n' })
   expect((await run('consume', 'orders', '--group', 'billing', '--max', '2')).stdout).toBe(
     'old 2\nnew\n',

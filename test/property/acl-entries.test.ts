@@ -142,3 +142,20 @@ test('a pattern of a mirror is refused exactly when no name of a topic matches i
     { numRuns: 1000 },
   )
 })
+
+test('a pattern of groups is refused exactly when no name matches it, whatever its letters', () => {
+  const atom = fc.constantFrom(';', 'ü', '^', '$', '[^\\s\\S]', '[^\u0000-ü]', '[^\u0000-\uffff]')
+  const piece = fc.tuple(atom, fc.constantFrom('', '?', '+')).map((two) => two.join(''))
+  const pattern = fc.array(piece, { minLength: 1, maxLength: 3 }).map((all) => `(${all.join('')})`)
+  const longer = (some: readonly string[]): readonly string[] =>
+    some.flatMap((name) => [';', 'ü', '語'].map((letter) => name + letter))
+  const names = [...longer(['']), ...longer(longer([''])), ...longer(longer(longer([''])))]
+  fc.assert(
+    fc.property(pattern, (groups) => {
+      const parsed = parseNames(groups)
+      const isPossible = parsed.ok && names.some(parsed.matches)
+      expect(refuseImpossible({ topics: '.*', groups }) === undefined).toBe(isPossible)
+    }),
+    { numRuns: 500 },
+  )
+})

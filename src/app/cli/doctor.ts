@@ -88,10 +88,10 @@ async function migrate(
 ): Promise<void> {
   const shell = Shell.of(command)
   const { sourceAccessOf } = await import('./source-options.ts')
-  const { parseChoice } = await import('../../core/mirror/names.ts')
+  const { parseChoice, refuseImpossible } = await import('../../core/mirror/names.ts')
   const { checkMigrate } = await import('../doctor/check-migrate.ts')
   const { gatherSource, gatherTarget } = await import('../doctor/gather-migrate.ts')
-  const chosen = parseChoice({ ...options, groups: '.*' })
+  const chosen = refuseImpossible(options) ?? parseChoice({ ...options, groups: '.*' })
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
   const source = await gatherSource(sourceAccessOf(options, shell), chosen)
   if (source instanceof Error)

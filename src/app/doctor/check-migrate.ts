@@ -19,7 +19,8 @@ export interface SourceFacts {
   readonly brokerConfigs: Configs
   readonly groups: readonly { readonly groupId: string; readonly protocolType: string }[]
   readonly leftOutAclCount: number
-  readonly quotaCount: number
+  /** A sentence about the source's quotas, unless it is known to have none. */
+  readonly quotaProblems: readonly string[]
 }
 
 export interface TargetFacts {
@@ -176,7 +177,7 @@ function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
     return [
       bad(
         'feature',
-        'The source does not tell the settings of its brokers, so plug-ins and quotas are not checked: the login needs the right DescribeConfigs on the cluster.',
+        'The source does not tell the settings of its brokers, so plug-ins are not checked: the login needs the right DescribeConfigs on the cluster.',
       ),
     ]
   return Object.entries(brokerFeatures).flatMap(([key, harmless]) => {
@@ -194,7 +195,7 @@ function checkPeople(
   source: SourceFacts,
   { hasAuthorizer, users }: TargetFacts,
 ): readonly Finding[] {
-  const { surveyed, groups, leftOutAclCount, quotaCount } = source
+  const { surveyed, groups, leftOutAclCount, quotaProblems } = source
   const shared = groups
     .filter(({ protocolType }) => protocolType === 'share')
     .map(({ groupId }) => groupId)
@@ -227,11 +228,7 @@ function checkPeople(
       'users',
       `Kafka tells no passwords. Users who need one here: ${someOf(strangers, 20)}.`,
     ),
-    ...when(
-      quotaCount > 0,
-      'quotas',
-      `${quotaCount} quotas of the source do not come along: set those that you need by hand.`,
-    ),
+    ...quotaProblems.map((problem) => bad('quotas', problem)),
   ]
 }
 

@@ -2,7 +2,6 @@
 import { type SourceAccess } from '../../core/api/mirrors.ts'
 import { type Chosen } from '../../core/mirror/names.ts'
 import { planRights } from '../../core/mirror/rights.ts'
-import { describeClientQuotasApi } from '../../core/wire/schemas/configs.ts'
 import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
 import { kafkaLines } from '../../edge/kafka/lines.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
@@ -11,7 +10,7 @@ import { type Admin } from '../../engine/client/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { nameOf, SourceCluster, type SourceLayout } from '../../engine/mirror/source-cluster.ts'
 import { orFault, type SourceLink } from '../../engine/mirror/source-link.ts'
-import { askConfigs, askGroups, askRights, survey } from '../../engine/mirror/survey.ts'
+import { askConfigs, askGroups, askQuotas, askRights, survey } from '../../engine/mirror/survey.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type SourceFacts, type TargetFacts } from './check-migrate.ts'
 
@@ -103,7 +102,7 @@ async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> 
       typeof rights === 'string'
         ? 0
         : planRights(rights, { topics: names, groups: chosen.groups }).leftOutCount,
-    quotaCount: await countQuotas(layout.link),
+    quotaProblems: (await askQuotas(layout.link)).problems,
   }
 }
 
@@ -130,12 +129,6 @@ async function askBroker(link: SourceLink, id: number, layout: SourceLayout) {
     )
   const isTold = errorCode === 0 && results.length > 0
   return { groups, configs: valuesOf(own?.configs ?? []), sizes: isTold ? sizes : undefined }
-}
-
-async function countQuotas(link: SourceLink): Promise<number> {
-  if (link.newestVersion(describeClientQuotasApi) < 0) return 0
-  const request = { components: [], strict: false }
-  return (await link.ask(describeClientQuotasApi, request, { min: 0, max: 1 })).entries?.length ?? 0
 }
 
 function valuesOf(

@@ -49,10 +49,21 @@ export function parseChoice(
 }
 
 /**
- * Refuses a pattern of topics that no name can match, such as `orders;audit`. Only a start asks: a mirror that is stored with such a
- * pattern goes on.
+ * Refuses a pattern that no name can match: `orders;audit` for topics, `^a^b` for groups, whose names may have any letter. Only a start
+ * asks: a mirror that is stored with such a pattern goes on.
  */
-export function refuseImpossible(choice: TopicChoice): Refusal | undefined {
+export function refuseImpossible(
+  choice: TopicChoice & Partial<Pick<MirrorSettings, 'groups'>>,
+): Refusal | undefined {
+  const ofGroups = splitPatterns(choice.groups ?? '').find((pattern) => {
+    const parsed = parseTopicPattern(pattern)
+    return parsed.ok && !parsed.canMatch(lettersFor(pattern))
+  })
+  if (ofGroups !== undefined)
+    return refuse(
+      'INVALID_REGULAR_EXPRESSION',
+      `No group can match ${ofGroups}: a pattern matches a whole name, and patterns have commas between them. An empty text takes no group.`,
+    )
   const wrong = splitPatterns(`${choice.topics},${choice.except ?? ''}`).find((pattern) => {
     const parsed = parseTopicPattern(pattern)
     return parsed.ok && !parsed.canMatch(topicLetters)
@@ -64,15 +75,33 @@ export function refuseImpossible(choice: TopicChoice): Refusal | undefined {
   )
 }
 
+/** Letters that stand for all: a class of the pattern begins and ends in ASCII, or at or beside one of the pattern's own letters. */
+function lettersFor(pattern: string): string {
+  const codes = new Set(Array.from({ length: 128 }, (_, code) => code))
+  for (let index = 0; index < pattern.length; index++)
+    for (const step of [-1, 0, 1]) codes.add(pattern.charCodeAt(index) + step)
+  return String.fromCharCode(...codes)
+}
+
 /** A sentence for each pattern that matches none of these topics. It is not refused, since the source may get such a topic later. */
 export function idlePatterns(choice: TopicChoice, names: readonly string[]): readonly string[] {
-  const idle = (patterns: string, what: string): readonly string[] =>
-    splitPatterns(patterns).flatMap((pattern) => {
-      const parsed = parseTopicPattern(pattern)
-      if (!parsed.ok || names.some(parsed.matches)) return []
-      return `The pattern ${pattern} ${what} no topic that the source has now: it has to match a whole name, and any text is written .*`
-    })
-  return [...idle(choice.topics, 'takes'), ...idle(choice.except ?? '', 'leaves out')]
+  return [
+    ...idleAmong(names, choice.topics, 'takes no topic'),
+    ...idleAmong(names, choice.except ?? '', 'leaves out no topic'),
+  ]
+}
+
+/** The same for the patterns of groups. */
+export function idleGroupPatterns(patterns: string, names: readonly string[]): readonly string[] {
+  return idleAmong(names, patterns, 'takes no group')
+}
+
+function idleAmong(names: readonly string[], patterns: string, what: string): readonly string[] {
+  return splitPatterns(patterns).flatMap((pattern) => {
+    const parsed = parseTopicPattern(pattern)
+    if (!parsed.ok || names.some(parsed.matches)) return []
+    return `The pattern ${pattern} ${what} that the source has now: it has to match a whole name, and any text is written .*`
+  })
 }
 
 function splitPatterns(patterns: string): readonly string[] {

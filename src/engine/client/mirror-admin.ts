@@ -132,7 +132,12 @@ export class MirrorAdmin {
     const later = { from: sourceId, pauseMs: promotedAgainMs }
     await until(unfinished, later)
     // The next answer may come from a broker that has not heard of it yet.
-    return until(unfinished, { ...later, findsTorn: true })
+    const promoted = await until(unfinished, { ...later, findsTorn: true })
+    // A mirror that has ended does not look at its source, and so does not say what it has left out.
+    const earlier = ready.problems
+      .filter((problem) => !promoted.problems.includes(problem))
+      .map((problem) => `Before the promotion: ${problem}`)
+    return { ...promoted, problems: [...promoted.problems, ...earlier] }
   }
 
   /** Deletes the copies of the topics that a pattern names; the mirror then makes them anew, from the source's start. Gives their names. */

@@ -15,6 +15,7 @@ import { refuseExtension } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import {
   type Chosen,
+  idleGroupPatterns,
   idlePatterns,
   parseChoice,
   refuseImpossible,
@@ -29,9 +30,9 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { MirrorRun } from './mirror-run.ts'
 import { gatherReports } from './reports.ts'
 import { findCommits } from './seal.ts'
-import { nameOf, SourceCluster } from './source-cluster.ts'
+import { nameOf, SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { type Survey, survey } from './survey.ts'
+import { askGroups, askQuotas, type Survey, survey } from './survey.ts'
 
 /** How long a description waits for the source, and for other brokers. */
 const lookMsMax = 4000
@@ -183,10 +184,12 @@ export class Mirrors {
       return refuse('INVALID_CONFIG', `${away[0] ?? ''} Look at advertised.listeners there.`)
     const surveyed = await survey(layout, chosen, settings.copiesAcls)
     if (surveyed.topics.length === 0) return refuse('INVALID_CONFIG', surveyed.problems.join(' '))
-    return {
-      ...surveyed,
-      problems: [...away, ...idlePatterns(settings, names), ...surveyed.problems],
-    }
+    const idle = [
+      ...idlePatterns(settings, names),
+      ...(await idleOfGroups(source, layout, settings)),
+    ]
+    const quotas = await askQuotas(layout.link)
+    return { ...surveyed, problems: [...away, ...idle, ...surveyed.problems, ...quotas.problems] }
   }
 
   async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {
@@ -268,4 +271,22 @@ function refuseNumbers({ bytesPerSecondMax, syncMs }: MirrorSettings): Refusal |
     'INVALID_CONFIG',
     `A mirror looks at its source every ${syncMsMin} ms to 1 hour, not every ${syncMs} ms.`,
   )
+}
+
+/** A sentence for each pattern that matches no group of the source; none while a broker does not list its groups. */
+async function idleOfGroups(
+  source: SourceCluster,
+  { brokers }: SourceLayout,
+  { groups: patterns }: MirrorSettings,
+): Promise<readonly string[]> {
+  if (patterns === '.*' || patterns === '') return []
+  const answers = await Promise.all(
+    [...brokers.values()].map(async (address) => orFault(askGroups(source.link(address)))),
+  )
+  const names: string[] = []
+  for (const groups of answers) {
+    if (groups instanceof TransportFault) return []
+    for (const { groupId } of groups) names.push(groupId)
+  }
+  return idleGroupPatterns(patterns, names)
 }

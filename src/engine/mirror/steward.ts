@@ -17,7 +17,7 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { liveBrokers } from './reports.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { survey } from './survey.ts'
+import { askQuotas, type SourceQuotas, survey } from './survey.ts'
 
 const timeoutMs = 5000
 const retryMs = 500
@@ -28,6 +28,7 @@ export class Steward {
   readonly #source: SourceCluster
   readonly #groups: GroupSync
   #problems: readonly string[] = []
+  #quotas: SourceQuotas | undefined
 
   constructor(parts: MirrorParts, mirror: MirrorRecord) {
     this.#parts = parts
@@ -107,11 +108,14 @@ export class Steward {
     // A copy goes on when the pattern is changed and no longer takes it.
     const topics = (name: string): boolean =>
       chosen.topics(name) || mirroredNamed(metadata.current(), name)?.sourceId === sourceId
-    const { problems, ...request } = await survey(
+    const { problems: ofSurvey, ...request } = await survey(
       layout,
       { ...chosen, topics },
       settings.copiesAcls,
     )
+    // A login needs no right to see quotas, and each refusal would be a line in the source's audit.
+    if (this.#quotas?.isTold !== false) this.#quotas = await askQuotas(layout.link)
+    const problems = [...ofSurvey, ...this.#quotas.problems]
     const image = metadata.current()
     const facts = { newTopicId: () => topicId(ports.entropy.uuid()) }
     const tried = decideSyncMirror({ image, viewer }, request, facts)

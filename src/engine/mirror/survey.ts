@@ -6,7 +6,7 @@ import { planRights } from '../../core/mirror/rights.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { errorNumbers } from '../../core/wire/error-numbers.ts'
 import { type Read } from '../../core/wire/schema.ts'
-import { describeConfigsApi } from '../../core/wire/schemas/configs.ts'
+import { describeClientQuotasApi, describeConfigsApi } from '../../core/wire/schemas/configs.ts'
 import { listGroupsApi } from '../../core/wire/schemas/groups.ts'
 import { offsetFetchApi } from '../../core/wire/schemas/offsets.ts'
 import {
@@ -137,6 +137,32 @@ async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
   const { errorCode, results } = await link.ask(api, { users: null }, { min: 0, max: 0 })
   if (errorCode === 0) return results.map(({ user }) => user).toSorted()
   return `The source does not tell its users: ${errorName(errorCode)}.`
+}
+
+/** The quotas of a source, of which none comes along. */
+export interface SourceQuotas {
+  readonly isTold: boolean
+  /** A sentence, unless the source is known to have none. */
+  readonly problems: readonly string[]
+}
+
+/** Rejects with `TransportFault`. */
+export async function askQuotas(link: SourceLink): Promise<SourceQuotas> {
+  const api = describeClientQuotasApi
+  if (link.newestVersion(api) < 0) return { isTold: true, problems: [] }
+  const all = { components: [], strict: false }
+  const { errorCode, entries } = await link.ask(api, all, { min: 0, max: 1 })
+  if (errorCode !== 0) {
+    const problem = `Quotas are not copied, and the source does not tell whether it has any: ${errorName(errorCode)}. To have them counted, the login needs the right DescribeConfigs on the cluster.`
+    return { isTold: false, problems: [problem] }
+  }
+  const owners = (entries ?? []).map(({ entity }) =>
+    entity.map((part) => `${part.entityType} ${part.entityName ?? '(default)'}`).join(' with '),
+  )
+  const [first] = owners.toSorted()
+  if (first === undefined) return { isTold: true, problems: [] }
+  const problem = `Quotas are not copied: ${owners.length}, the first of ${first}. Set those that you need by hand.`
+  return { isTold: true, problems: [problem] }
 }
 
 /** A group's committed offset for a partition of the source. */

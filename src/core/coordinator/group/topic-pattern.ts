@@ -91,12 +91,15 @@ class Program {
   }
 
   canMatch(letters: string): boolean {
-    const codes = Array.from(letters, (letter) => letter.charCodeAt(0))
+    const codes = Array.from({ length: letters.length }, (_, index) => letters.charCodeAt(index))
     const met = this.#reach([this.#start], { start: true, end: false })
     const afterLetter: number[] = []
+    // Repetitions share their tests: `[…]{2000}` is tried once.
+    const tests = new Set(this.#states.flatMap(({ test }) => test ?? []))
+    const passed = new Set([...tests].filter((test) => codes.some(test)))
     for (const at of met) {
       const { test, anchor, next = [] } = this.#states[at] ?? {}
-      if (anchor !== undefined || (test !== undefined && !codes.some(test))) continue
+      if (anchor !== undefined || (test !== undefined && !passed.has(test))) continue
       if (test !== undefined) afterLetter.push(...next)
       for (const one of next) met.add(one)
     }

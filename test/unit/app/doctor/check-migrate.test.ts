@@ -28,7 +28,7 @@ const source: SourceFacts = {
   },
   groups: [{ groupId: 'billing', protocolType: 'consumer' }],
   leftOutAclCount: 0,
-  quotaCount: 0,
+  quotaProblems: [],
 }
 const target: TargetFacts = {
   clusterId: 'sluice',
@@ -71,7 +71,7 @@ const cases: readonly (readonly [string, Partial<SourceFacts>, Partial<TargetFac
   ['share-groups', { groups: [{ groupId: 'jobs', protocolType: 'share' }] }, {}],
   ['acls', { surveyed: { ...surveyed, rights: { acls: [entry] } } }, {}],
   ['users', { surveyed: { ...surveyed, logins: { users: ['ann', 'bob'] } } }, {}],
-  ['quotas', { quotaCount: 2 }, {}],
+  ['quotas', { quotaProblems: ['Quotas are not copied: 2, the first of user ann.'] }, {}],
 ]
 
 test.each(cases)('the doctor objects to “%s” and to nothing else', (check, there, here) => {

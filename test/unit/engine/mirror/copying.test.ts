@@ -257,6 +257,7 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
       [{ topics: '*' }, /Any text is written \.\*/],
       [{ except: 'taken;audit' }, /No topic can match taken;audit/],
       [{ topics: 'orders,a b' }, /No topic can match a b/],
+      [{ groups: 'billing,^a^b' }, /No group can match \^a\^b/],
       [{}, /taken is a topic of this cluster/],
       [{ syncMs: 0 }, /every 100 ms/],
     ] as const
@@ -275,14 +276,17 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
 test('a start names each pattern that matches no topic yet', async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'orders.secret', '__own']) stage.log(name)
+    for (const group of ['billing', 'audit']) stage.kafka.commit(group, 'orders-0', 0)
     const { problems } = await stage.start({
+      groups: 'billing,audit,billing;audit',
       topics: 'orders.*,audit,__own',
       except: '.*secret,secret*',
     })
-    expect(problems.map((one) => one.split(' no topic')[0])).toEqual([
+    expect(problems.map((one) => one.split(/ no (?:topic|group)/)[0])).toEqual([
       'The pattern audit takes',
       'The pattern __own takes',
       'The pattern secret* leaves out',
+      'The pattern billing;audit takes',
     ])
   })
 })
