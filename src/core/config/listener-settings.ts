@@ -1,7 +1,9 @@
 /**
  * Settings that a listener may have of its own, as in Kafka: `listener.name.NAME.` and the key of an `ssl.` setting, or
- * `connections.max.reauth.ms`. Before the latter may stand a way to log in: `listener.name.NAME.plain.`
+ * `connections.max.reauth.ms`. Before the latter may stand a way to log in: `listener.name.NAME.plain.` The case of a listener's name
+ * matters in no setting.
  */
+import { isSameListener } from '../../base/listener-name.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 
@@ -46,4 +48,20 @@ export function loginMsMaxOf(settings: Settings, listener: string, mechanism: st
   const key = 'connections.max.reauth.ms'
   const own = settings[listenerSettingKey({ listener: `${listener}.${mechanism}`, key })]
   return typeof own === 'number' ? own : settingOfListener(settings, listener, key)
+}
+
+/**
+ * The settings that name listeners, with each name spelt as it is first in `listeners`, so that a node compares its own names as they
+ * stand. Kafka makes capitals of them instead, but nodes of older builds look for the spelling that a broker has registered before.
+ */
+export function respelledListeners(settings: Settings): Partial<Settings> {
+  const own = settings.listeners.map((text) => text.split('://')[0] ?? '')
+  const spelled = (name: string): string => own.find((one) => isSameListener(one, name)) ?? name
+  const withAddress = (text: string): string => text.replace(/^[^:]+/, spelled)
+  return {
+    listeners: settings.listeners.map(withAddress),
+    'advertised.listeners': settings['advertised.listeners'].map(withAddress),
+    'controller.listener.names': settings['controller.listener.names'].map(spelled),
+    'inter.broker.listener.name': spelled(settings['inter.broker.listener.name']),
+  }
 }

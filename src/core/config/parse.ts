@@ -7,7 +7,12 @@ import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
 import { idleKafkaKey, kafkaKeys, kafkaMeanings } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
-import { listenerKeyName, listenerSettingKey, listenerSettingOf } from './listener-settings.ts'
+import {
+  listenerKeyName,
+  listenerSettingKey,
+  listenerSettingOf,
+  respelledListeners,
+} from './listener-settings.ts'
 import { nearestWord } from './nearest.ts'
 import { protocolNamed, wrongBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
@@ -94,13 +99,27 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
       }
     sourced.push({ key, value: parsed.value, source, where })
   }
-  // Each value was parsed by the declaration of its key, which gives it its type.
-  const values = Object.fromEntries(sourced.map(({ key, value }) => [key, value])) as Settings
+  const inForce = withListenersRespelled(sourced)
+  const values = settingsOf(inForce)
   const unmet =
     layers.map((layer) => unmetIn(layer, values)).find((one) => one !== undefined) ??
     unmetBetweenBrokers(layers, values)
   if (unmet !== undefined) return { ok: false, message: unmet }
-  return { ok: true, settings: values, sourced, remarks: layers.flatMap(remarksOn) }
+  return { ok: true, settings: values, sourced: inForce, remarks: layers.flatMap(remarksOn) }
+}
+
+function settingsOf(sourced: readonly SourcedSetting[]): Settings {
+  // Each value was parsed by the declaration of its key, which gives it its type.
+  return Object.fromEntries(sourced.map(({ key, value }) => [key, value])) as Settings
+}
+
+function withListenersRespelled(sourced: readonly SourcedSetting[]): readonly SourcedSetting[] {
+  const respelled = respelledListeners(settingsOf(sourced))
+  return sourced.map((one) => {
+    // Brokers with `inside,client` and no such setting reach each other over the first, and must go on doing so.
+    const isUnnamed = one.key === 'inter.broker.listener.name' && one.source === 'default'
+    return isUnnamed ? one : { ...one, value: respelled[one.key] ?? one.value }
+  })
 }
 
 /**

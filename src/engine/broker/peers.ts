@@ -1,5 +1,6 @@
 /** The brokers of the newest image, as this broker sees them. */
 import { type NodeId } from '../../base/id.ts'
+import { isSameListener } from '../../base/listener-name.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type BrokerFacts } from '../../core/replica/isr-change.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
@@ -31,7 +32,7 @@ export class Peers {
   /** The broker's address for other brokers. */
   endpoint(id: NodeId): Endpoint | undefined {
     const endpoints = this.#metadata.current().brokers.get(id)?.endpoints
-    return endpoints?.find(({ listener }) => listener === this.#listener)
+    return endpoints?.find(({ listener }) => isSameListener(listener, this.#listener))
   }
 
   /** Ids of all brokers but this one. */

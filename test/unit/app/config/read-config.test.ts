@@ -88,6 +88,23 @@ test('what Kafka concludes from its listeners is concluded here', async () => {
   })
 })
 
+test.each([
+  ['', 'inside'],
+  ['inter.broker.listener.name=CLIENT', 'client'],
+  ['security.inter.broker.protocol=Client', 'client'],
+])('with listeners in small letters and "%s", brokers use %s', async (line, name) => {
+  const lines = [
+    'listeners=inside://h:1,client://:2,controller://h:3',
+    'advertised.listeners=CLIENT://a:2',
+  ]
+  const { settings, remarks } = await read([...lines, line].join('\n'))
+  expect(remarks.join()).not.toContain('not among listeners')
+  expect(settings).toMatchObject({
+    'inter.broker.listener.name': name,
+    'controller.listener.names': ['controller'],
+  })
+})
+
 test.each(['constructor', '__proto__', 'toString', 'listener.name.client.constructor'])(
   '%s is refused as any unknown key is',
   async (key) => {

@@ -33,6 +33,7 @@ test('a node calls each listener of others as the map says, and the quorum of a 
   const names = ['CLIENT', 'CONTROLLER', 'SECURE', 'QUORUM', 'A_FORMER_NAME', undefined]
   const isEncrypted = names.map((name) => tls.caller(name) !== undefined)
   expect(isEncrypted).toEqual([false, false, true, true, true, true])
+  expect(names.map((name) => tls.caller(name?.toLowerCase()) !== undefined)).toEqual(isEncrypted)
   expect(tls.entrance('CLIENT')).toBe(undefined)
   expect(tls.entrance('SECURE')?.clientAuth).toBe('none')
 })

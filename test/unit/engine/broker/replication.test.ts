@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
+import { type Endpoint } from '../../../../src/core/api/endpoint.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { type Offset } from '../../../../src/base/id.ts'
 import { type HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'
+import { type Between, transportBehind } from '../client/start-cluster.ts'
 import { alter, offsetsOf, onBrokers, type BrokerStage } from './stage.ts'
 
 async function bytesOf(hosted: HostedPartition | undefined): Promise<Uint8Array> {
@@ -200,4 +202,22 @@ test.each([
       await stage.sleep((count * 0.37) % 16)
     }
   })
+})
+
+test('a follower finds a leader that spells the listener between brokers in another case', async () => {
+  const between: Between = async (api, ask, request) => {
+    const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
+    const small = endpoints.map((one) => ({ ...one, listener: one.listener.toLowerCase() }))
+    if (api === 'register-broker') Object.assign(request as object, { endpoints: small })
+    return ask()
+  }
+  await onBrokers(
+    2,
+    async (stage) => {
+      await stage.produce(1, await stage.topic('t', [1, 2]))
+      expect(stage.replica(2, 't')?.log.endOffset()).toBe(1)
+    },
+    {},
+    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+  )
 })

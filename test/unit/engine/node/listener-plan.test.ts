@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { addressText, parseAddresses } from '../../../../src/core/client/address.ts'
+import { settingOfListener } from '../../../../src/core/config/listener-settings.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { advertise, planListeners, rolesOf } from '../../../../src/engine/node/listener-plan.ts'
@@ -32,6 +33,33 @@ test('others are told the bound port, or the advertised address', () => {
   })
   const [outside] = planListeners(told)
   expect(outside && advertise(outside, bound)).toEqual({ ...bound, host: 'me.example' })
+})
+
+test('the case of a listener’s name matters in no setting, and others are told it as listeners has it', () => {
+  const spelt = (name: string): fc.Arbitrary<string> => fc.mixedCase(fc.constant(name))
+  const names = fc.tuple(spelt('inside'), spelt('quorum'))
+  fc.assert(
+    fc.property(
+      fc.tuple(names, names, names, names, names),
+      ([own, told, mapped, named, keyed]) => {
+        const settings = settingsWith({
+          listeners: `${own[0]}://:1,${own[1]}://:2`,
+          'advertised.listeners': `${told[0]}://a:1,${told[1]}://b:2`,
+          'listener.security.protocol.map': `${mapped[0]}:SSL,${mapped[1]}:SASL_SSL`,
+          'inter.broker.listener.name': named[0],
+          'controller.listener.names': named[1],
+          [`listener.name.${keyed[0]}.ssl.client.auth`]: 'required',
+        })
+        expect(planListeners(settings)).toMatchObject([
+          { role: 'broker', protocol: 'SSL', advertised: { listener: own[0], host: 'a' } },
+          { role: 'controller', protocol: 'SASL_SSL', advertised: { listener: own[1], host: 'b' } },
+        ])
+        expect(settingOfListener(settings, own[0], 'ssl.client.auth')).toBe('required')
+      },
+    ),
+  )
+  const twice = settingsWith({ listeners: 'CLIENT://h:1,client://h:2,CONTROLLER://h:3' })
+  expect(() => planListeners(twice)).toThrow('names one listener twice')
 })
 
 test('listeners that cannot work are refused with what is wrong', () => {
