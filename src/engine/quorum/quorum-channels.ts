@@ -4,7 +4,7 @@
  */
 import { unreachable } from '../../base/assert.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
-import { type Refusal } from '../../core/api/error-code.ts'
+import { type ErrorCode, type ItemError, type Refusal } from '../../core/api/error-code.ts'
 import { protocolVersions } from '../../core/api/hello.ts'
 import {
   type FetchSnapshotRequest,
@@ -18,6 +18,7 @@ import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Channel, type Transport } from '../ports/transport.ts'
+import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { describeFetched } from './fetched-run.ts'
 
 /** The answer to a request, or that none came. */
@@ -27,7 +28,10 @@ export type Reception =
       readonly response: RaftResponse
       readonly pieces: readonly Uint8Array[]
     }
-  | { readonly type: 'none'; readonly isRefused: boolean }
+  | { readonly type: 'none'; readonly isRefused: boolean; readonly refusal?: ItemError }
+
+/** Why a request was refused: by the other node's quorum, or by its listener. */
+type Reason = ItemError | TransportFault
 
 interface QuorumAddress {
   readonly host: string
@@ -72,6 +76,24 @@ export interface QuorumRefusal {
  */
 const namesakeMsMax = 5000
 
+/** These answers are how nodes learn of a leader or an epoch: they are no trouble, however often they come. */
+const ofElections: readonly string[] = [
+  'NOT_LEADER_OR_FOLLOWER',
+  'FENCED_LEADER_EPOCH',
+  'UNKNOWN_LEADER_EPOCH',
+]
+
+/** The answers of the quorum carry a code and no sentence. */
+const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
+  INCONSISTENT_CLUSTER_ID:
+    'That node is of another cluster: correct the address, or format all nodes with one cluster id.',
+  INCONSISTENT_VOTER_SET:
+    'That node is not the voter that the metadata log has at its address: it has another node.id, or was formatted anew. To replace the voter, see: sluice quorum remove-voter --help',
+  KAFKA_STORAGE_ERROR: 'That node cannot write its metadata log: its own log says why.',
+  SNAPSHOT_NOT_FOUND: 'The leader does not have the snapshot that it has named, or cannot read it.',
+  INVALID_REQUEST: 'That node knows another leader of this epoch, or has the id of this node.',
+}
+
 const nobody: Reception = { type: 'none', isRefused: false }
 
 /** Sends the requests of one quorum node. */
@@ -81,6 +103,7 @@ export class QuorumChannels {
   readonly #channels = new Map<string, Channel>()
   /** Addresses whose last request got no answer, with the reason. */
   readonly #silent = new Map<string, TransportFault>()
+  readonly #refusals = new Map<RaftRequest['api'], RefusalWatch>()
   #nextBootstrap = 0
   #namesakeSinceMs: number | undefined
 
@@ -96,11 +119,14 @@ export class QuorumChannels {
     try {
       const reception = await this.#exchange(this.#channelTo(address), send.request, signal)
       this.#silent.delete(nameOf(address))
+      this.#watch(send.request.api, address, refusalIn(reception))
       if (reception.type === 'answer') this.#lookForNamesake(reception.response.leader.leaderId)
       return reception
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       if (!signal.aborted) this.#silent.set(nameOf(address), cause)
+      if (cause.code === 'rejected' || cause.code === 'untrusted')
+        this.#watch(send.request.api, address, cause)
       if (cause.code === 'rejected')
         this.#options.onRefused({ code: 'WRONG_CLUSTER_ID', message: cause.message })
       return { type: 'none', isRefused: cause.code === 'refused' }
@@ -189,6 +215,20 @@ export class QuorumChannels {
     onRefused({ code: 'DUPLICATE_NODE_ID', message })
   }
 
+  /** Takes the answer to a request, with its refusal if it was one. */
+  #watch(api: RaftRequest['api'], address: QuorumAddress, refusal: Reason | undefined): void {
+    const watch = this.#refusals.get(api) ?? new RefusalWatch(this.#options, api)
+    this.#refusals.set(api, watch)
+    // Fetches are one row whoever gets them: a follower that is refused soon asks another node.
+    const subject = api === 'quorum-fetch' ? '' : nameOf(address)
+    if (refusal === undefined) watch.passed(subject)
+    else if (!ofElections.includes(refusal.code))
+      watch.refused(
+        { code: refusal.code, message: `${nameOf(address)} refuses: ${refusal.message}` },
+        subject,
+      )
+  }
+
   #addressOf(to: Destination): QuorumAddress | undefined {
     if (to.type === 'node') return to.endpoint
     const places = [...this.#bootstrap, ...this.#options.voterEndpoints()]
@@ -225,9 +265,17 @@ function nameOf({ host, port }: QuorumAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** A refusal counts as no answer. Throws for one that lasts, since its reason belongs in the log. */
+function refusalIn(reception: Reception): Reason | undefined {
+  if (reception.type === 'none') return reception.refusal
+  const code = reception.response.error
+  if (code === undefined) return undefined
+  return { code, message: reasons[code] ?? 'That node gives no reason but the code.' }
+}
+
+/** A refusal counts as no answer. Throws for missing rights, which a node that starts names as why it waits. */
 function unanswered({ code, message }: Refusal): Reception {
-  if (code !== 'CLUSTER_AUTHORIZATION_FAILED') return nobody
+  if (code !== 'CLUSTER_AUTHORIZATION_FAILED')
+    return { type: 'none', isRefused: false, refusal: { code, message } }
   throw new TransportFault(
     'untrusted',
     `Nodes belong in super.users, by the name that others see. ${message}`,

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
+import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 import { type Between, transportBehind } from '../client/start-cluster.ts'
 
@@ -36,6 +37,7 @@ function send(_: BrokerStage, client: ClusterClient): void {
 
 const loops: Readonly<Record<string, Loop>> = {
   registration: { api: 'register-broker', begin: restart },
+  'a follower of the quorum': { api: 'quorum-fetch' },
   heartbeats: { api: 'broker-heartbeat' },
   'changes of the ISR': { api: 'alter-partition', begin: restart },
   'producer ids': { api: 'allocate-producer-ids', begin: send },
@@ -97,6 +99,50 @@ test.each(
       await client.close({ timeoutMs: 0 }).catch(() => undefined)
     },
     { 'transaction.state.log.num.partitions': '1', 'broker.session.timeout.ms': '9000' },
+    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+  )
+})
+
+/** How a node of the quorum refuses others, and words of the warning; none for the answers that every election brings. */
+const ofQuorum: readonly (readonly [code: ErrorCode | 'rejected', words: string | undefined])[] = [
+  ['INCONSISTENT_CLUSTER_ID', 'of another cluster'],
+  ['INCONSISTENT_VOTER_SET', 'not the voter'],
+  ['KAFKA_STORAGE_ERROR', 'cannot write'],
+  ['UNSUPPORTED_VERSION', 'no reason but the code'],
+  ['rejected', words],
+  ['FENCED_LEADER_EPOCH', undefined],
+]
+
+test.each(ofQuorum)('a voter that is refused with %s says so once', async (code, said) => {
+  let isRefusing = false
+  const between: Between = async (api, ask) => {
+    if (!isRefusing || api !== 'vote') return ask()
+    if (code === 'rejected') throw new TransportFault(code, words)
+    return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
+  }
+  await onBrokers(
+    3,
+    async (stage) => {
+      isRefusing = true
+      for (const id of [1, 2]) stage.cluster.stop(stage.node(id), 'kill')
+      const warnings = new Set<object>()
+      const after = async (ms: number): Promise<readonly object[]> => {
+        const untilMs = stage.nowMs() + ms
+        await stage.until(() => {
+          for (const { level, fields } of stage.cluster.telemetry.lines())
+            if (level === 'warn' && fields['request'] === 'vote') warnings.add(fields)
+          return stage.nowMs() >= untilMs
+        })
+        return [...warnings]
+      }
+      expect(await after(1900)).toEqual([])
+      const reason: unknown = expect.stringContaining(said ?? '')
+      const subject: unknown = expect.stringMatching(/:\d+$/)
+      expect(await after(10_000)).toMatchObject(
+        said === undefined ? [] : [{ code, reason, subject }],
+      )
+    },
+    {},
     (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
   )
 })
