@@ -8,6 +8,7 @@ import { int16At, int32At } from '../../src/base/fields.ts'
 import { codecOf } from '../../src/core/wire/codecs.ts'
 import { apiVersionsApi, metadataApi } from '../../src/core/wire/schemas/cluster.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
 
 const servers: Server[] = []
@@ -90,4 +91,17 @@ test('an advertised address where nobody listens is explained, with status 1', a
   expect(stdout).toMatch(
     /^ok .*: cluster elsewhere\.\nBAD .*nobody listens there: .*advertised\.listeners of broker 7/,
   )
+})
+
+test('an entry of super.users that matches nobody lets the node start, and doctor and config show name it', async () => {
+  const users = 'User:ANONYMOUS;User:ops*'
+  const settings = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': users,
+  }
+  await using guarded = await TestCluster.start({ brokers: 1, ports: 'auto', settings })
+  const words = 'No caller can match User:ops* in super.users.'
+  expect((await sluice(['doctor', '--bootstrap', guarded.bootstrap])).stdout).toContain(words)
+  const shown = await sluice(['config', 'show', '--set', `super.users=${users}`])
+  expect([shown.status, shown.stderr]).toEqual([0, expect.stringContaining(words)])
 })

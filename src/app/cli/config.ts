@@ -3,6 +3,7 @@ import { type Command } from 'commander'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../core/config/parse.ts'
 import { hidden, isSecret, shownSettingValue } from '../../core/config/value.ts'
+import { remarksOnSuperUsers } from '../../core/controller/security/check-entry.ts'
 import { pairOf, readConfig } from '../config/read-config.ts'
 import { areDown, brokersDown, withMetadata } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
@@ -57,10 +58,14 @@ async function show(
   options: { config?: string; set?: readonly string[]; source?: boolean },
   command: Command,
 ): Promise<void> {
-  const { sourced, remarks } = await readConfig({ file: options.config, set: options.set ?? [] })
+  const { settings, sourced, remarks } = await readConfig({
+    file: options.config,
+    set: options.set ?? [],
+  })
   const withSource = options.source === true
   const shell = Shell.of(command)
-  for (const remark of remarks) shell.note(remark)
+  for (const remark of [...remarks, ...remarksOnSuperUsers(settings['super.users'])])
+    shell.note(remark)
   await shell.answerTable(
     sourced.map(({ key, value, source, where }) => ({
       key,

@@ -3,6 +3,7 @@ import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
+import { remarksOnSuperUsers } from '../../core/controller/security/check-entry.ts'
 import { machineOf } from '../../core/metadata/machines.ts'
 import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
@@ -20,6 +21,8 @@ export interface ClusterFacts {
   readonly silent: readonly number[]
   /** Transactional ids; absent unless every coordinator answered. */
   readonly hanging: readonly string[] | undefined
+  /** The setting `super.users` by broker, of those that have an authorizer and tell their settings. */
+  readonly superUsers: ReadonlyMap<number, string>
 }
 
 /** A voter that is so far behind, in ms, would need time before it could take over. */
@@ -33,7 +36,18 @@ export function checkCluster(facts: ClusterFacts): readonly Finding[] {
     ...[disks, transactions],
   ]
     .map((check) => check(facts))
-    .concat(checkObjectStore(facts.directories))
+    .concat(checkObjectStore(facts.directories), checkSuperUsers(facts))
+}
+
+/** One finding for each entry that matches nobody, with all brokers that have it. */
+function checkSuperUsers({ superUsers }: ClusterFacts): readonly Finding[] {
+  const byRemark = new Map<string, readonly number[]>()
+  for (const [id, setting] of superUsers)
+    for (const remark of remarksOnSuperUsers(setting))
+      byRemark.set(remark, [...(byRemark.get(remark) ?? []), id])
+  return Array.from(byRemark, ([remark, ids]) =>
+    bad('super-users', `${remark} Correct it or take it out, on broker ${ids.join(', ')}.`),
+  )
 }
 
 /** The metadata tells of the present only while a controller is active: nobody else notes what changes. */

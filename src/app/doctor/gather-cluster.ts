@@ -11,11 +11,12 @@ export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
   const metadata = await admin.describeCluster({ topics: 'all' })
   const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
   const silent: number[] = []
-  const [quorum, hanging, ...directories] = await Promise.all([
+  const [quorum, hanging, superUsers, ...directories] = await Promise.all([
     admin.describeQuorum({ timeoutMs: askMs }).catch(() => undefined),
     admin.transactions
       .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
       .catch(() => undefined),
+    gatherSuperUsers(admin, live),
     ...live.map(async ({ id }) => {
       const found = await admin.describeLogDirs(id, { topics: [], timeoutMs: askMs }).catch(() => {
         silent.push(id)
@@ -25,5 +26,21 @@ export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
     }),
   ])
   const ids = hanging?.map(({ transactionalId }) => transactionalId)
-  return { metadata, quorum, hanging: ids, directories: directories.flat(), silent }
+  return { metadata, quorum, hanging: ids, directories: directories.flat(), silent, superUsers }
+}
+
+async function gatherSuperUsers(
+  admin: Admin,
+  brokers: ClusterFacts['metadata']['brokers'],
+): Promise<ClusterFacts['superUsers']> {
+  const all = await Promise.all(
+    brokers.map(async ({ id }) => {
+      const entries = await admin
+        .describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: askMs })
+        .catch(() => [])
+      const valueOf = (name: string): string => entries.find(({ key }) => key === name)?.value ?? ''
+      return valueOf('authorizer.class.name') === '' ? [] : [[id, valueOf('super.users')] as const]
+    }),
+  )
+  return new Map(all.flat())
 }

@@ -6,7 +6,7 @@ import { anonymous, ownNode } from '../../core/api/request-context.ts'
 import { hasLogin, protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Authorizer } from '../../core/access/authorizer.ts'
-import { wrongPrincipal } from '../../core/controller/security/check-entry.ts'
+import { idleSuperUsers, superUsersOf } from '../../core/controller/security/check-entry.ts'
 import { type NodeLogin, readNodeLogin } from '../../core/security/node-login.ts'
 import { scramMechanisms } from '../../core/security/scram.ts'
 import { type Logins } from '../ports/logins.ts'
@@ -38,11 +38,12 @@ const startMsMax = 10_000
 export function nodeSecurity({ settings, ports, images, isPresent }: SecurityParts): NodeSecurity {
   const nodes = readNodeLogin(settings['sasl.jaas.config'])
   checkLogins(settings, nodes)
-  const names = settings['super.users'].split(';').map((name) => name.trim())
-  const superUsers = new Set(names.filter((name) => name !== ''))
+  const superUsers = superUsersOf(settings['super.users'])
   const isGuarded = settings['authorizer.class.name'] !== ''
   if (isGuarded) {
-    checkSuperUsers(superUsers, ports.telemetry)
+    checkSuperUsers(superUsers)
+    for (const { name, reason } of idleSuperUsers(settings['super.users']))
+      ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
     checkNodes(settings, nodes, superUsers)
   }
   const { clock, passwords, tokens } = ports
@@ -103,7 +104,7 @@ function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
 }
 
 /** A name that nobody has would leave out a super user without a word. */
-function checkSuperUsers(superUsers: ReadonlySet<string>, telemetry: Ports['telemetry']): void {
+function checkSuperUsers(superUsers: ReadonlySet<string>): void {
   for (const name of superUsers) {
     if (!name.startsWith('User:'))
       throw invalid(`super.users takes User:NAME, separated by semicolons, not ${name}`)
@@ -111,11 +112,6 @@ function checkSuperUsers(superUsers: ReadonlySet<string>, telemetry: Ports['tele
       throw invalid(
         `super.users separates names by semicolons: ${name.replaceAll(',User:', ';User:')}`,
       )
-    // Nodes run with such names beside right ones, so they are no reason to refuse a start.
-    const reason = /^[^=]*\*$/.test(name)
-      ? 'Each user is named by itself: * stands for nobody.'
-      : wrongPrincipal(name)
-    if (reason !== undefined) telemetry.log('warn', 'super-user-is-nobody', { name, reason })
   }
 }
 

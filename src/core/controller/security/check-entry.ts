@@ -40,7 +40,7 @@ export function refuseEntry(acl: Acl): Refusal | undefined {
 }
 
 /** A sentence that says why no caller has this principal; undefined when one can. */
-export function wrongPrincipal(principal: string): string | undefined {
+function wrongPrincipal(principal: string): string | undefined {
   const shown = principal.slice(0, 100)
   const [, type = '', name = ''] = /^([^:]+):([^]*)$/.exec(principal) ?? []
   if (name === '') return `A principal is User:NAME, not '${shown}'.`
@@ -52,6 +52,37 @@ export function wrongPrincipal(principal: string): string | undefined {
   if (principal !== everybody && /^[^=]*\*$/.test(name))
     return `A principal is one user, or ${everybody} for everybody, not '${shown}'.`
   return undefined
+}
+
+/** An entry of `super.users` that no caller can match. */
+export interface IdleSuperUser {
+  readonly name: string
+  readonly reason: string
+}
+
+/** The principals in the setting `super.users`. */
+export function superUsersOf(setting: string): ReadonlySet<string> {
+  const names = setting.split(';').map((name) => name.trim())
+  return new Set(names.filter((name) => name !== ''))
+}
+
+/** Nodes run with such entries beside right ones, so they are told and not refused. */
+export function idleSuperUsers(setting: string): readonly IdleSuperUser[] {
+  return [...superUsersOf(setting)].flatMap((name) => {
+    const reason = /^[^=]*\*$/.test(name)
+      ? 'Each user is named by itself: * stands for nobody.'
+      : name.includes(',User:')
+        ? 'Names are separated by semicolons.'
+        : wrongPrincipal(name)
+    return reason === undefined ? [] : { name, reason }
+  })
+}
+
+/** The same as sentences. */
+export function remarksOnSuperUsers(setting: string): readonly string[] {
+  return idleSuperUsers(setting).map(
+    ({ name, reason }) => `No caller can match ${name} in super.users. ${reason}`,
+  )
 }
 
 function wrongHost({ host }: Acl): string | undefined {

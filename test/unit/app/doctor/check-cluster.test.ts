@@ -46,6 +46,7 @@ function cluster(
     directories: [{ broker: 1, path: '/data', state: 'online' }],
     silent: [],
     hanging: [],
+    superUsers: new Map([[1, 'User:admin']]),
     ...changes,
   }
 }
@@ -59,6 +60,15 @@ test('a cluster that is well has a line for each of its parts', () => {
     'replicas',
     'disks',
     'transactions',
+  ])
+})
+
+test('a super user that no caller can match is named once, with the brokers that have it', () => {
+  const settings = ['User:admin;User:*', 'User:admin', 'User:*']
+  const superUsers = new Map(settings.map((setting, index) => [index + 1, setting]))
+  const wrong = checkCluster(cluster([], { superUsers })).filter(({ isOk }) => !isOk)
+  expect(wrong.map(({ message }) => message)).toEqual([
+    expect.stringMatching(/^No caller can match User:\* in super.users.* on broker 1, 3.$/),
   ])
 })
 
