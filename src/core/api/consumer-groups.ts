@@ -71,6 +71,8 @@ export const consumerGroupHeartbeat = {
      * sign of life: a member whose process dies is removed within a second.
      */
     waitMsMax: optional(count),
+    /** Counts the member's heartbeats. One that arrives after a newer one is refused: what it owns is not true any more. */
+    reportNumber: optional(count),
   }),
   /** The member's epoch and, when they changed, its partitions. */
   response: shape({

@@ -115,6 +115,8 @@ export const streamsGroupHeartbeat = {
     isShutdown: optional(flag),
     /** As in consumer groups: the answer may wait so long for a change that concerns the member. */
     waitMsMax: optional(count),
+    /** As in consumer groups: counts the member's heartbeats. */
+    reportNumber: optional(count),
   }),
   /** The member's epoch and, when they changed, its tasks. */
   response: shape({

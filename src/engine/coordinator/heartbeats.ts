@@ -7,7 +7,7 @@ import {
   type ConsumerGroupHeartbeatResponse,
   leavingEpoch,
 } from '../../core/api/consumer-groups.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
+import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   type StreamsGroupHeartbeatRequest,
@@ -50,6 +50,7 @@ interface Bare {
 /** The fields that heartbeats of consumers and of streams groups share. */
 interface Report extends Bare {
   readonly waitMsMax?: number
+  readonly reportNumber?: number
 }
 
 interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
@@ -152,12 +153,16 @@ export class Heartbeats {
     context: RequestContext,
     decide: (view: GroupsView, again: Bare | undefined) => GroupDecision<A>,
   ): Promise<Outcome<A>> {
-    const { groupId, memberEpoch, waitMsMax = 0 } = report
+    const { groupId, memberEpoch, reportNumber, waitMsMax = 0 } = report
+    const { sessions } = this.#parts
     if (memberEpoch === leavingEpoch)
       this.#parts.history.leaves(groupId, report.memberId, 'it left')
     const ask = async (again?: Bare): Promise<Outcome<A>> => {
       const decideHeard = (view: GroupsView): GroupDecision<A> => {
-        this.#parts.sessions.heard(groupId, again?.memberId ?? report.memberId)
+        const memberId = again?.memberId ?? report.memberId
+        if (!sessions.isNewest(groupId, memberId, reportNumber))
+          return refuse('STALE_MEMBER_EPOCH', `Member ${memberId} has sent a newer heartbeat.`)
+        sessions.heard(groupId, memberId)
         return decide(view, again)
       }
       const outcome = await this.#parts.change(groupId, decideHeard, context.deadlineAtMs)
@@ -168,7 +173,7 @@ export class Heartbeats {
     if (!outcome.ok || waitMsMax <= 0 || memberEpoch < 0) return outcome
     const { memberId, memberEpoch: epoch, assignment, statuses = [] } = outcome.value
     const { connection = context.signal } = context
-    this.#parts.sessions.follow(groupId, memberId, { connection, withinMs: comeBackMs })
+    sessions.follow(groupId, memberId, { connection, withinMs: comeBackMs })
     const answer = { ...outcome.value, heartbeatIntervalMs: 0 }
     const again = { groupId, memberId, memberEpoch: epoch }
     // A member that waits is silent, so it is answered well before its session ends.

@@ -31,6 +31,8 @@ interface MemberSession {
   owedUntilMs: number
   /** The connection over which the member reported last, if that is followed. */
   connection: AbortSignal | undefined
+  /** Of its newest heartbeat; 0 for a member that does not count them. */
+  reportNumber: number
   wake: WheelEntry
 }
 
@@ -59,6 +61,14 @@ export class Sessions {
     const session = this.#sessions.get(key)
     if (session === undefined) return
     session.aliveUntilMs = this.#clock.nowMs() + session.sessionTimeoutMs
+  }
+
+  /** Notes the number of a heartbeat. False when a newer one has been here. */
+  isNewest(groupId: string, memberId: string, reportNumber: number | undefined): boolean {
+    const session = this.#sessions.get(keyOf(groupId, memberId))
+    if (session === undefined || reportNumber === undefined) return true
+    session.reportNumber = Math.max(session.reportNumber, reportNumber)
+    return session.reportNumber === reportNumber
   }
 
   /** True from when a session ended until its member is heard of. */
@@ -91,6 +101,7 @@ export class Sessions {
         ...place,
         ...until,
         connection: undefined,
+        reportNumber: 0,
         wake: this.#wake(key, until),
       })
       return

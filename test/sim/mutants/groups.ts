@@ -143,4 +143,12 @@ export const groupMutants: readonly Mutant[] = [
     firstSeed: 1019,
     seedCountMax: 10,
   },
+  {
+    name: 'a heartbeat counts although a newer one has overtaken it',
+    file: 'src/engine/coordinator/sessions.ts',
+    find: 'return session.reportNumber === reportNumber',
+    replacement: 'return true',
+    scenario: 'groups',
+    seedCountMax: 20,
+  },
 ]

@@ -22,7 +22,7 @@ import { SluiceError } from '../errors.ts'
 /** The fields of a heartbeat that all protocols have. */
 export type MemberReport = Pick<
   ConsumerGroupHeartbeatRequest,
-  'groupId' | 'memberId' | 'memberEpoch' | 'instanceId' | 'waitMsMax'
+  'groupId' | 'memberId' | 'memberEpoch' | 'instanceId' | 'waitMsMax' | 'reportNumber'
 >
 
 /** The answer to a heartbeat; `take` hands over what it brought, and says false if that is not all there will be. */
@@ -176,7 +176,12 @@ export class Membership {
     if (this.#epoch === joiningEpoch) return
     this.#epoch = joiningEpoch
     const memberEpoch = this.#options.instanceId === undefined ? leavingEpoch : pausingEpoch
-    const report = { groupId: this.#options.groupId, ...this.#identity(), memberEpoch }
+    const report = {
+      groupId: this.#options.groupId,
+      ...this.#identity(),
+      memberEpoch,
+      reportNumber: ++this.#reportCount,
+    }
     const deadline = { atMs: this.#ports.clock.nowMs() + timeoutMs }
     await this.#talk().report(report, { isFull: false, isOwnedNew: false }, deadline)
   }
@@ -206,7 +211,13 @@ export class Membership {
     const ownedText = talk.ownedText()
     const what = { isFull: this.#answered === undefined, isOwnedNew: ownedText !== this.#answered }
     const waits = waitMsMax > 0 && { waitMsMax }
-    const report = { groupId, ...this.#identity(), memberEpoch: this.#epoch, ...waits }
+    const report = {
+      groupId,
+      ...this.#identity(),
+      memberEpoch: this.#epoch,
+      reportNumber: number,
+      ...waits,
+    }
     this.#answered = undefined // an answer that gets lost leaves open what the coordinator knows
     const sentAtMs = this.#ports.clock.nowMs()
     const atMs = sentAtMs + heartbeatPatienceMs

@@ -38,3 +38,36 @@ test('a member whose answer got lost hears of its partitions all the same, and k
   for (const member of members) await member.close()
   await Promise.all(reading)
 })
+
+// `groups` 179826960650287: the connection was reset, and the broker read the request long afterwards.
+test('a heartbeat that a newer one has overtaken gives no partition away', async () => {
+  await using cluster = await startCluster(1)
+  await using admin = cluster.client()
+  await admin.admin.createTopic('shared', { partitions: 4 })
+  const heartbeats: Parameters<Between>[1][] = []
+  const line = { isDeaf: false, hasNews: false, isBack: Promise.withResolvers<undefined>() }
+  const first = clientBehind(cluster, async (api, ask) => {
+    if (api !== 'consumer-group-heartbeat') return ask()
+    heartbeats.push(ask)
+    const outcome = await ask()
+    const answer = outcome.ok ? (outcome.value as ConsumerGroupHeartbeatResponse) : undefined
+    if (!line.isDeaf || answer?.assignment?.[0]?.partitions.length !== 2) return outcome
+    line.hasNews = true
+    await line.isBack.promise
+    return outcome
+  }).consumer({ group: 'g' })
+  const reading = [first.run('shared', () => undefined)]
+  await cluster.waitUntil(() => first.assignment().length === 4 && heartbeats.length > 1)
+  line.isDeaf = true
+  const second = cluster.client().consumer({ group: 'g' })
+  reading.push(second.run('shared', () => undefined))
+  await cluster.waitUntil(() => line.hasNews)
+  const join = await heartbeats[0]?.()
+  const { members } = await admin.admin.groups.describe('g')
+  expect(members.flatMap(({ assignment }) => assignment).length).toBe(2)
+  expect(join).toMatchObject({ ok: false, code: 'STALE_MEMBER_EPOCH' })
+  line.isBack.resolve(undefined)
+  await cluster.waitUntil(() => second.assignment().length === 2)
+  for (const member of [first, second]) await member.close()
+  await Promise.all(reading)
+})
