@@ -5,7 +5,7 @@
  *   npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|transactions|streams|later|tiered|mirror]
  *   npm run sim -- --seed 17 --scenario cluster [--lines 60]
  *   npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
- *   npm run sim -- --mutants [--scenario transactions] [--name "a marker"]
+ *   npm run sim -- --mutants [--scenario transactions] [--name "a marker"] [--first-seed 1000 --seeds 300]
  */
 import { parseArgs } from 'node:util'
 import { openSimHost } from '../src/edge/system/sim-host.ts'
@@ -23,6 +23,8 @@ interface Options {
   readonly mutants: boolean
   /** Absent: the seeds of the range. Present: seeds never run before, begun within so many minutes. */
   readonly fresh: { readonly minutes: number; readonly seedCount: number } | undefined
+  /** For planted bugs: seeds to look in, in place of their own. */
+  readonly otherSeeds: { readonly firstSeed: number; readonly seedCountMax: number } | undefined
   /** Part of the names of the planted bugs to look for. */
   readonly name: string
   /** How many of the newest log lines are shown with a violation. */
@@ -99,6 +101,7 @@ function readOptions(): Options {
     throw new UsageError('--minutes goes with --fresh.')
   if (values.fresh === true && (single ?? values['first-seed']) !== undefined)
     throw new UsageError('--fresh chooses the seeds itself: leave out --seed and --first-seed.')
+  const firstSeed = single ?? numberOf('--first-seed', values['first-seed']) ?? 1
   return {
     fresh:
       values.fresh === true
@@ -107,7 +110,8 @@ function readOptions(): Options {
             seedCount: seedCount ?? Infinity,
           }
         : undefined,
-    firstSeed: single ?? numberOf('--first-seed', values['first-seed']) ?? 1,
+    firstSeed,
+    otherSeeds: seedCount === undefined ? undefined : { firstSeed, seedCountMax: seedCount },
     seedCount: single === undefined ? (seedCount ?? 100) : 1,
     scenario: values.scenario,
     mutants: values.mutants === true,
@@ -172,18 +176,21 @@ function textOf(fields: Readonly<Record<string, unknown>>): string {
   )
 }
 
-async function runMutants({ scenario, name }: Options): Promise<number> {
+async function runMutants({ scenario, name, otherSeeds }: Options): Promise<number> {
   const { findMutants } = await import('../test/sim/mutants/find-mutants.ts')
   const { mutants } = await import('../test/sim/mutants/all.ts')
   const startedAtMs = performance.now()
   const wanted = mutants.filter(
     (mutant) => mutant.scenario === (scenario ?? mutant.scenario) && mutant.name.includes(name),
   )
-  const findings = await findMutants(wanted, {
-    onFinding: ({ verdict, mutant, evidence }) => {
-      console.log(`${verdict.padEnd(10)} ${mutant.name} (${evidence})`)
+  const findings = await findMutants(
+    wanted.map((mutant) => ({ ...mutant, ...otherSeeds })),
+    {
+      onFinding: ({ verdict, mutant, evidence }) => {
+        console.log(`${verdict.padEnd(10)} ${mutant.name} (${evidence})`)
+      },
     },
-  })
+  )
   const missed = findings.filter(({ verdict }) => verdict !== 'found')
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1)
   console.log(

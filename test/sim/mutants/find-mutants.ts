@@ -1,6 +1,6 @@
 /**
  * Runs each planted bug in a child process, two at a time, until its first violation. It counts as found only
- * if the clean tree passes the seed that found it.
+ * if the clean tree passes the seed or the test that found it.
  */
 import { spawn } from 'node:child_process'
 import { tmpdir } from 'node:os'
@@ -15,7 +15,7 @@ import { type Mutant } from './mutant.ts'
 export interface Finding {
   readonly mutant: Mutant
   readonly verdict: 'found' | 'missed' | 'stale' | 'unfounded'
-  /** The last line of the run. */
+  /** The line of the run with its verdict. */
   readonly evidence: string
 }
 
@@ -41,18 +41,21 @@ export async function findMutants(
 ): Promise<readonly Finding[]> {
   const { onFinding, hasControl = true } = options
   const clean = new Map<string, Promise<Run>>()
-  const runClean = async (scenario: Mutant['scenario'], seed: number): Promise<Run> => {
-    const name = `${scenario} ${seed}`
-    const known = clean.get(name) ?? run({ scenario, firstSeed: seed, seedCountMax: 1 })
+  const runClean = async (args: readonly string[]): Promise<Run> => {
+    const name = args.join(' ')
+    const known = clean.get(name) ?? run(args)
     clean.set(name, known)
     return known
   }
   return mapBounded(childrenMax, mutants, async (mutant) => {
-    const { status, lastLine: evidence } = await run(mutant, mutant)
+    const { stagedIn } = mutant
+    const args = stagedIn === undefined ? seedsOf(mutant) : testsOf(stagedIn)
+    const { status, lastLine: evidence } = await run(args, mutant)
     const seed = /seed (\d+) violates/.exec(evidence)?.[1]
-    const isFound = status === 1 && seed !== undefined
-    const control =
-      isFound && hasControl ? await runClean(mutant.scenario, Number(seed)) : undefined
+    const isFound = status === 1 && (seed !== undefined || /^Tests +\d+ failed/.test(evidence))
+    const again =
+      seed === undefined ? args : seedsOf({ ...mutant, firstSeed: Number(seed), seedCountMax: 1 })
+    const control = isFound && hasControl ? await runClean(again) : undefined
     const finding: Finding =
       control !== undefined && control.status !== 0
         ? { mutant, verdict: 'unfounded', evidence: `the clean tree: ${control.lastLine}` }
@@ -62,31 +65,28 @@ export async function findMutants(
   })
 }
 
-async function run(seeds: Seeds, mutant?: Mutant): Promise<Run> {
-  const child = spawn(
-    process.execPath,
-    [
-      '--import',
-      `${root}test/sim/mutants/plant.ts`,
-      `${root}scripts/sim.ts`,
-      '--scenario',
-      seeds.scenario,
-      '--seeds',
-      String(seeds.seedCountMax),
-      '--first-seed',
-      String(seeds.firstSeed ?? 1),
-    ],
-    {
-      cwd: root,
-      stdio: ['ignore', 'pipe', 'pipe'],
-      timeout: timeLimitMs,
-      env: {
-        PATH: process.env['PATH'],
-        NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
-        ...(mutant && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
-      },
+function seedsOf({ scenario, seedCountMax, firstSeed = 1 }: Seeds): readonly string[] {
+  const range = ['--seeds', String(seedCountMax), '--first-seed', String(firstSeed)]
+  return ['scripts/sim.ts', '--scenario', scenario, ...range]
+}
+
+function testsOf(file: string): readonly string[] {
+  return ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts', file]
+}
+
+async function run(args: readonly string[], mutant?: Mutant): Promise<Run> {
+  const child = spawn(process.execPath, args, {
+    cwd: root,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: timeLimitMs,
+    env: {
+      PATH: process.env['PATH'],
+      NO_COLOR: '1',
+      NODE_OPTIONS: `--import ${new URL('plant.ts', import.meta.url).href}`,
+      NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
+      ...(mutant && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
     },
-  )
+  })
   let output = ''
   const collect = (chunk: unknown): void => {
     output = (output + String(chunk)).slice(-20_000)
@@ -95,7 +95,12 @@ async function run(seeds: Seeds, mutant?: Mutant): Promise<Run> {
   child.stderr.on('data', collect)
   return new Promise((resolve) => {
     child.on('close', (status) => {
-      resolve({ status: status ?? -1, lastLine: output.trim().split('\n').at(-1) ?? '' })
+      const lines = output
+        .trim()
+        .split('\n')
+        .map((line) => line.trim())
+      const lastLine = lines.findLast((line) => line.startsWith('Tests ')) ?? lines.at(-1) ?? ''
+      resolve({ status: status ?? -1, lastLine })
     })
   })
 }

@@ -17,9 +17,14 @@ export interface Mutant {
   readonly seedCountMax: number
   /**
    * The first of these seeds; default 1. Set for a bug that shows in one seed of a hundred: it must be looked
-   * for anew when the simulated histories change.
+   * for anew when the simulated histories change (`--mutants --name NAME --first-seed 1000 --seeds 300`).
    */
   readonly firstSeed?: number
+  /**
+   * For a bug that shows in one seed of a thousand: the test file that stages its history, and must fail. No seeds are run
+   * then, so other histories do not hide it.
+   */
+  readonly stagedIn?: string
   /** True for one bug of a scenario, which the first few seeds find: the gate looks for these only. */
   readonly inGate?: true
 }

@@ -24,7 +24,8 @@ function plant(mutant: Mutant): void {
     },
   })
   process.on('exit', () => {
-    if (!isPlanted) fail(`${mutant.file} was never loaded`)
+    // Of the processes of a test run only the workers load sources.
+    if (!isPlanted && mutant.stagedIn === undefined) fail(`${mutant.file} was never loaded`)
   })
 }
 

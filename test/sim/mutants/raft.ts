@@ -129,7 +129,6 @@ export const raftMutants: readonly Mutant[] = [
     file: `${core}/requests.ts`,
     find: 'const isConcerned = isNewer || role instanceof Follower || role instanceof Unattached',
     replacement: 'const isConcerned = role instanceof Follower || role instanceof Unattached',
-    firstSeed: 320,
-    seedCountMax: 10,
+    stagedIn: 'test/golden/raft.test.ts',
   },
 ]

@@ -36,7 +36,16 @@ export const termMutants: readonly Mutant[] = [
     find: 'if (!made.isRead || mayBeOld || confirm === undefined) return outcome',
     replacement: 'if (!made.isRead || !mayBeOld || confirm === undefined) return outcome',
     scenario: 'counters',
-    firstSeed: 1084,
     seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
+  },
+  {
+    name: 'a leader answers reads though it may have been replaced unheard of',
+    file: 'src/engine/broker/standing.ts',
+    find: "return this.#state === 'running' && nowMs < this.#sessionEndsAtMs",
+    replacement: 'return this.isServing() && nowMs > 0',
+    scenario: 'counters',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
   },
 ]

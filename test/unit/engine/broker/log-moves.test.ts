@@ -158,6 +158,7 @@ test('a power loss at any step of a move leaves one whole log', async () => {
   expect(write).toBeGreaterThan(10)
 })
 
+// `later` 179826960650215
 test.each([
   ['has heard of the move', false],
   ['has not heard of the move', true],
