@@ -17,3 +17,7 @@ test('a snapshot is whole, though the disk had lost the one before it while the 
 test('a node may cut its own entries beside a snapshot that came too late to be installed', async () => {
   expect((await runRaftSeed({ seed: 179826682168713 })).violations).toEqual([])
 })
+
+test('a node that was away for all faults has the time to catch up', async () => {
+  expect((await runRaftSeed({ seed: 179827044982756 })).violations).toEqual([])
+})

@@ -109,6 +109,8 @@ export function healed(plan: RaftPlan): RaftPlan {
     duplicateRate: 0,
     stragglerRate: 0,
     syncMsMax: 5,
+    // With one batch a fetch, a node that was away all the time would not catch up with the clients before the end.
+    batchesPerFetchMax: Math.max(3, plan.batchesPerFetchMax),
     perSecond: {
       clients: plan.perSecond.clients,
       crash: 0,
