@@ -113,7 +113,8 @@ test.each(['before the start', 'one by one'])(
       await app.close()
       const row = { value: `${times.b} ${times.c}`, timestampMs: times.b }
       // By foreign key, a partner that changes last gives the row its own time, even an older one: Kafka Streams does
-      // so (the golden case join-foreign-key-timestamps).
+      // so (the golden case join-foreign-key-timestamps), and the guide says it under "When results come". Only the time
+      // depends on the order, and only where the partner is the older side and is processed last.
       const timestampMs = when === 'one by one' && order.endsWith('c') ? times.c : times.b
       expect(rows, order).toEqual([
         row,
