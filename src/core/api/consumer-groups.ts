@@ -130,8 +130,12 @@ export const listGroups = {
     /** Share groups are listed too. A client of an older build could not read an answer that has one. */
     knowsShareGroups: optional(mark),
   }),
-  /** Ordered by id. */
-  response: shape({ groups: list(listedGroup) }),
+  response: shape({
+    /** Ordered by id. */
+    groups: list(listedGroup),
+    /** Brokers that a partition of `__consumer_offsets` without a leader waits for. No broker lists its groups. */
+    awaitedBrokers: some(nodeId),
+  }),
 }
 export type ListGroupsRequest = Value<typeof listGroups.request>
 export type ListGroupsResponse = Value<typeof listGroups.response>

@@ -9,6 +9,7 @@ import {
   flag,
   list,
   mark,
+  nodeId,
   nothing,
   optional,
   partition,
@@ -142,6 +143,8 @@ export const listTransactions = {
   /** The transactions that this broker coordinates. */
   response: shape({
     transactions: list(shape({ ...transactionOf.fields, state: transactionState })),
+    /** Brokers that a partition of `__transaction_state` without a leader waits for. No broker lists its transactions. */
+    awaitedBrokers: some(nodeId),
   }),
 }
 export type ListTransactionsRequest = Value<typeof listTransactions.request>

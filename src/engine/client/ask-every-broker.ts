@@ -1,9 +1,12 @@
 /**
  * Asks all live brokers the same, since each knows only the groups or transactions that it coordinates. When
  * a broker dies, others soon coordinate what it did: then all are asked again, and the answer is complete.
+ * If no other broker can take its place, it counts as one that gives no answer.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
+import { refuse } from '../../core/api/error-code.ts'
+import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
@@ -18,7 +21,7 @@ const attemptMs = 2000
 const pauseMs = 200
 const askedAtOnceMax = 8
 
-/** A broker that is part of the cluster and gave no answer. */
+/** A broker that is part of the cluster and gave no answer, or that is down while no other one can take its place. */
 export interface SilentBroker {
   readonly id: number
   readonly error: SluiceError
@@ -60,6 +63,7 @@ export async function askEveryBroker<A extends ListApi>(
         silent.push({ id, error })
       }
     })
+    silent.push(...awaitedIn(api, answers).filter(({ id }) => !silent.some((one) => one.id === id)))
     const [first] = silent
     if (first === undefined) return answers
     if (clock.nowMs() + pauseMs >= untilMs) {
@@ -69,6 +73,20 @@ export async function askEveryBroker<A extends ListApi>(
     }
     await sleep(clock, pauseMs, deadline.signal)
   }
+}
+
+/** The brokers that the answers name as awaited: a partition of theirs has no leader, so nobody lists what it keeps. */
+function awaitedIn(
+  api: ListApi,
+  answers: readonly Apis[ListApi]['response'][],
+): readonly SilentBroker[] {
+  const topic = api === 'list-groups' ? offsetsTopic : transactionsTopic
+  const message = `a partition of ${topic} has no leader now: sluice topic describe ${topic}`
+  const ids = new Set(answers.flatMap(({ awaitedBrokers = [] }) => awaitedBrokers))
+  return [...ids].map((id) => ({
+    id,
+    error: errorOfRefusal(refuse('COORDINATOR_NOT_AVAILABLE', message)),
+  }))
 }
 
 async function askOne<A extends ListApi>(

@@ -121,6 +121,7 @@ export const listGroups: Guard<'list-groups'> = (access, request) => {
   return {
     request,
     complete: (response) => ({
+      ...response,
       groups: (response?.groups ?? []).filter(({ groupId }) => maySee(access, 'group', groupId)),
     }),
   }

@@ -54,6 +54,7 @@ export const describeTransactions: Guard<'describe-transactions'> = (
 export const listTransactions: Guard<'list-transactions'> = (access, request) => ({
   request,
   complete: (response) => ({
+    ...response,
     transactions: (response?.transactions ?? []).filter(
       ({ transactionalId }) => refusalToSee(access, transactionalId) === undefined,
     ),

@@ -15,7 +15,7 @@ import { describeFeatures } from './describe-features.ts'
 import { describeProducers } from './describe-producers.ts'
 import { explain } from './explain.ts'
 import { fetch } from './fetch.ts'
-import { findCoordinator } from './find-coordinator.ts'
+import { findCoordinator, withAwaited } from './find-coordinator.ts'
 import { forward } from './forward.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { listOffsets } from './list-offsets.ts'
@@ -67,7 +67,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'fetch-offsets': ofGroups('fetch-offsets'),
   'delete-offsets': ofGroups('delete-offsets'),
   'describe-groups': ofGroups('describe-groups'),
-  'list-groups': ofGroups('list-groups'),
+  'list-groups': async (parts, request, context) =>
+    withAwaited(parts, 'group', await parts.groups.handle('list-groups', request, context)),
   'delete-groups': ofGroups('delete-groups'),
   'share-group-heartbeat': ofGroups('share-group-heartbeat'),
   'describe-share-offsets': ofGroups('describe-share-offsets'),
@@ -83,7 +84,12 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'add-offsets-to-transaction': ofTransactions('add-offsets-to-transaction'),
   'end-transaction': ofTransactions('end-transaction'),
   'describe-transactions': ofTransactions('describe-transactions'),
-  'list-transactions': ofTransactions('list-transactions'),
+  'list-transactions': async (parts, request, context) =>
+    withAwaited(
+      parts,
+      'transaction',
+      await parts.transactions.handle('list-transactions', request, context),
+    ),
   'abort-transaction': ofTransactions('abort-transaction'),
   'register-schema': ofSchemas('register-schema'),
   'look-up-schema': ofSchemas('look-up-schema'),

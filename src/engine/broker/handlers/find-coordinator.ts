@@ -3,6 +3,7 @@
  * or `__transaction_state`. The topic is made when a coordinator is first looked for, so that a cluster
  * without groups does not have it.
  */
+import { type NodeId } from '../../../base/id.ts'
 import { type CreateTopicsRequest } from '../../../core/api/cluster-admin.ts'
 import {
   type FindCoordinatorRequest,
@@ -44,7 +45,7 @@ export async function findCoordinator(
   const coordinators = keys.map((key): Found => {
     const nodeId = topic.partitions[coordinatorPartition(key, topic.partitions.length)]?.leader
     if (nodeId !== undefined) return { key, nodeId }
-    const message = `The partition of ${topic.name} that keeps ${key} has no leader now.`
+    const message = `The partition of ${topic.name} that keeps ${key} has no leader now: sluice topic describe ${topic.name}`
     return { key, error: { code: 'COORDINATOR_NOT_AVAILABLE', message } }
   })
   return { ok: true, value: { coordinators } }
@@ -58,6 +59,27 @@ export function coordinatorTopic(
   const image = metadata.current()
   const id = image.topicIds.get(topics[type].name)
   return id === undefined ? undefined : image.topics.get(id)
+}
+
+/**
+ * Adds to a list of groups or transactions the brokers that partitions without a leader wait for: their replicas that are down, or
+ * all if none is. No broker lists what such a partition keeps, so the lists of all brokers together would look complete.
+ */
+export function withAwaited<T extends { readonly awaitedBrokers?: readonly NodeId[] }>(
+  parts: BrokerParts,
+  type: CoordinatorType,
+  listed: Outcome<T>,
+): Outcome<T> {
+  const { brokers } = parts.metadata.current()
+  const awaited = (coordinatorTopic(parts, type)?.partitions ?? []).flatMap(
+    ({ leader, replicas }) => {
+      if (leader !== undefined) return []
+      const down = replicas.filter((id) => brokers.get(id)?.isFenced !== false)
+      return down.length > 0 ? down : replicas
+    },
+  )
+  if (!listed.ok || awaited.length === 0) return listed
+  return { ok: true, value: { ...listed.value, awaitedBrokers: [...new Set(awaited)] } }
 }
 
 /**
