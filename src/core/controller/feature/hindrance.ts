@@ -5,7 +5,12 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { firstLevel, levelsOfBroker, metadataVersionFeature } from '../../metadata/features.ts'
+import {
+  firstLevel,
+  knowsMoves,
+  levelsOfBroker,
+  metadataVersionFeature,
+} from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ClusterView } from '../decision.ts'
 import { type FollowingController, type SoftFacts } from '../soft-facts.ts'
@@ -43,12 +48,14 @@ export function findHindrance(
   const all = [...brokers, ...controllers]
   if (all.length === 0) return undefined
   const isNew = others.some((one) => isSilent(one) && one.lastFetchMs < firstFetchMsMax)
+  const commands = all.flatMap(({ command = [] }) => command)
+  const otherwise = ', or take out of the cluster whoever does not come back:'
   return refuse(
     isNew ? 'NOT_READY' : 'INVALID_REQUEST',
     [
       `Not every node supports ${wish.name} at level ${wish.level}: ${all.map(({ why }) => why).join(', ')}.`,
-      `Start the version of controller ${viewer.nodeId} there, or take out of the cluster whoever does not come back:`,
-      ...all.flatMap(({ command = [] }) => command).map((command) => `  ${command}`),
+      `Start the version of controller ${viewer.nodeId} there${commands.length === 0 ? '.' : otherwise}`,
+      ...commands.map((command) => `  ${command}`),
     ].join('\n'),
   )
 }
@@ -60,7 +67,8 @@ function brokersInTheWay(image: MetadataImage, { name, level }: WantedLevel): re
     const { id, isFenced } = broker
     const limit = level > max ? `level ${max} at most` : `level ${min} at least`
     const why = `broker ${id}${isFenced ? ', which is down,' : ''} supports ${limit}`
-    return [{ id, why, command: `sluice broker decommission ${id}` }]
+    // Before `movesLevel` no broker can leave, and its decommission would only ask for this upgrade.
+    return [{ id, why, ...(knowsMoves(image) && { command: `sluice broker decommission ${id}` }) }]
   })
 }
 

@@ -119,6 +119,16 @@ test.each<{
   expect(levelOf(clerk, 'metadata.version')).toBe(given.answer.test('ok') ? 3 : 2)
 })
 
+test('at the first level, where no broker can leave, an old one is named without that way out', () => {
+  const clerk = new Clerk()
+  clerk.bringUp(1)
+  update(clerk, 'metadata.version', 1, true)
+  clerk.register(4, { features: [] })
+  expect(update(clerk, 'metadata.version', 2)).toMatch(
+    /broker 4, .*\nStart the version .* there\.$/,
+  )
+})
+
 test('a controller that may fetch for the first time any moment is waited for', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
