@@ -1,88 +1,281 @@
 /**
- * Commands say who is missing. A step that concerns a broker which is down is refused or names it, and while no controller is
- * active no command shows the past as the present.
+ * Commands say who is missing. A step that concerns a broker which is old, not in sync or down is refused or names it, and while a
+ * coordinator or the active controller is away no command shows the past, or a part, as the whole present. The tests run in their
+ * order on one cluster, which gets worse from each to the next.
  */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { Command } from 'commander'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { commands } from '../../src/app/cli/commands.ts'
+import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { TransportFault } from '../../src/engine/ports/fault.ts'
+import { mapBounded } from '../../src/engine/runtime/gate.ts'
+import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { clientBehind, warningsTo } from '../unit/engine/client/start-cluster.ts'
 
-let cluster: TestCluster
+/** A step names broker 3, is refused until all nodes are upgraded, is done since the state does not concern it, or is not tried (-). */
+type Answer = 'names' | 'refused' | 'done' | '-'
 
-async function run(line: string, input = ''): Promise<Ended> {
-  const [first = ''] = cluster.bootstrap.split(',')
-  return sluice([...line.split(' '), '--bootstrap', first], { input })
-}
+/** Each step, and its answer while broker 3 may be old, is not in sync, or is down. They leave the cluster as they found it. */
+// prettier-ignore
+const steps: readonly (readonly [line: string, old: Answer, behind: Answer, down: Answer])[] = [
+  ['elect preferred --topic all',                      'done',    'names', 'names'],
+  ['broker safe-to-stop 2',                            'done',    'names', 'names'],
+  ['doctor --timeout 1s',                              'done',    'names', 'names'],
+  ['doctor --no-loss all',                             'done',    'names', 'names'],
+  ['reassign plan',                                    'done',    'done',  'names'],
+  ['reassign throttle',                                'done',    'done',  'names'],
+  ['reassign apply -',                                 'refused', 'names', 'names'],
+  ['reassign status',                                  'done',    'names', 'names'],
+  ['reassign cancel',                                  'done',    'done',  'done'],
+  ['broker drain 2 --no-wait',                         'refused', 'names', 'names'],
+  ['broker decommission 2 --timeout 500ms',            'refused', 'names', 'names'],
+  ['broker drain 1',                                   '-',       '-',     'names'], // too few are left
+  ['broker undrain 2',                                 'done',    'done',  'done'],
+  ['reassign cancel',                                  'done',    'done',  'done'],
+  ['topic create new --replication-factor 4',          'done',    'done',  'names'],
+  ['topic alter new --partitions 2',                   'done',    'done',  'names'],
+  ['topic delete new',                                 'done',    'done',  'done'],
+  ['config set broker 3 log.cleaner.backoff.ms=100',   'done',    'done',  'names'],
+  ['config unset broker 3 log.cleaner.backoff.ms',     'done',    'done',  'names'],
+  ['logdirs list --timeout 400ms',                     'done',    'done',  'names'],
+  ['logdirs move all-0 --broker 3 --to /x --timeout 400ms', '-',  '-',     'names'],
+  ['user set ann --new-password-file package.json',    'refused', 'done',  'done'],
+  ['quota set user ann producer_byte_rate=1000',       'refused', 'done',  'done'],
+  ['schema takeover',                                  'refused', '-',     '-'],
+  ['produce all --delay 1h',                           'refused', '-',     '-'],
+  ['consume all --share --group workers',              'refused', '-',     '-'],
+]
 
-beforeAll(async () => {
-  cluster = await TestCluster.start({ brokers: 3, ports: 'auto' })
-  await using client = cluster.client()
-  await client.admin.createTopic('all', { assignments: [[3, 2, 1]] })
-  await client.admin.createTopic('some', { assignments: [[1, 2]] })
-  await cluster.waitForIsr('all', 3)
-  await cluster.kill(3)
-  await vi.waitUntil(async () => (await run('broker list')).stdout.includes('fenced'), patience)
-})
+/** Commands that show what a coordinator keeps, each with the topic in which that is kept. */
+const ofCoordinators = Object.entries({
+  __consumer_offsets: [
+    'group list',
+    'group describe g',
+    'group lag g',
+    'why group g',
+    'streams describe g',
+  ],
+  __transaction_state: [
+    'transaction list',
+    'transaction find-hanging',
+    'transaction describe tx',
+    'why transaction tx',
+  ],
+  __scheduled: ['queue list', 'queue list all'],
+  _schemas: [
+    'schema list',
+    'schema show s',
+    'schema config',
+    'schema check s package.json --type JSON',
+  ],
+}).flatMap(([topic, lines]) => lines.map((line) => ({ line, topic })))
+
+/** The other commands that show the state of the cluster. */
+const ofController = [
+  ...['broker list', 'broker describe 2', 'broker safe-to-stop 1', 'logdirs list'],
+  ...['topic list', 'topic describe all', 'config get topic all', 'features describe'],
+  ...['quota list', 'user list', 'acl list', 'acl suggest', 'mirror status'],
+  ...['reassign plan', 'reassign status', 'reassign throttle'],
+  ...['why broker 2', 'why topic all', 'why controller', 'doctor', 'doctor --no-loss all'],
+  ...['quorum status', 'quorum replication'],
+  ...['metadata ls', 'metadata cat /brokers/1', 'metadata tree', 'metadata find'],
+]
+
+/** Commands without a row above, by the reason for that. A name stands for its subcommands too. */
+const withoutRow = Object.values({
+  'they ask no cluster': [
+    'dev',
+    'start',
+    'format',
+    'random-uuid',
+    'config show',
+    'cluster',
+    'cert',
+    'log',
+    'backup list',
+    'quorum recover',
+  ],
+  'they ask each address themselves, and name those that fail': [
+    'console',
+    'doctor connect',
+    'doctor migrate',
+  ],
+  'one leader or the active controller does them, or they fail': [
+    ...['bench', 'backup restore', 'topic delete-records', 'transaction abort', 'streams reset'],
+    ...[
+      'group reset-offsets',
+      'group delete',
+      'group delete-offsets',
+      'queue retry',
+      'queue delete',
+    ],
+    ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
+    ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
+  ],
+  'the tests of core/controller/feature and core/raft/voter-change.ts have their rows': [
+    'features upgrade',
+    'features downgrade',
+    'quorum add-voter',
+    'quorum remove-voter',
+  ],
+}).flat()
 
 const patience = { timeout: 60_000 }
+let cluster: TestCluster
+let client: Client
+
+beforeAll(async () => {
+  const single = ['offsets.topic', 'transaction.state.log', 'scheduled.topic']
+  const settings = Object.fromEntries(single.map((name) => [`${name}.replication.factor`, 1]))
+  cluster = await TestCluster.start({ brokers: 4, ports: 'auto', settings })
+  client = cluster.client()
+  await client.admin.createTopic('all', { assignments: [[3, 2, 1]] })
+  await cluster.waitForIsr('all', 3)
+})
 
 afterAll(async () => {
   await cluster.close()
 })
 
-const move = JSON.stringify({ partitions: [{ topic: 'some', partition: 0, replicas: [1, 3] }] })
+/** A plan that gives up broker 2 and keeps broker 3. */
+const move = JSON.stringify({ partitions: [{ topic: 'all', partition: 0, replicas: [3, 4, 1] }] })
 
-test.each([
-  'topic create new',
-  'topic alter all --partitions 2',
-  'config set broker 3 log.cleaner.backoff.ms=100',
-  'elect preferred',
-  'reassign plan',
-  'reassign apply -',
-  'reassign status',
-  'reassign throttle',
-  'broker safe-to-stop 2',
-  'broker drain 2',
-  'broker decommission 2',
-  'logdirs list --timeout 3s',
-  'doctor',
-])('with broker 3 down, %s names it', async (line) => {
-  const { stdout, stderr } = await run(line, move)
-  expect(stdout + stderr).toMatch(/broker 3\b|\b3: is down/i)
+async function run(line: string): Promise<Ended> {
+  const [first = ''] = cluster.bootstrap.split(',')
+  return sluice([...line.split(' '), '--bootstrap', first], { input: `${move}\n` })
+}
+
+/** Runs a command until it says what is expected: on a busy machine a short `--timeout` may end it before it has heard anything. */
+async function expectSaid(line: string, said: RegExp): Promise<void> {
+  const outputOf = async (): Promise<string> => {
+    const { status, stdout, stderr } = await run(line)
+    return `status ${String(status)}\n${stdout}${stderr}`
+  }
+  if (line.includes('--timeout'))
+    await expect.poll(outputOf, { ...patience, message: line }).toMatch(said)
+  else expect.soft(await outputOf(), line).toMatch(said)
+}
+
+async function expectSteps(column: 1 | 2 | 3): Promise<void> {
+  const said = {
+    names: /broker 3\b|\b3: (is down|\S+ %)/i,
+    refused: /^status 1\n[^]*sluice features upgrade$/m,
+    done: /^status 0\n/,
+  }
+  for (const { 0: line, [column]: answer } of steps) {
+    if (answer === '-') continue
+    await untilBrokersKnow(client, column === 3 ? 3 : undefined)
+    await expectSaid(line, said[answer])
+  }
+}
+
+async function killBroker3(): Promise<void> {
+  await cluster.kill(3)
+  await expect.poll(async () => (await run('broker list')).stdout, patience).toContain('fenced')
+}
+
+test('each command has a row here, or a reason to have none', async () => {
+  const program = new Command('sluice')
+  for (const { load } of Object.values(commands)) (await load()).addCommand(program)
+  const names = program.commands.flatMap((one) =>
+    one.commands.length === 0
+      ? one.name()
+      : one.commands.map((sub) => `${one.name()} ${sub.name()}`),
+  )
+  const lines = [
+    ...steps.map(([line]) => line),
+    ...ofCoordinators.map(({ line }) => line),
+    ...ofController,
+  ]
+  const begins = (text: string, words: string): boolean => `${text} `.startsWith(`${words} `)
+  const hasRow = (name: string): boolean =>
+    lines.some((line) => begins(line, name)) || withoutRow.some((words) => begins(name, words))
+  expect(names.filter((name) => !hasRow(name))).toEqual([])
 })
+
+test('while nodes may be old, each step that they would not understand is refused', async () => {
+  await client.admin.updateFeatures({ 'metadata.version': 1 }, { mayLower: true })
+  await expectSteps(1)
+  await expectSaid('features upgrade', /^status 0/)
+})
+
+test('with broker 3 not in sync, each step that depends on it names it', async () => {
+  await killBroker3()
+  // At this rate the broker needs most of an hour for the records that it has missed.
+  await expectSaid('reassign throttle 1kB', /^status 0/)
+  await client.admin.alterConfig(
+    { type: 'topic', name: 'all' },
+    { 'leader.replication.throttled.replicas': '*' },
+  )
+  const producer = client.producer({ compression: 'none' })
+  for (let count = 0; count < 6; count++)
+    await producer.send('all', { value: new Uint8Array(600_000) })
+  await cluster.start(3)
+  await expectSteps(2)
+})
+
+test('with broker 3 down, each step that depends on it names it', async () => {
+  await expectSaid('reassign throttle none', /^status 0/)
+  await giveCoordinatorsTo3()
+  await killBroker3()
+  await expectSteps(3)
+})
+
+/** Has the topics of all coordinators made, and moves them to broker 3 alone. */
+async function giveCoordinatorsTo3(): Promise<void> {
+  const { admin } = client
+  await admin.createTopic('_schemas', {
+    assignments: [[3]],
+    config: { 'cleanup.policy': 'compact' },
+  })
+  await Promise.all([
+    admin.schemas.takeOver(),
+    admin.groups.resetOffsets('g', 'earliest', { topic: 'all' }),
+    client
+      .producer({ transactionalId: 'tx' })
+      .transaction(async (open) => open.send('all', { value: 'now' })),
+    client.producer().send('all', { value: 'later', delayMs: 3_600_000 }),
+  ])
+  await untilBrokersKnow(client)
+  const { topics } = await admin.describeCluster({ topics: 'all' })
+  await admin.reassignments.start(
+    topics
+      .filter(({ name }) => name.startsWith('__'))
+      .flatMap(({ name, partitions }) =>
+        partitions.map(({ partition }) => ({ topic: name, partition, replicas: [3] })),
+      ),
+  )
+  await cluster.waitUntil(async () => (await admin.reassignments.list()).length === 0)
+}
 
 test('a topic that has nothing on that broker is made without a word of it', async () => {
   expect(await run('topic create own --replication-factor 1')).toMatchObject({ stderr: '' })
 })
 
-test('without an active controller, each command that shows metadata says so', async () => {
+test('while a coordinator is away, each command that shows what it keeps fails, and names its topic', async () => {
+  await mapBounded(3, ofCoordinators, async ({ line, topic }) =>
+    expectSaid(
+      `${line} --timeout 400ms`,
+      new RegExp(`^status [13]\\n[^]*no leader now: sluice topic describe ${topic}\\n$`),
+    ),
+  )
+  await expectSaid('doctor --timeout 1s', /^BAD +Nobody can say which transactions are open/m)
+})
+
+test('without an active controller, each command that shows state says so', async () => {
   await cluster.kill(2)
   const saysSo = /no (active controller|controller is active)/i
   await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
-  const shown = [
-    ...['broker describe 2', 'topic list', 'topic describe all', 'config get topic all'],
-    ...[
-      'features describe',
-      'quota list',
-      'mirror status',
-      'reassign plan',
-      'why broker 2',
-      'doctor --no-loss some',
-    ],
-  ]
-  const refused = ['broker safe-to-stop 1', 'quorum status', 'metadata ls', 'reassign status']
-  const ofRights = ['user list', 'acl list'].map((one) => `${one} --timeout 2s`)
-  for (const line of [...shown, ...refused.map((one) => `${one} --timeout 2s`), ...ofRights]) {
-    const { stdout, stderr } = await run(line)
-    expect([line, stdout + stderr]).toEqual([line, expect.stringMatching(saysSo)])
-  }
+  const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
+  await mapBounded(3, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
   const { stdout } = await run('doctor --timeout 2s')
   expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
 })
 
 test('without an active controller, a call says so although the refusal of its broker comes too late', async () => {
-  await using client = clientBehind(
+  await using behind = clientBehind(
     cluster,
     async (api, ask) => {
       if (api === 'describe-quorum') throw new TransportFault('timeout', 'no answer in time')
@@ -90,7 +283,7 @@ test('without an active controller, a call says so although the refusal of its b
     },
     { logger: warningsTo(() => undefined) },
   )
-  await expect(client.admin.describeQuorum({ timeoutMs: 3000 })).rejects.toThrow(
+  await expect(behind.admin.describeQuorum({ timeoutMs: 3000 })).rejects.toThrow(
     'no active controller',
   )
 })

@@ -130,7 +130,9 @@ test('a directory is added; one not formatted, gone or copied is refused by name
   const plain = await sluice(['format', '--config', config, '--standalone'])
   expect(plain.status).toBe(1)
   expect(plain.stderr).toMatch(/is formatted already; nothing was changed/)
-  const added = await sluice(['format', '--config', config, '--ignore-formatted', '--json'])
+  const { stderr } = await sluice(['start', '--config', config])
+  const [, named = ''] = /: sluice (format .*)\n$/.exec(stderr) ?? []
+  const added = await sluice([...named.split(' '), '--json'])
   expect(added).toMatchObject({ status: 0, stderr: '' })
   expect(JSON.parse(added.stdout)).toMatchObject({ data: { length: 3, 2: { path: third } } })
 

@@ -2,7 +2,9 @@
 import { type Command } from 'commander'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { brokersMeant, type OnMachine, processIndexOf } from '../../core/metadata/machines.ts'
+import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
 import { type Client } from '../sdk/client.ts'
+import { noteAwaitedBrokers } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { setThrottle, throttleOption, throttleRate } from './move-throttle.ts'
@@ -137,7 +139,9 @@ async function empty(
       `There is no broker ${broker}: the cluster has ${ids.join(', ')}.`,
     )
   const meant = brokersMeant(before.brokers, broker)
-  planAway(before, meant) // Throws when they have nowhere to go: then nothing is marked.
+  // Throws when they have nowhere to go: then nothing is marked.
+  const planned = planAway(before, meant)
+  noteAwaitedBrokers(shell, before, [...planned, ...leavingAlready(before, meant)])
   if (rate !== undefined) await setThrottle(shell, client, rate)
   await mark(client, meant, '*')
   shell.catchInterrupt()
@@ -168,6 +172,20 @@ async function mark(
 ): Promise<void> {
   for (const id of ids)
     await admin.alterConfig({ type: 'broker', name: String(id) }, { [markKey]: value })
+}
+
+/** The moves that an earlier command has begun, and that take partitions off these brokers. */
+function leavingAlready(
+  { topics }: MetadataResponse,
+  ids: readonly number[],
+): readonly PartitionMove[] {
+  return topics.flatMap(({ name: topic, partitions }) =>
+    partitions.flatMap(({ partition, replicas, removingReplicas = [] }) =>
+      removingReplicas.some((id) => ids.includes(id))
+        ? { topic, partition, replicas: replicas.filter((id) => !removingReplicas.includes(id)) }
+        : [],
+    ),
+  )
 }
 
 function countOn({ topics }: MetadataResponse, ids: readonly number[]): number {

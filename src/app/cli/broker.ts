@@ -6,7 +6,7 @@ import { brokersMeant, machineOf } from '../../core/metadata/machines.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { checkStop } from '../doctor/check-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
-import { withMetadata } from './absent-nodes.ts'
+import { withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { tell } from './findings.ts'
@@ -41,7 +41,7 @@ export function addCommand(program: Command): void {
 
 async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const cluster = await withMetadata(shell, async (client) =>
+  const cluster = await withState(shell, async (client) =>
     client.admin.describeCluster({ topics: 'all' }),
   )
   const brokers = cluster.brokers.map((broker) => print(broker, cluster))
@@ -73,7 +73,7 @@ async function list(_: object, command: Command): Promise<void> {
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const wanted = wholeNumber(id, { what: 'sluice broker describe' })
-  const cluster = await withMetadata(shell, async (client) =>
+  const cluster = await withState(shell, async (client) =>
     client.admin.describeCluster({ topics: 'all' }),
   )
   const printed = print(brokerOf(cluster, wanted), cluster)

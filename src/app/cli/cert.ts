@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { resolve } from 'node:path'
 import { type Command } from 'commander'
 import { subjectOf } from '../../core/certificate/distinguished-name.ts'
+import { commandLine } from '../../core/web/command-line.ts'
 import { type Issued, makeAuthority, makeCertificate } from '../../edge/tls/issue.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
 import { CommandError } from './failure.ts'
@@ -76,7 +77,7 @@ function issue(
   if (!existsSync(trusted) || !existsSync(keyFile))
     throw new CommandError(
       'FAILED',
-      `${resolve(options.dir)} has no ca.pem and ca.key. Name their folder with --dir, or make them: sluice cert authority`,
+      `${resolve(options.dir)} has no ca.pem and ca.key. Name their folder with --dir, or make them: ${commandLine('cert authority', [], { dir: options.dir })}`,
     )
   const by = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
   const file = resolve(options.dir, `${name}.pem`)

@@ -1,6 +1,7 @@
 /** `sluice cluster …`: a cluster of real processes on this machine, in the background. */
 import { readFile } from 'node:fs/promises'
 import { type Command } from 'commander'
+import { commandLine } from '../../core/web/command-line.ts'
 import { fullDisks } from '../local-cluster/disk-room.ts'
 import { LocalCluster, type LocalClusterStatus } from '../local-cluster/local-cluster.ts'
 import { logFileOf } from '../local-cluster/node-process.ts'
@@ -83,7 +84,7 @@ function onNode(
       shell.answer(now, `Node ${node}: ${what ?? 'unknown'}.`)
       if (isReady === false)
         shell.note(
-          'It waits for other nodes, since too few voters of the quorum run: start all with: sluice cluster up',
+          `It waits for other nodes, since too few voters of the quorum run: start all with: ${commandLine('cluster up', [], { dir })}`,
         )
     },
   )

@@ -5,7 +5,7 @@ import { declarationOf } from '../../core/config/parse.ts'
 import { hidden, isSecret, shownSettingValue } from '../../core/config/value.ts'
 import { remarksOnSuperUsers } from '../../core/controller/security/check-entry.ts'
 import { pairOf, readConfig } from '../config/read-config.ts'
-import { areDown, brokersDown, withMetadata } from './absent-nodes.ts'
+import { areDown, brokersDown, withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { noteIdleSettings } from './idle-settings.ts'
@@ -95,7 +95,7 @@ async function get(
     type,
     [name, key].flatMap((word) => word ?? []),
   )
-  const entries = await withMetadata(shell, async (client) => client.admin.describeConfig(resource))
+  const entries = await withState(shell, async (client) => client.admin.describeConfig(resource))
   const wanted = rest[0] === undefined ? entries : entries.filter((entry) => entry.key === rest[0])
   if (wanted.length === 0 && rest[0] !== undefined)
     throw new CommandError(
@@ -114,7 +114,7 @@ async function get(
 
 /** The quotas of every client that has some. */
 async function getClients(shell: Shell): Promise<void> {
-  const quotas = await withMetadata(shell, async (client) => client.admin.describeClientQuotas())
+  const quotas = await withState(shell, async (client) => client.admin.describeClientQuotas())
   const own = [...quotas].flatMap(([clientId, entries]) =>
     entries
       .filter(({ source }) => source === 'client')

@@ -1,4 +1,5 @@
 /** `sluice consume --share --group`: records of a topic on stdout, as one worker of a share group. */
+import { commandLine } from '../../core/web/command-line.ts'
 import { withClient } from './connect.ts'
 import { type MemberOptions, printingOf } from './consume-group.ts'
 import { CommandError } from './failure.ts'
@@ -14,7 +15,10 @@ export async function consumeAsWorker(
 ): Promise<void> {
   const from = positionOf(options.from ?? 'earliest', '--from')
   if (from !== 'earliest' && from !== 'latest') {
-    const message = `--from takes earliest or latest with --share. For another place: sluice group reset-offsets ${options.group} --topic ${topic} --to 0`
+    const to = typeof from === 'object' && 'beforeEnd' in from ? 'OFFSET' : options.from
+    const reset = commandLine('group reset-offsets', [options.group], { topic, to })
+    // For a group that does not exist yet, a reset makes one of consumers, which no worker can join.
+    const message = `--from takes earliest or latest with --share. For another place, let the group read once, and only then: ${reset}`
     throw new CommandError('USAGE', message)
   }
   const { isolation, countMax, writerFor, signal } = printingOf(options, shell)

@@ -1,6 +1,6 @@
 /** `sluice features …`: the features whose levels the whole cluster agrees on. */
 import { type Command } from 'commander'
-import { withMetadata } from './absent-nodes.ts'
+import { withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { Shell, wholeNumber } from './shell.ts'
@@ -33,7 +33,7 @@ export function addCommand(program: Command): void {
 
 async function describe(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const features = await withMetadata(shell, async (client) => client.admin.describeFeatures())
+  const features = await withState(shell, async (client) => client.admin.describeFeatures())
   await shell.answerTable(features, {
     head: ['FEATURE', 'LEVEL', 'SUPPORTED'],
     rows: features.map(({ name, level, min, max }) => [name, String(level), `${min} to ${max}`]),

@@ -5,6 +5,7 @@ import {
   type GroupOffsetTarget,
   type GroupProgress,
 } from '../../engine/client/group/group-admin.ts'
+import { withState } from './absent-nodes.ts'
 import { SilentBrokers, withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { Shell, type Table, wholeNumber } from './shell.ts'
@@ -60,7 +61,7 @@ export function addCommand(program: Command): void {
 async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const silent = new SilentBrokers()
-  const groups = await withClient(shell, async ({ admin }) => admin.groups.list(silent))
+  const groups = await withState(shell, async ({ admin }) => admin.groups.list(silent))
   await shell.answerTable(
     groups.map(({ groupId: group, type, state, protocolType }) => ({
       group,
@@ -78,7 +79,7 @@ async function list(_: object, command: Command): Promise<void> {
 
 async function describe(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const group = await withClient(shell, async ({ admin }) => admin.groups.describe(name))
+  const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
   const { members, partitions, state, protocol } = group
   const json = {
     group: name,
@@ -98,7 +99,7 @@ async function describe(name: string, _: object, command: Command): Promise<void
 
 async function lag(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const group = await withClient(shell, async ({ admin }) => admin.groups.describe(name))
+  const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
   await shell.answerTable(group.partitions.map(printed), tableOf(group))
 }
 

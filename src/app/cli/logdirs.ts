@@ -2,6 +2,7 @@
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ScrubProgress } from '../../core/api/log-directories.ts'
+import { withState } from './absent-nodes.ts'
 import { askedAsOneOfMany, isUnreachable, withClient } from './connect.ts'
 import { CommandError, describeFailure, exitStatus } from './failure.ts'
 import { Shell, wholeNumber } from './shell.ts'
@@ -50,7 +51,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
     options.internal === true || topic !== undefined || !isInternalTopic(log.topic)
   const shell = Shell.of(command)
   const only = broker === undefined ? undefined : wholeNumber(broker, { what: '--broker' })
-  const brokers = await withClient(shell, async (client) => {
+  const brokers = await withState(shell, async (client) => {
     const wanted = topic === undefined ? 'none' : 'all'
     const cluster = await client.admin.describeCluster({ topics: wanted })
     if (topic !== undefined && !cluster.topics.some(({ name }) => name === topic))
@@ -133,7 +134,11 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
     )
   const partition = wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 })
   await withClient(shell, async (client) =>
-    client.admin.moveReplica({ broker: id, topic, partition, path: to }),
+    client.admin.moveReplica({ broker: id, topic, partition, path: to }).catch((cause: unknown) => {
+      if (isUnreachable(cause))
+        shell.note(`Broker ${id} does not answer, and only it can move its logs.`)
+      throw cause
+    }),
   )
   shell.answer(
     { broker: id, topic, partition, path: to },

@@ -1,7 +1,7 @@
 /** `sluice mirror …`: topics of a Kafka cluster, or of another Sluice, continue here at the same offsets. */
 import { type Command } from 'commander'
 import { type MirrorChoice } from '../../engine/client/mirror-admin.ts'
-import { withMetadata } from './absent-nodes.ts'
+import { withState } from './absent-nodes.ts'
 import { confirm } from './confirm.ts'
 import { withClient } from './connect.ts'
 import { CommandError, exitStatus } from './failure.ts'
@@ -118,7 +118,7 @@ async function status(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const mirrors = await withMetadata(shell, async ({ admin }) =>
+  const mirrors = await withState(shell, async ({ admin }) =>
     options.from === undefined
       ? admin.mirrors.list()
       : [await admin.mirrors.describe(choiceOf(options))],

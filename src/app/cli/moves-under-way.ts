@@ -12,7 +12,7 @@ export interface MoveUnderWay {
   readonly from: readonly number[]
   readonly to: readonly number[]
   /**
-   * The new replicas. `share`: how much of the leader's log is there, from 0 to 1; null when nobody can say. `bytesPerSecondMax`: the
+   * The new replicas, and those that stay and are not in sync, if the move waits for them. `share`: how much of the leader's log is there, from 0 to 1; null when nobody can say. `bytesPerSecondMax`: the
    * throttle; null when there is none.
    */
   readonly copies: readonly {
@@ -50,15 +50,18 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
   )
   const rates = new Map((await throttles).map((one) => [one.broker, one]))
   return moving.map((move) => {
-    const { topic, partition, addingReplicas } = move
+    const { topic, partition, addingReplicas, removingReplicas } = move
     const { leader, isr = [] } = stateOf(cluster, topic, partition) ?? {}
     const whole = bytesOf.get(`${topic}-${partition}@${leader ?? ''}`)
+    const awaited = targetReplicas(move).filter(
+      (id) => addingReplicas.includes(id) || (removingReplicas.length > 0 && !isr.includes(id)),
+    )
     return {
       topic,
       partition,
       from: settledReplicas(move),
       to: targetReplicas(move),
-      copies: addingReplicas.map((broker) => {
+      copies: awaited.map((broker) => {
         const bytes = bytesOf.get(`${topic}-${partition}@${broker}`)
         const isInSync = isr.includes(broker)
         const ends = [rates.get(leader ?? -1)?.sends, rates.get(broker)?.fetches]

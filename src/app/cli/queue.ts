@@ -1,9 +1,11 @@
 /** `sluice queue …`: shows records that wait for their time and dead letters by reason, puts those back, deletes both. */
 import { type Command } from 'commander'
 import { scheduledCountMax } from '../../core/api/scheduled.ts'
+import { commandLine } from '../../core/web/command-line.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { type DeadLetterList } from '../../engine/client/dead-letter-admin.ts'
 import { type ScheduledRecord } from '../../engine/client/scheduled-admin.ts'
+import { withState } from './absent-nodes.ts'
 import { confirm } from './confirm.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
@@ -75,7 +77,7 @@ async function list(
     await listTopics(shell)
     return
   }
-  const found = await withClient(shell, async (client) => {
+  const found = await withState(shell, async (client) => {
     const { scheduled, deadLetters } = client.admin
     const [counts, waiting, dead] = await Promise.all([
       scheduled.counts(),
@@ -93,11 +95,11 @@ async function list(
     return
   }
   if (reason === undefined) await printWaiting(shell, topic, found.waiting)
-  await printDead(shell, { topic, countMax }, found.dead)
+  await printDead(shell, { topic, reason, countMax }, found.dead)
 }
 
 async function listTopics(shell: Shell): Promise<void> {
-  const counts = await withClient(shell, async ({ admin }) => admin.scheduled.counts())
+  const counts = await withState(shell, async ({ admin }) => admin.scheduled.counts())
   await shell.answerTable(counts, {
     head: ['TOPIC', 'WAITING', 'DEAD'],
     rows: counts.map((each) => [each.topic, String(each.waitingCount), String(each.deadCount)]),
@@ -128,7 +130,7 @@ async function printWaiting(
 
 async function printDead(
   shell: Shell,
-  { topic, countMax }: { readonly topic: string; readonly countMax: number },
+  { topic, reason, countMax }: Omit<Choice, 'ids'> & { readonly countMax: number },
   { count, reasons, letters }: DeadLetterList,
 ): Promise<void> {
   shell.answer({}, `${topic} has ${counted(count, 'dead letter')}.`)
@@ -150,7 +152,8 @@ async function printDead(
       cut(letter.reason),
     ]),
   })
-  shell.note(`This puts them back: sluice queue retry ${topic} --all`)
+  const retrying = commandLine('queue retry', [topic], { reason, all: reason === undefined })
+  shell.note(`This puts them back: ${retrying}`)
 }
 
 async function retry(

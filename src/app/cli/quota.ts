@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { type OwnedQuotas, type QuotaOwner } from '../../engine/client/quota-admin.ts'
 import { pairOf } from '../config/read-config.ts'
-import { withMetadata } from './absent-nodes.ts'
+import { withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { Shell } from './shell.ts'
@@ -46,7 +46,7 @@ async function list(words: readonly string[], _: object, command: Command): Prom
   const { owner, rest } = ownerIn(words)
   if (rest.length > 0) throw new CommandError('USAGE', `Say ${owners}, not '${rest.join(' ')}'.`)
   const shell = Shell.of(command)
-  const all = await withMetadata(shell, async ({ admin }) => admin.quotas.list())
+  const all = await withState(shell, async ({ admin }) => admin.quotas.list())
   const found = all.filter((each) =>
     Object.entries(owner).every(([type, name]) => each[type as keyof QuotaOwner] === name),
   )

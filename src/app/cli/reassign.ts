@@ -1,9 +1,10 @@
 /** `sluice reassign …`: moves partitions to other brokers, while they are read and written. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command } from 'commander'
+import { commandLine } from '../../core/web/command-line.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
 import { type Client } from '../sdk/client.ts'
-import { areDown, brokersDown, withMetadata } from './absent-nodes.ts'
+import { areDown, brokersDown, noteAwaitedBrokers, withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import {
@@ -80,15 +81,18 @@ export function addCommand(program: Command): void {
 
 async function plan(options: PlanOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const made = await withMetadata(shell, async (client) => {
+  const made = await withState(shell, async (client) => {
     const down = brokersDown(await client.admin.describeCluster())
     if (down.length > 0 && options.brokers === undefined)
       shell.note(`${areDown(down)}: the plan moves nothing from there, and nothing there.`)
     return planFor(client, options)
   })
   await show(shell, made)
-  if (made.partitions.length > 0)
-    shell.note('Nothing has moved yet. This does it: sluice reassign apply')
+  const applying = commandLine('reassign apply', [], {
+    topics: options.topics,
+    brokers: options.brokers,
+  })
+  if (made.partitions.length > 0) shell.note(`Nothing has moved yet. This does it: ${applying}`)
 }
 
 async function show(shell: Shell, made: Plan): Promise<void> {
@@ -135,10 +139,9 @@ async function apply(
   await withClient(shell, async (client) => {
     const moves = given ?? (await planFor(client, options)).partitions
     if (rate !== undefined) await setThrottle(shell, client, rate)
+    const before = await client.admin.describeCluster({ topics: 'all' })
     const failures = await beginMoves(client, moves)
-    const targets = new Set(moves.flatMap(({ replicas }) => replicas))
-    const down = brokersDown(await client.admin.describeCluster()).filter((id) => targets.has(id))
-    if (down.length > 0) shell.note(`Moves to broker ${down.join(', ')} wait until it runs.`)
+    noteAwaitedBrokers(shell, before, moves)
     const begunCount = moves.length - failures.length
     if (options.wait === true) await untilArrived(shell, client, moves)
     const done = options.wait === true ? 'have moved' : 'are on their way'
@@ -225,12 +228,15 @@ async function throttle(
     shell.answer({ bytesPerSecondMax: rate }, `Brokers copy partitions on the move ${limit}.`)
     return
   }
-  const throttles = await withClient(shell, async (client) => {
+  const throttles = await withState(shell, async (client) => {
     const cluster = await client.admin.describeCluster()
     const down = brokersDown(cluster)
     if (down.length > 0) shell.note(`${areDown(down)}, and left out here.`)
     const serving = cluster.brokers.map(({ id }) => id).filter((id) => !down.includes(id))
-    return throttlesOf(client, serving)
+    const found = await throttlesOf(client, serving)
+    for (const id of serving.filter((one) => !found.some(({ broker }) => broker === one)))
+      shell.note(`Broker ${id} does not answer, and is left out here.`)
+    return found
   })
   await shell.answerTable(throttles, {
     head: ['BROKER', 'SENDS', 'FETCHES'],

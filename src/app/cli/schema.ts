@@ -17,6 +17,7 @@ import {
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type NewSchema } from '../../engine/client/schemas/schema-admin.ts'
 import { decodeText } from '../input/encoding.ts'
+import { withState } from './absent-nodes.ts'
 import { confirm } from './confirm.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
@@ -123,7 +124,7 @@ async function list(
 ): Promise<void> {
   const shell = Shell.of(command)
   const options = { withDeleted: deleted, ...(subject !== undefined && { subject }) }
-  const versions = await withClient(shell, async ({ admin }) => admin.schemas.list(options))
+  const versions = await withState(shell, async ({ admin }) => admin.schemas.list(options))
   await shell.answerTable(versions.map(jsonOf), {
     head: ['SUBJECT', 'VERSION', 'ID', 'TYPE'],
     rows: versions.map((one) => [
@@ -152,7 +153,7 @@ async function show(
   if ((subject === undefined) === (id === undefined))
     throw new CommandError('USAGE', 'Name either a subject or an --id.')
   const version = versionOf(options.at, '--at')
-  const { schema, ...place } = await withClient(shell, async ({ admin: { schemas } }) =>
+  const { schema, ...place } = await withState(shell, async ({ admin: { schemas } }) =>
     id === undefined
       ? schemas.version(subject ?? '', { version })
       : { id, schema: await schemas.get(id) },
@@ -170,7 +171,7 @@ async function check(
 ): Promise<void> {
   const shell = Shell.of(command)
   const schema = await schemaIn(file, options)
-  const { compatibility, problems } = await withClient(shell, async ({ admin }) =>
+  const { compatibility, problems } = await withState(shell, async ({ admin }) =>
     admin.schemas.check(subject, schema),
   )
   const isCompatible = problems.length === 0
@@ -238,7 +239,7 @@ async function configure(
 ): Promise<void> {
   const shell = Shell.of(command)
   const of = subject === undefined ? {} : { subject }
-  const { own, inForce, findings } = await withClient(shell, async ({ admin }) => {
+  const { own, inForce, findings } = await withState(shell, async ({ admin }) => {
     if (Object.keys(settings).length > 0) await admin.schemas.configure(settings, of)
     return admin.schemas.describe(of)
   })

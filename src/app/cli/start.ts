@@ -1,5 +1,6 @@
 /** `sluice start`: runs one node in this process until it is told to stop. */
 import { type Command } from 'commander'
+import { shellWord } from '../../core/web/command-line.ts'
 import { prepareProcess } from '../server/prepare-process.ts'
 import { addFirstQuorum, type FirstQuorum, formatIfNew } from './format.ts'
 import { collect, Shell } from './shell.ts'
@@ -37,6 +38,19 @@ export function addCommand(program: Command): void {
       const { readConfig } = await import('../config/read-config.ts')
       const read = await readConfig({ file: config, set: set ?? [] })
       if (options.formatIfNew === true) await formatIfNew(read.settings, options, shell)
-      await serve(read, timeoutMs)
+      await serve(read, timeoutMs).catch((cause: unknown) => {
+        throw withSettingsNamed(cause, options)
+      })
     })
+}
+
+/**
+ * Gives the `sluice format` at the end of a failure the settings of this start: without them it would format the default directories.
+ * The values of `--set` may be secret, so they are left for the reader to add.
+ */
+function withSettingsNamed(cause: unknown, { config, set }: StartOptions): unknown {
+  if (!(cause instanceof Error) || !cause.message.endsWith(' --ignore-formatted')) return cause
+  if (config !== undefined) cause.message += ` --config ${shellWord(config)}`
+  if (set !== undefined) cause.message += ' --set KEY=VALUE'
+  return cause
 }

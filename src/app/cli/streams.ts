@@ -9,6 +9,7 @@ import { ownTopics } from '../../core/topology/own-topics.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type GroupDetail, type GroupTask } from '../../engine/client/group/group-admin.ts'
 import { type Client } from '../sdk/client.ts'
+import { withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError, describeFailure } from './failure.ts'
 import { targetOf } from './group.ts'
@@ -83,7 +84,7 @@ async function find({ admin }: Client, id: string): Promise<Application> {
 
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const { group, topics } = await withClient(shell, async (client) => find(client, id))
+  const { group, topics } = await withState(shell, async (client) => find(client, id))
   const tasksTopic = `${id}-tasks`
   const places = placesOf(group)
   const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {

@@ -3,7 +3,7 @@ import { type Command } from 'commander'
 import { type PartitionDetail, type TopicDetail } from '../../engine/client/admin-shapes.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { pairOf } from '../config/read-config.ts'
-import { noteAbsentReplicas, withMetadata } from './absent-nodes.ts'
+import { noteAbsentReplicas, withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { noteIdleSettings } from './idle-settings.ts'
@@ -105,7 +105,7 @@ async function listTopics(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const topics = await withMetadata(shell, async ({ admin }) => admin.listTopics({ internal }))
+  const topics = await withState(shell, async ({ admin }) => admin.listTopics({ internal }))
   shell.answer(
     topics.map(({ name, id, partitionCount, replicationFactor }) => ({
       name,
@@ -129,7 +129,7 @@ async function describe(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const described = await withMetadata(shell, async ({ admin }) => {
+  const described = await withState(shell, async ({ admin }) => {
     const { internal = false } = options
     const names =
       name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]

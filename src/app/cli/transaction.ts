@@ -1,6 +1,8 @@
 /** `sluice transaction …`: shows open transactions, which keep readers from later records, and aborts them. */
 import { type Command } from 'commander'
 import { type ListTransactionsRequest, transactionStates } from '../../core/api/transactions.ts'
+import { commandLine } from '../../core/web/command-line.ts'
+import { withState } from './absent-nodes.ts'
 import { SilentBrokers, withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { durationMs, Shell } from './shell.ts'
@@ -54,16 +56,19 @@ async function findHanging(
 ): Promise<void> {
   const runsLongerThanMs = durationMs(options.longerThan, '--longer-than')
   const shell = Shell.of(command)
-  const foundCount = await printAll(shell, { states: ['ongoing'], runsLongerThanMs })
-  if (foundCount > 0)
-    shell.note(
-      'Readers of committed records wait for them. This ends one: sluice transaction abort ID',
-    )
+  const [first] = await printAll(shell, { states: ['ongoing'], runsLongerThanMs })
+  if (first === undefined) return
+  const aborting = commandLine('transaction abort', [first])
+  shell.note(`Readers of committed records wait for them. This ends the first: ${aborting}`)
 }
 
-async function printAll(shell: Shell, filters: ListTransactionsRequest): Promise<number> {
+/** Prints the transactions that match, and returns their ids. */
+async function printAll(
+  shell: Shell,
+  filters: ListTransactionsRequest,
+): Promise<readonly string[]> {
   const silent = new SilentBrokers()
-  const found = await withClient(shell, async ({ admin }) =>
+  const found = await withState(shell, async ({ admin }) =>
     admin.transactions.list(filters, silent),
   )
   await shell.answerTable(found, {
@@ -76,12 +81,12 @@ async function printAll(shell: Shell, filters: ListTransactionsRequest): Promise
     ]),
   })
   silent.throwIfAny('transactions')
-  return found.length
+  return found.map(({ transactionalId }) => transactionalId)
 }
 
 async function describe(transactionalId: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const found = await withClient(shell, async ({ admin }) =>
+  const found = await withState(shell, async ({ admin }) =>
     admin.transactions.describe(transactionalId),
   )
   const { topics, startedAtMs, ...others } = found

@@ -1,5 +1,6 @@
 /** `sluice user …`: who can log in. */
 import { type Command } from 'commander'
+import { commandLine } from '../../core/web/command-line.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { newPassword, passwordIn } from './password.ts'
@@ -76,6 +77,6 @@ async function remove(name: string, _: object, command: Command): Promise<void> 
   await withClient(shell, async ({ admin }) => admin.users.remove(name))
   shell.answer(
     { user: name },
-    `${name} cannot log in any more. Its rights stay: sluice acl remove --principal User:${name}`,
+    `${name} cannot log in any more. Its rights stay, which this ends: ${commandLine('acl remove', [], { principal: `User:${name}` })}`,
   )
 }

@@ -4,7 +4,7 @@
  */
 import { type Command } from 'commander'
 import { type ExplainRequest } from '../../core/api/explain.ts'
-import { withMetadata } from './absent-nodes.ts'
+import { withState } from './absent-nodes.ts'
 import { Shell, wholeNumber } from './shell.ts'
 
 /** Default of `--last`: as many events as fit on a screen. */
@@ -50,7 +50,7 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
   const count = wholeNumber(last ?? shownCount, { what: '--last', min: 1 })
   if (subject.type === 'broker')
     wholeNumber(subject.name, { what: 'The broker id', max: 0x7fffffff })
-  const events = await withMetadata(shell, async ({ admin }) => admin.explain(subject))
+  const events = await withState(shell, async ({ admin }) => admin.explain(subject))
   const shown = events.slice(-count)
   const lines = shown.flatMap(({ atMs, what, why }) => {
     const time = new Date(atMs).toISOString().replace('T', ' ')

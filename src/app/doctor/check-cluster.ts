@@ -5,6 +5,7 @@ import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { remarksOnSuperUsers } from '../../core/controller/security/check-entry.ts'
 import { machineOf } from '../../core/metadata/machines.ts'
+import { commandLine } from '../../core/web/command-line.ts'
 import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
@@ -103,7 +104,8 @@ const replicas: Check = ({ metadata }) => {
   if (places.length === 0)
     return neighbours(metadata) ?? ok('replicas', 'Every replica is in sync.')
   const why = `Replicas of ${named(places)} are out of sync, and one more failure may stop writes`
-  return bad('replicas', `${why}: look for brokers that are down, slow or full.`)
+  const ids = brokersOutOfSync(metadata.topics.flatMap(({ partitions }) => partitions))
+  return bad('replicas', `${why}: look whether broker ${ids.join(', ')} is down, slow or full.`)
 }
 
 /** Finds partitions with two replicas on one machine. During a move only those count that are to stay. */
@@ -142,7 +144,7 @@ const transactions: Check = ({ hanging }) => {
   const [first] = hanging
   if (first === undefined) return ok('transactions', 'No transaction is open for long.')
   const why = `Transactions of ${named(hanging)} are open for over a minute, and readers of committed records wait`
-  return bad('transactions', `${why}. This ends one: sluice transaction abort ${first}`)
+  return bad('transactions', `${why}. This ends one: ${commandLine('transaction abort', [first])}`)
 }
 
 type DescribedPartition = MetadataResponse['topics'][number]['partitions'][number]
@@ -162,6 +164,14 @@ export function placesWhere(
       .filter((partition) => isWanted(partition, name))
       .map(({ partition }) => `${name}-${partition}`),
   )
+}
+
+/** Ids of the brokers whose replicas of these partitions are not in sync, lowest first. */
+export function brokersOutOfSync(
+  partitions: readonly { readonly replicas: readonly number[]; readonly isr: readonly number[] }[],
+): readonly number[] {
+  const ids = partitions.flatMap(({ replicas: all, isr }) => all.filter((id) => !isr.includes(id)))
+  return [...new Set(ids)].toSorted((left, right) => left - right)
 }
 
 /** The first names of a list, and how many more there are. */

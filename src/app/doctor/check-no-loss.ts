@@ -23,6 +23,8 @@ export interface NoLossFacts {
   readonly replicaCount: number
   /** Partitions with replicas out of sync. */
   readonly outOfSync: readonly number[]
+  /** The brokers of those replicas. */
+  readonly brokersOutOfSync: readonly number[]
   /** Set while no controller is active: nobody notes then which replicas fall behind. */
   readonly isOfPast?: boolean
   /** Settings in force, by key. */
@@ -69,11 +71,11 @@ const minInSync: Check = ({ topic, replicaCount, config }) => {
   if (count >= 2) return ok(check, `A producer hears of a record when ${count} brokers have it.`)
   const why = 'A record may be acknowledged that one broker alone has'
   const advice =
-    replicaCount < 2 ? 'the topic needs more replicas first' : setting(topic, `${check}=2`)
-  return bad(check, `${why}: ${advice}.`)
+    replicaCount < 2 ? 'the topic needs more replicas first.' : setting(topic, `${check}=2`)
+  return bad(check, `${why}: ${advice}`)
 }
 
-const inSync: Check = ({ topic, outOfSync, isOfPast = false }) => {
+const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, isOfPast = false }) => {
   const check = 'in-sync'
   if (isOfPast)
     return bad(
@@ -82,7 +84,7 @@ const inSync: Check = ({ topic, outOfSync, isOfPast = false }) => {
     )
   if (outOfSync.length === 0) return ok(check, 'Every replica is in sync.')
   const where = `${topic}-${outOfSync.join(',')}`
-  const advice = `start the brokers that are down, or see why: sluice why topic ${topic}`
+  const advice = `start broker ${brokersOutOfSync.join(', ')} if it is down, or see why: sluice why topic ${topic}`
   return bad(check, `Replicas of ${where} are out of sync: ${advice}`)
 }
 
@@ -90,7 +92,7 @@ const uncleanElection: Check = ({ topic, config }) => {
   const check = 'unclean.leader.election.enable'
   if (config.get(check) !== 'true') return ok(check, 'Only a replica that has everything may lead.')
   const why = 'A replica that lacks acknowledged records may lead'
-  return bad(check, `${why}: ${setting(topic, `${check}=false`)}.`)
+  return bad(check, `${why}: ${setting(topic, `${check}=false`)}`)
 }
 
 const flush: Check = ({ topic, config }) => {
@@ -99,7 +101,7 @@ const flush: Check = ({ topic, config }) => {
     return ok(check, 'Records are on disk before a producer hears of them.')
   const why =
     'Records are acknowledged before they are on disk, and a power cut of all brokers takes them'
-  return bad(check, `${why}: ${setting(topic, 'flush=ack')}.`)
+  return bad(check, `${why}: ${setting(topic, 'flush=ack')}`)
 }
 
 const sizeLimit: Check = ({ topic, config }) => {
@@ -112,7 +114,7 @@ const sizeLimit: Check = ({ topic, config }) => {
     )
   if (bytes === '-1') return ok(check, 'No record is deleted because others come.')
   const why = `A partition of more than ${bytes ?? '?'} bytes loses its oldest records, read or not`
-  return bad(check, `${why}: ${setting(topic, `${check}=-1`)}.`)
+  return bad(check, `${why}: ${setting(topic, `${check}=-1`)}`)
 }
 
 const retention: Check = ({ config }) => {

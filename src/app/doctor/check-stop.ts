@@ -3,7 +3,7 @@ import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
 import { brokersMeant, type OnMachine } from '../../core/metadata/machines.ts'
-import { named, placesWhere } from './check-cluster.ts'
+import { brokersOutOfSync, named, placesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 export interface StopFacts {
@@ -58,12 +58,10 @@ type IsWanted = Parameters<typeof placesWhere>[1]
 
 /** The brokers that are out of sync in the wanted partitions, as `2, 3`. */
 function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {
-  const ids = topics.flatMap(({ name, partitions }) =>
-    partitions
-      .filter((partition) => isWanted(partition, name))
-      .flatMap(({ replicas, isr }) => replicas.filter((id) => !isr.includes(id))),
+  const wanted = topics.flatMap(({ name, partitions }) =>
+    partitions.filter((partition) => isWanted(partition, name)),
   )
-  return [...new Set(ids)].toSorted((left, right) => left - right).join(', ')
+  return brokersOutOfSync(wanted).join(', ')
 }
 
 function checkQuorum(stopping: readonly number[], { quorum: { voters } }: StopFacts): Finding {

@@ -1,6 +1,7 @@
 /** Asks a cluster for what `check-no-loss.ts` wants to know. */
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type Admin } from '../../engine/client/admin.ts'
+import { brokersOutOfSync } from './check-cluster.ts'
 import { type NoLossFacts, type ReadPartition } from './check-no-loss.ts'
 
 /** Everything about a topic, and a group that reads it. Rejects when one of them is not there. */
@@ -21,6 +22,7 @@ export async function gatherNoLoss(
     outOfSync: partitions
       .filter(({ isr, replicas }) => isr.length < replicas.length)
       .map(({ partition }) => partition),
+    brokersOutOfSync: brokersOutOfSync(partitions),
   }
   if (groupName === undefined) return facts
   const read = await readPartitions(admin, { topic, groupName, config })

@@ -5,6 +5,7 @@
  */
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { commandLine } from '../../core/web/command-line.ts'
 import { removeCluster, requireClusterOrEmpty } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
 import { type StartedNode, spawnNode, waitForEnd, waitForReady } from './node-process.ts'
@@ -284,7 +285,7 @@ export class LocalCluster {
     if (state !== undefined) return state
     throw new LocalClusterError(
       'FAILED',
-      `There is no cluster in ${this.#dir}: make one with: sluice cluster up`,
+      `There is no cluster in ${this.#dir}: make one with: ${commandLine('cluster up', [], { dir: this.#dir })}`,
     )
   }
 }

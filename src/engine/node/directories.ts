@@ -149,7 +149,7 @@ const failureCodes: Readonly<Record<StorageFault['code'], StartFailureCode>> = {
 
 function sentence(code: StartFailureCode, path: string, cause: StorageFault): string {
   if (code === 'NOT_FORMATTED')
-    return `${path} is not formatted. Format it first, with --ignore-formatted when it is a new one beside others: sluice format`
+    return `${path} is not formatted. Format it first: sluice format --ignore-formatted`
   if (code === 'DIRECTORY_IN_USE') return `${path} is in use by another process.`
   if (code === 'ALREADY_FORMATTED') return `${path} is formatted already; nothing was changed.`
   return cause.message.includes(path) ? cause.message : `${path}: ${cause.message}`

@@ -25,6 +25,7 @@ const sound: NoLossFacts = {
   topic: 'orders',
   replicaCount: 3,
   outOfSync: [],
+  brokersOutOfSync: [],
   config: new Map(Object.entries(settings)),
   group,
 }
@@ -50,28 +51,28 @@ test.each<[string, NoLossFacts, string, RegExp]>([
   ],
   [
     'a replica that is away',
-    { ...sound, outOfSync: [1, 4] },
+    { ...sound, outOfSync: [1, 4], brokersOutOfSync: [3] },
     'in-sync',
-    /orders-1,4 are out of sync: start the brokers/,
+    /orders-1,4 are out of sync: start broker 3 /,
   ],
   [
     'an acknowledgement of one broker',
     withSetting('min.insync.replicas', '1'),
     'min.insync.replicas',
-    /sluice config set topic orders min\.insync\.replicas=2\.$/,
+    /sluice config set topic orders min\.insync\.replicas=2$/,
   ],
   [
     'unclean elections',
     withSetting('unclean.leader.election.enable', 'true'),
     'unclean.leader.election.enable',
-    /enable=false\.$/,
+    /enable=false$/,
   ],
-  ['a late sync', withSetting('flush', 'interval'), 'flush', /flush=ack\.$/],
+  ['a late sync', withSetting('flush', 'interval'), 'flush', /flush=ack$/],
   [
     'a limit of size',
     withSetting('retention.bytes', '1000'),
     'retention.bytes',
-    /more than 1000 bytes loses its oldest records/,
+    /more than 1000 bytes loses its oldest records.*retention\.bytes=-1$/,
   ],
   [
     'a group that is too slow',
