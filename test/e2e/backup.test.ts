@@ -9,6 +9,8 @@ import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { until } from '../chaos/until.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { typed } from '../processes/typed.ts'
+import { shellLinesOf } from '../snippets.ts'
 
 let folder: string
 let url: string
@@ -244,4 +246,19 @@ test.each([
 ])('sluice backup %j is refused', async (args, status, said) => {
   const ended = await on('backup', ...args.map((word) => (word === 'URL' ? url : word)))
   expect(ended).toMatchObject({ status, stderr: expect.stringMatching(said) as unknown })
+})
+
+test('the first steps of object-store.md run as they are written', async () => {
+  // The first line starts a cluster like this one.
+  const [, ...lines] = shellLinesOf('cluster/object-store.md', 'cluster up').map((line) =>
+    line.replace('file://$PWD/store', url).replace('orders', 'guide'),
+  )
+  const listed = async (): Promise<string> => (await on('backup', 'list', '--store', url)).stdout
+  let printed = ''
+  for (const line of lines) {
+    if (line.startsWith('sleep'))
+      await expect.poll(listed, { timeout: 60_000 }).toMatch(/^guide .* 1000 /m)
+    else printed = await typed(line, running)
+  }
+  expect(printed.trim().split('\n')).toHaveLength(1000)
 })

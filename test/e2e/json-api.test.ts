@@ -1,10 +1,13 @@
 /** The JSON API of one node: what it says to bad input, and that the command shown with a change does the same. */
-import { execFileSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endpoints } from '../../src/core/web/endpoints.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { typed } from '../processes/typed.ts'
 import { WebApi } from '../processes/web-api.ts'
+import { shellLinesOf } from '../snippets.ts'
 
 const patiently = { timeout: 60_000 }
 /** Stands for a password. */
@@ -33,12 +36,7 @@ afterAll(async () => {
 
 /** Runs a command that a change has shown, as a shell takes it apart. */
 async function runShown({ command }: { readonly command: string }): Promise<void> {
-  const script = `sluice() { printf '%s\\0' "$@"; cat; }; ${command}`
-  const words = execFileSync('sh', ['-c', script], { input: '', encoding: 'utf8' }).split('\0')
-  const input = words.pop() ?? ''
-  expect(await sluice(['--bootstrap', running.bootstrap, ...words], { input })).toMatchObject({
-    status: 0,
-  })
+  await typed(command, running)
 }
 
 test('bad input is named, and looking at a topic does not make it', async () => {
@@ -228,3 +226,35 @@ test('no answer of the HTTP port has a password: not of a setting, of a user, or
   }
   expect(await api.ask('GET /users')).toMatchObject([{ name: 'ann' }])
 })
+
+test.runIf(spawnSync('curl', ['--version']).status === 0)(
+  'the calls of console.md run as they are written',
+  async () => {
+    const [address = '', ...calls] = shellLinesOf('cluster/console.md', 'curl').map((line) =>
+      line
+        .replace('127.0.0.1:7080', running.status.nodes[0]?.http ?? '')
+        .replaceAll('orders', 'guide'),
+    )
+    const answers: string[] = []
+    for (const call of calls) {
+      // One of them follows the topic for ever, so each is ended after its first line with JSON.
+      const curl = spawn('sh', ['-c', `${address}; exec ${call}`], {
+        env: { ...process.env, no_proxy: '*' },
+      })
+      for await (const line of createInterface(curl.stdout)) {
+        if (!line.includes('{')) continue
+        answers.push(line)
+        break
+      }
+      curl.kill()
+    }
+    const parts = [
+      '"isDone":true',
+      '"offset":0',
+      '"value":"tea"',
+      '"value":"tea"',
+      '"isDone":false',
+    ]
+    expect(answers).toEqual(parts.map((part): unknown => expect.stringContaining(part)))
+  },
+)

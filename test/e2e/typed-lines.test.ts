@@ -1,0 +1,101 @@
+/**
+ * Lines that people copy, run on a cluster: the commands in messages do what their sentences say, and the steps of guides work.
+ * `unit/app/cli/commands-in-messages.test.ts` parses all the others.
+ */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { type Client } from '../../src/app/sdk/index.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
+import { untilBrokersKnow } from '../processes/brokers-know.ts'
+import { sluice } from '../processes/command.ts'
+import { typed } from '../processes/typed.ts'
+import { asFiles, shellLinesOf, snippetsOf } from '../snippets.ts'
+
+const cwd = mkdtempSync(join(tmpdir(), 'sluice-typed-'))
+let cluster: TestCluster
+let client: Client
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ brokers: 2, ports: 'auto' })
+  client = cluster.client()
+})
+
+afterAll(async () => {
+  await cluster.close()
+  rmSync(cwd, { recursive: true })
+})
+
+/** Types lines as slowly as a person: every broker knows each change before the next line. Returns what the last one prints. */
+async function typeAll(lines: readonly string[]): Promise<string> {
+  let printed = ''
+  for (const line of lines) {
+    printed = await typed(line, { bootstrap: cluster.bootstrap, cwd })
+    await untilBrokersKnow(client)
+  }
+  return printed
+}
+
+/** Runs a command, and then the last command that its output names. */
+async function follow(line: string): Promise<void> {
+  const { stdout, stderr } = await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], {
+    cwd,
+  })
+  const named = (stdout + stderr).match(/\bsluice [a-z].*$/gm) ?? []
+  expect(named, stdout + stderr).not.toEqual([])
+  await typeAll(named.slice(-1))
+}
+
+test('the command below a plan applies that plan', async () => {
+  await client.admin.createTopic('moved', { assignments: [[1]] })
+  await untilBrokersKnow(client)
+  await follow('reassign plan --topics moved --brokers 2')
+  expect(await typeAll(['sluice topic describe moved --json'])).toMatch(/"replicas":\[(1,)?2/)
+})
+
+test('the command of doctor --no-loss changes the setting', async () => {
+  await typeAll(['sluice topic create kept --replication-factor 2'])
+  await follow('doctor --no-loss kept')
+  expect(await typeAll(['sluice config get topic kept min.insync.replicas'])).toMatch(/\b2\b/)
+})
+
+test('the command below some dead letters puts those back, and no others', async () => {
+  await typeAll(['sluice topic create jobs', 'sluice topic create jobs.dead'])
+  const producer = client.producer()
+  for (const reason of ['late', 'broken']) {
+    const headers = {
+      'dead-letter-reason': reason,
+      'dead-letter-topic': 'jobs',
+      'dead-letter-partition': '0',
+      'dead-letter-offset': '0',
+    }
+    await producer.send('jobs.dead', { value: reason, headers })
+  }
+  await follow('queue list jobs.dead --reason late')
+  expect(await typeAll(['sluice consume jobs'])).toBe('late\n')
+})
+
+test('the command that makes an authority makes it where it was missed', async () => {
+  await follow('cert issue first --dir keys')
+  await typeAll(['sluice cert issue first --dir keys'])
+})
+
+test('the first steps of SCHEMAS.md and its program run as they are written', async () => {
+  const page = 'src/app/sdk/SCHEMAS.md'
+  expect(await typeAll(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
+  const programs = snippetsOf(page).map((program) =>
+    program.replace('new Client()', `new Client({ bootstrap: '${cluster.bootstrap}' })`),
+  )
+  const { mock } = vi.spyOn(console, 'log').mockImplementation(() => undefined)
+  await asFiles(programs, async ([path = '']) => import(path) as Promise<unknown>)
+  expect(mock.calls.map((values) => values.join(' '))).toEqual(['tea 1', 'jam 2'])
+  await typeAll(shellLinesOf(page, 'sluice.schema.validation'))
+})
+
+test.each(['quota set', '--throttle 50MB'])(
+  'the block of in-production.md with %s runs as it is written',
+  async (text) => {
+    await typeAll(shellLinesOf('cluster/in-production.md', text))
+  },
+)
