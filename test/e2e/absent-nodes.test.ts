@@ -255,7 +255,7 @@ test('a topic that has nothing on that broker is made without a word of it', asy
 })
 
 test('while a coordinator is away, each command that shows what it keeps fails, and names its topic', async () => {
-  await mapBounded(3, ofCoordinators, async ({ line, topic }) =>
+  await mapBounded(5, ofCoordinators, async ({ line, topic }) =>
     expectSaid(
       `${line} --timeout 400ms`,
       new RegExp(`^status [13]\\n[^]*no leader now: sluice topic describe ${topic}\\n$`),
@@ -269,7 +269,7 @@ test('without an active controller, each command that shows state says so', asyn
   const saysSo = /no (active controller|controller is active)/i
   await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
   const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
-  await mapBounded(3, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
+  await mapBounded(5, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
   const { stdout } = await run('doctor --timeout 2s')
   expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
 })

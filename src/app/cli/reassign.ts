@@ -248,7 +248,7 @@ async function throttle(
 
 async function status(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const moves = await withClient(shell, movesUnderWay)
+  const moves = await withState(shell, movesUnderWay)
   if (moves.length === 0) shell.answer(moves, 'No partition is on its way.')
   else
     await shell.answerTable(moves, {
