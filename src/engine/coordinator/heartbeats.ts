@@ -160,13 +160,15 @@ export class Heartbeats {
     const ask = async (again?: Bare): Promise<Outcome<A>> => {
       const decideHeard = (view: GroupsView): GroupDecision<A> => {
         const memberId = again?.memberId ?? report.memberId
-        if (!sessions.isNewest(groupId, memberId, reportNumber))
+        if (sessions.count(groupId, memberId, reportNumber) === 'overtaken')
           return refuse('STALE_MEMBER_EPOCH', `Member ${memberId} has sent a newer heartbeat.`)
         sessions.heard(groupId, memberId)
         return decide(view, again)
       }
       const outcome = await this.#parts.change(groupId, decideHeard, context.deadlineAtMs)
-      if (outcome.ok) this.#parts.follow(groupId, outcome.value.memberId)
+      if (!outcome.ok) return outcome
+      this.#parts.follow(groupId, outcome.value.memberId)
+      sessions.count(groupId, outcome.value.memberId, reportNumber) // a join has its session only now
       return outcome
     }
     const outcome = await ask()

@@ -63,12 +63,16 @@ export class Sessions {
     session.aliveUntilMs = this.#clock.nowMs() + session.sessionTimeoutMs
   }
 
-  /** Notes the number of a heartbeat. False when a newer one has been here. */
-  isNewest(groupId: string, memberId: string, reportNumber: number | undefined): boolean {
+  /** Notes the number of a heartbeat, and says whether a newer one has been here. */
+  count(
+    groupId: string,
+    memberId: string,
+    reportNumber: number | undefined,
+  ): 'newest' | 'overtaken' {
     const session = this.#sessions.get(keyOf(groupId, memberId))
-    if (session === undefined || reportNumber === undefined) return true
+    if (session === undefined || reportNumber === undefined) return 'newest'
     session.reportNumber = Math.max(session.reportNumber, reportNumber)
-    return session.reportNumber === reportNumber
+    return session.reportNumber === reportNumber ? 'newest' : 'overtaken'
   }
 
   /** True from when a session ended until its member is heard of. */

@@ -146,8 +146,8 @@ export const groupMutants: readonly Mutant[] = [
   {
     name: 'a heartbeat counts although a newer one has overtaken it',
     file: 'src/engine/coordinator/sessions.ts',
-    find: 'return session.reportNumber === reportNumber',
-    replacement: 'return true',
+    find: 'session.reportNumber === reportNumber',
+    replacement: 'true',
     scenario: 'groups',
     seedCountMax: 20,
   },

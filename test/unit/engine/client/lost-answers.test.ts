@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type ConsumerGroupHeartbeatResponse } from '../../../../src/core/api/consumer-groups.ts'
 import { type GroupEvent } from '../../../../src/engine/client/group/group-options.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
+import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
 /** Loses the first answer that names partitions for a member which is in the group already. */
@@ -45,7 +46,7 @@ test('a heartbeat that a newer one has overtaken gives no partition away', async
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
   const heartbeats: Parameters<Between>[1][] = []
-  const line = { isDeaf: false, hasNews: false, isBack: Promise.withResolvers<undefined>() }
+  const line = { isDeaf: false, hasNews: false, isBack: new Bell() }
   const first = clientBehind(cluster, async (api, ask) => {
     if (api !== 'consumer-group-heartbeat') return ask()
     heartbeats.push(ask)
@@ -53,7 +54,7 @@ test('a heartbeat that a newer one has overtaken gives no partition away', async
     const answer = outcome.ok ? (outcome.value as ConsumerGroupHeartbeatResponse) : undefined
     if (!line.isDeaf || answer?.assignment?.[0]?.partitions.length !== 2) return outcome
     line.hasNews = true
-    await line.isBack.promise
+    await line.isBack.wait({})
     return outcome
   }).consumer({ group: 'g' })
   const reading = [first.run('shared', () => undefined)]
@@ -66,7 +67,8 @@ test('a heartbeat that a newer one has overtaken gives no partition away', async
   const { members } = await admin.admin.groups.describe('g')
   expect(members.flatMap(({ assignment }) => assignment).length).toBe(2)
   expect(join).toMatchObject({ ok: false, code: 'STALE_MEMBER_EPOCH' })
-  line.isBack.resolve(undefined)
+  line.isDeaf = false
+  line.isBack.ring()
   await cluster.waitUntil(() => second.assignment().length === 2)
   for (const member of [first, second]) await member.close()
   await Promise.all(reading)
