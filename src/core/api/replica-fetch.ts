@@ -36,6 +36,8 @@ export const replicaPosition = shape({
   logStartOffset: offset,
   /** The follower's log is damaged from `durableOffset` on: the follower keeps up again only once it was sent that anew. */
   isDamaged: optional(mark),
+  /** The follower's directory takes no writes: it wants no records, and says only whose epoch it follows. */
+  isFull: optional(mark),
 })
 export type ReplicaPosition = Value<typeof replicaPosition>
 

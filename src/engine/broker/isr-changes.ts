@@ -192,10 +192,10 @@ export class IsrChanges {
     }
     if (!finalCodes.has(code)) return false
     this.#asking.delete(key)
-    if (leader.proposalRefused(proposal)) {
-      this.#parts.announcer.moved(hosted)
-      this.#parts.announcer.flush()
-    }
+    // The high watermark, or a read, may have waited only for the replica that was proposed.
+    leader.proposalRefused(proposal)
+    this.#parts.announcer.moved(hosted)
+    this.#parts.announcer.flush()
     return true
   }
 

@@ -224,7 +224,7 @@ export class ReplicaSessions {
   #acknowledge(stream: Stream, position: ReplicaPosition): void {
     const hosted = this.#parts.partitions.withKey(partitionKey(position))
     const leader = hosted?.state.leader()
-    if (hosted === undefined || leader === undefined) return
+    if (hosted === undefined || leader === undefined || position.isFull === true) return
     const { replicaId, brokerEpoch: epoch } = stream.session
     const fetcher = { replicaId, brokerEpoch: epoch }
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
@@ -344,6 +344,7 @@ export class ReplicaSessions {
   ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
     const { position, bytesMax } = want
     const { replicaId, brokerEpoch } = stream.session
+    if (position.isFull === true) return owes(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
     const verdict = checkReplicaFetch(hosted.state, hosted.log, {
       position,
       fetcher: { replicaId, brokerEpoch },
@@ -387,9 +388,7 @@ export class ReplicaSessions {
     if (hosted.log.endOffset() <= fetchOffset) {
       const hasMoved =
         hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
-      // A follower sends the position of each partition that an answer names.
-      const isAsked = hosted.state.leader()?.confirmations.owedBy(want.followerId) !== undefined
-      return hasMoved || isAsked ? fetchedOf(hosted, {}) : undefined
+      return hasMoved || owes(hosted, want.followerId) ? fetchedOf(hosted, {}) : undefined
     }
     try {
       // A follower must not copy damaged records: those read from disk are verified, bodies included.
@@ -460,6 +459,10 @@ function mayRebuild(
     log.damagedFrom() === undefined &&
     state.leader()?.mayRebuild(replicaId, durableOffset) === true
   )
+}
+
+function owes(hosted: HostedPartition, followerId: NodeId): boolean {
+  return hosted.state.leader()?.confirmations.owedBy(followerId) !== undefined
 }
 
 function fetchedOf(

@@ -101,7 +101,7 @@ export class ReplicaStream {
   /** Fetches a partition from now on, under the epoch that it follows. */
   add(hosted: HostedPartition): void {
     const isSent = this.#sent.get(hosted.key)?.leaderEpoch === hosted.followedEpoch()
-    if (this.has(hosted) && isSent) return
+    if (this.has(hosted) && isSent && !hosted.onlyConfirms()) return
     this.#members.set(hosted.key, hosted)
     // The answer in flight does not count for it.
     this.#sent.delete(hosted.key)
@@ -113,11 +113,9 @@ export class ReplicaStream {
   /** The log changed other than by this stream's fetch, or its directory did: tells the leader at once. */
   refresh(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
-    if (hosted.isWritable()) this.#session.add(hosted)
-    else {
-      this.#session.remove(hosted)
-      this.#sent.delete(hosted.key)
-    }
+    if (!hosted.isWritable()) this.#sent.delete(hosted.key)
+    if (hosted.isWritable() || hosted.onlyConfirms()) this.#session.add(hosted)
+    else this.#session.remove(hosted)
     this.#interrupt()
   }
 
@@ -255,6 +253,7 @@ export class ReplicaStream {
     const planned = this.#session.plan((id) => {
       const hosted = this.#members.get(partitionKey(id))
       const position = hosted?.position()
+      if (position?.isFull === true) return position
       if (hosted === undefined || position === undefined || this.#startsAnew(hosted))
         return undefined
       this.#sent.set(hosted.key, position)
@@ -277,6 +276,8 @@ export class ReplicaStream {
       const hosted = this.#members.get(partitionKey(fetched))
       if (hosted === undefined) continue
       this.#session.touch(hosted)
+      // After a pause: a leader of an older build would send the same news at once again.
+      if (hosted.onlyConfirms()) this.#retryLater(hosted)
       const sent = this.#sent.get(hosted.key)
       // The partition follows a newer epoch than the one it was fetched under: the answer does not count for it.
       if (sent === undefined || hosted.followedEpoch() !== sent.leaderEpoch) continue

@@ -43,7 +43,8 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Coordinator } from '../term/coordinator.ts'
-import { type MachinePlan, type Seat } from '../term/seat.ts'
+import { mapBounded } from '../runtime/gate.ts'
+import { type MachinePlan, type Seat, seatsAtOnceMax } from '../term/seat.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { GroupDesk } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
@@ -342,7 +343,8 @@ export class GroupCoordinator {
     blank: (groupId: string) => G,
   ): Promise<Outcome<WithGroups<G>>> {
     const found = new Map<string, G>()
-    for (const [partition, ids] of this.#byPartition(groupIds)) {
+    // Side by side: each read waits for a round trip to the followers.
+    await mapBounded(seatsAtOnceMax, [...this.#byPartition(groupIds)], async ([partition, ids]) => {
       const desk = await this.#deskFor(partition)
       const about = { groupIds: ids }
       if (desk.ok) desk.value.catchUp(ids)
@@ -354,7 +356,7 @@ export class GroupCoordinator {
         const error = { code: outcome.code, message: outcome.message }
         for (const groupId of ids) found.set(groupId, { ...blank(groupId), error })
       }
-    }
+    })
     const groups = groupIds.map((groupId) => found.get(groupId) ?? blank(groupId))
     return { ok: true, value: { groups } }
   }
@@ -378,10 +380,13 @@ export class GroupCoordinator {
     const refusal = await this.#options.coordinator.loaded(loadMsMax)
     if (refusal !== undefined) return refusal
     const groups: ListedGroup[] = []
-    for (const seat of [...this.#options.coordinator.seats()]) {
+    const seats = [...this.#options.coordinator.seats()]
+    const lists = await mapBounded(seatsAtOnceMax, seats, async (seat) => {
       const desk = await this.#deskOf(seat)
       if (!desk.ok) return desk
-      const listed = await desk.value.ask((view) => decideListGroups(view, request), deadlineAtMs)
+      return desk.value.ask((view) => decideListGroups(view, request), deadlineAtMs)
+    })
+    for (const listed of lists) {
       if (!listed.ok) return listed
       groups.push(...listed.value.groups)
     }

@@ -297,9 +297,18 @@ export class HostedPartition {
     return isInTheWay ? undefined : this.state.following()?.leaderEpoch
   }
 
+  /**
+   * True while its directory is full and its leader may be a coordinator, whose log is compacted: it takes no records, and
+   * still confirms the leader's reads.
+   */
+  onlyConfirms(): boolean {
+    return this.log.home().state() === 'full' && isCompacted(this.config()) && !this.#isDropped
+  }
+
   /** The position to fetch from; undefined while there is none. */
   position(): ReplicaPosition | undefined {
-    const leaderEpoch = this.followedEpoch()
+    const isFull = this.onlyConfirms()
+    const leaderEpoch = isFull ? this.state.following()?.leaderEpoch : this.followedEpoch()
     if (leaderEpoch === undefined) return undefined
     const { log, topicId, partition } = this
     const durableOffset = log.durableOffset()
@@ -315,6 +324,7 @@ export class HostedPartition {
       highWatermark: this.state.highWatermark(),
       logStartOffset: log.startOffset(),
       ...(damagedFrom !== undefined && { isDamaged: true }),
+      ...(isFull && { isFull }),
     }
   }
 

@@ -37,3 +37,6 @@ export interface Seat<M extends Machine<R>, R> {
     context: { readonly deadlineAtMs: number; readonly mayBeOld?: boolean },
   ) => Promise<Outcome<T>>
 }
+
+/** Whoever asks many seats asks so many side by side, since each read waits for a round trip. */
+export const seatsAtOnceMax = 64

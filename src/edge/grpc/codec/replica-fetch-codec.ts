@@ -57,6 +57,7 @@ export function replicaFetchRequestMessage(request: ReplicaFetchRequest): WireMe
       writer.int(7, position.highWatermark)
       writer.int(8, position.logStartOffset)
       writer.int(9, Number(position.isDamaged ?? false))
+      writer.int(10, Number(position.isFull ?? false))
     }
     for (const gone of request.forgotten) {
       writer.head(8, forgottenSize(gone))
@@ -147,7 +148,8 @@ function positionSize(position: ReplicaPosition): number {
     intSize(position.durableOffset) +
     intSize(position.highWatermark) +
     intSize(position.logStartOffset) +
-    intSize(Number(position.isDamaged ?? false))
+    intSize(Number(position.isDamaged ?? false)) +
+    intSize(Number(position.isFull ?? false))
   )
 }
 
@@ -169,6 +171,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
   let highWatermark = 0
   let logStartOffset = 0
   let isDamaged: true | undefined
+  let isFull: true | undefined
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 10) id = reader.ascii()
     else if (tag === 16) partition = reader.int()
@@ -179,6 +182,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     else if (tag === 56) highWatermark = reader.int()
     else if (tag === 64) logStartOffset = reader.int()
     else if (tag === 72) isDamaged = reader.int() === 0 ? undefined : true
+    else if (tag === 80) isFull = reader.int() === 0 ? undefined : true
     else reader.skip(tag)
   }
   return {
@@ -191,6 +195,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     highWatermark: readOffset(highWatermark),
     logStartOffset: readOffset(logStartOffset),
     ...(isDamaged && { isDamaged }),
+    ...(isFull && { isFull }),
   }
 }
 

@@ -104,6 +104,7 @@ test('the codec by hand writes what proto-loader reads: replica fetch request', 
     positions: request.positions.map((entry) => ({
       ...entry,
       isDamaged: entry.isDamaged ?? false,
+      isFull: entry.isFull ?? false,
       ...('lastFetchedEpoch' in entry && { _lastFetchedEpoch: 'lastFetchedEpoch' }),
     })),
   }))

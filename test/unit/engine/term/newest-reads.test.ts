@@ -23,7 +23,12 @@ interface Play {
 
 /** Runs a test on five nodes, three of which keep a counter that stands at 1. */
 async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
-  const settings = { 'replica.lag.time.max.ms': '1000', 'min.insync.replicas': '2' }
+  const settings = {
+    'replica.lag.time.max.ms': '1000',
+    'min.insync.replicas': '2',
+    'log.dir.reserve.bytes': '8000000',
+    'log.dir.ballast.bytes': '1000000',
+  }
   await onBrokers(
     5,
     async (stage) => {
@@ -104,5 +109,29 @@ test('a leader without followers in sync that was held up beyond its session ans
     expect(await ask(next() ?? 0, 'add')).toBe(2)
     process.resume()
     expect(await ask(old, 'read')).toBe('NOT_COORDINATOR')
+  })
+})
+
+test.each([
+  ['of a follower is', 1],
+  ['of all replicas are', 3],
+])('reads go on while the disk %s full, and nobody leaves the ISR for them', async (_, count) => {
+  await onCounter(async ({ stage, ids, ask }) => {
+    const [leader] = ids
+    const nodes = ids.slice(-count).map((id) => stage.node(id))
+    const areAll = (state: string): boolean =>
+      nodes.every(({ node }) => node?.status().broker?.directories[0]?.state === state)
+    for (const { machine } of nodes) machine.disk.capacityBytes = machine.disk.usedBytes() + 500_000
+    await stage.until(() => areAll('full'))
+    for (let round = 0; round < 5; round++) {
+      const fromMs = stage.nowMs()
+      expect(await ask(leader, 'read')).toBe(1)
+      expect(stage.nowMs() - fromMs).toBeLessThan(500)
+      await stage.sleep(round * 300)
+    }
+    expect(stage.replica(leader, 'counters')?.state.registration()?.isr.length).toBe(3)
+    for (const { machine } of nodes) machine.disk.capacityBytes = Infinity
+    await stage.until(() => areAll('online'))
+    expect(await ask(leader, 'add')).toBe(2)
   })
 })
