@@ -11,22 +11,34 @@ export async function firstUsers(
   const { systemPasswords } = await import('../../edge/system/system-passwords.ts')
   return Promise.all(
     texts.map(async (text): Promise<UserScramCredentialRecord> => {
-      const [, word, fields = ''] = /^(SCRAM-SHA-\d+)=\[(.*)\]$/.exec(text.trim()) ?? []
-      const mechanism = scramMechanisms.find((each) => each === word)
-      // A password may have commas, and is the last field then.
-      const [, name = ''] = /(?:^|,)name=([^,]+)/.exec(fields) ?? []
-      const [, password = ''] =
-        /(?:^|,)password=(.+?)(?:,(?:name|iterations)=.*)?$/.exec(fields) ?? []
-      const [, count = `${iterationsMin}`] = /(?:^|,)iterations=(\d+)/.exec(fields) ?? []
-      const iterations = Number(count)
-      const isBounded = iterations >= iterationsMin && iterations <= iterationsMax
-      if (mechanism === undefined || name === '' || password === '' || !isBounded)
-        throw new CommandError(
-          'USAGE',
-          "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with iterations=4096 to 16384 if wanted.",
-        )
+      const { mechanism, name, password, iterations } = firstUserIn(text)
       const credential = await newCredential(systemPasswords, mechanism, { password, iterations })
       return { type: 'user-scram-credential', name, mechanism, ...credential }
     }),
   )
+}
+
+/** The fields of one `--add-scram`. Quotes around a value are no part of it, as in Kafka. */
+export function firstUserIn(text: string): {
+  readonly mechanism: UserScramCredentialRecord['mechanism']
+  readonly name: string
+  readonly password: string
+  readonly iterations: number
+} {
+  const [, word, fields = ''] = /^(SCRAM-SHA-\d+)=\[(.*)\]$/.exec(text.trim()) ?? []
+  const mechanism = scramMechanisms.find((each) => each === word)
+  const valueAt = (field: RegExp): string | undefined =>
+    field.exec(fields)?.[1]?.replace(/^"(.*)"$/, '$1')
+  const name = valueAt(/(?:^|,)name=([^,]+)/) ?? ''
+  // A password may have commas. A salt is left out: the password is the same under a random one.
+  const password = valueAt(/(?:^|,)password=(.+?)(?:,(?:name|iterations|salt)=.*)?$/) ?? ''
+  const count = valueAt(/(?:^|,)iterations=([^,]*)/) ?? `${iterationsMin}`
+  const iterations = /^\d+$/.test(count) ? Number(count) : 0
+  const isBounded = iterations >= iterationsMin && iterations <= iterationsMax
+  if (mechanism === undefined || name === '' || password === '' || !isBounded)
+    throw new CommandError(
+      'USAGE',
+      "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with iterations=4096 to 16384 if wanted.",
+    )
+  return { mechanism, name, password, iterations }
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
+import { decodeText } from '../input/encoding.ts'
 import { CommandError } from './failure.ts'
 
 /** The login of a command, as the SDK takes it. */
@@ -31,15 +32,15 @@ export function loginOf(options: Readonly<Record<string, unknown>>): CommandLogi
 /** The beginning of a key or certificate in PEM, and that of an access token (JWT). */
 const secretText = /-----BEGIN |^eyJ[\w-]+\./
 
-/** The text of a file with a secret; `-` is standard input. A secret that is given in place of its path is not repeated. */
-export function secretIn(path: string): string {
+/** The bytes of a file with a secret; `-` is standard input. A secret that is given in place of its path is not repeated. */
+export function secretIn(path: string): Uint8Array {
   if (secretText.test(path))
     throw new CommandError(
       'USAGE',
       'Keys, certificates and tokens are given by the path of their file, not as text.',
     )
   try {
-    return readFileSync(path === '-' ? 0 : path, 'utf8')
+    return readFileSync(path === '-' ? 0 : path)
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
     throw new CommandError('USAGE', `The file ${path} cannot be read: ${reason}.`)
@@ -48,7 +49,9 @@ export function secretIn(path: string): string {
 
 /** The first line of a file; `-` is standard input. */
 export function passwordIn(path: string): string {
-  const [line = ''] = secretIn(path).split(/\r?\n/)
+  const decoded = decodeText(secretIn(path))
+  if (!decoded.ok) throw new CommandError('USAGE', `The file ${path} ${decoded.reason}.`)
+  const [line = ''] = decoded.text.split(/[\r\n]/)
   if (line === '') throw new CommandError('USAGE', `The first line of ${path} is empty.`)
   return line
 }

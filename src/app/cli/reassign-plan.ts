@@ -1,6 +1,6 @@
 /** The plans of `sluice reassign`: made from the cluster as it is, or read from a file. */
 import { readFile } from 'node:fs/promises'
-import { text } from 'node:stream/consumers'
+import { buffer } from 'node:stream/consumers'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import {
   planEvenOut,
@@ -9,6 +9,7 @@ import {
 } from '../../core/controller/placement/even-out.ts'
 import { countMachines } from '../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
+import { decodeText } from '../input/encoding.ts'
 import { type Client } from '../sdk/client.ts'
 import { areDown, brokersDown } from './absent-nodes.ts'
 import { CommandError, describeFailure } from './failure.ts'
@@ -125,50 +126,64 @@ export async function readPlan(
   note: (text: string) => void,
 ): Promise<readonly PartitionMove[]> {
   const where = path === '-' ? 'stdin' : path
-  const content = await (path === '-' ? text(process.stdin) : readFile(path, 'utf8')).catch(
+  const bytes = await (path === '-' ? buffer(process.stdin) : readFile(path)).catch(
     (cause: unknown) => {
       throw new CommandError('FAILED', `${where} cannot be read: ${describeFailure(cause).message}`)
     },
   )
-  const plan = parsed(content)
-  const moves = movesIn(plan)
-  if (moves !== undefined) {
-    if (namesDirectories(plan))
-      note('Brokers choose log_dirs here: those of the plan do not count.')
-    return moves
-  }
-  const form = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}'
-  throw new CommandError('USAGE', `${where} is no plan: it has to look like ${form}.`)
-}
-
-function parsed(content: string): unknown {
-  try {
-    return JSON.parse(content)
-  } catch {
-    return undefined
-  }
-}
-
-function movesIn(value: unknown): readonly PartitionMove[] | undefined {
-  if (!isObject(value) || !Array.isArray(value['partitions'])) return undefined
-  const moves: PartitionMove[] = []
-  for (const one of value['partitions'] as readonly unknown[]) {
-    if (!isObject(one)) return undefined
-    const { topic, partition, replicas } = one
-    if (typeof topic !== 'string' || !isIndex(partition)) return undefined
-    if (!Array.isArray(replicas) || !replicas.every(isIndex)) return undefined
-    moves.push({ topic, partition, replicas })
-  }
+  const decoded = decodeText(bytes)
+  if (!decoded.ok) throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
+  const entries = entriesIn(decoded.text, where)
+  const moves = entries.map((entry, index) => moveOf(entry, index, where))
+  if (entries.some(namesDirectories))
+    note('Brokers choose log_dirs here: those of the plan do not count.')
   return moves
 }
 
-/** Whether a plan of Kafka's tool wants certain directories: it writes `any` where it wants none. */
-function namesDirectories(plan: unknown): boolean {
-  const partitions = isObject(plan) && Array.isArray(plan['partitions']) ? plan['partitions'] : []
-  return partitions.some((one: unknown) => {
-    const paths: unknown = isObject(one) ? one['log_dirs'] : undefined
-    return Array.isArray(paths) && paths.some((path) => path !== 'any')
-  })
+function noPlan(where: string, why: string): CommandError {
+  const form = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}'
+  return new CommandError('USAGE', `${where} is no plan: it has to look like ${form}. ${why}.`)
+}
+
+function entriesIn(text: string, where: string): readonly unknown[] {
+  if (text.trim() === '') throw noPlan(where, 'It is empty')
+  let plan: unknown
+  try {
+    plan = JSON.parse(text)
+  } catch (cause) {
+    // For a stray word the parser quotes the text, which may be a file with secrets that was named by mistake.
+    const [place] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
+    throw noPlan(
+      where,
+      `It is not JSON: ${place === undefined ? 'it has a stray word or comma, or ends early' : `look at ${place}`}`,
+    )
+  }
+  if (isObject(plan) && Array.isArray(plan['partitions'])) return plan['partitions']
+  throw noPlan(where, 'It has no list "partitions"')
+}
+
+function moveOf(entry: unknown, index: number, where: string): PartitionMove {
+  const name = `Entry ${index + 1} of "partitions"`
+  if (!isObject(entry)) throw noPlan(where, `${name} is no object`)
+  const wrong = (field: string, expected: string): CommandError =>
+    noPlan(
+      where,
+      entry[field] === undefined
+        ? `${name} has no "${field}"`
+        : `${name} has "${field}": ${JSON.stringify(entry[field])}, which is no ${expected}`,
+    )
+  const { topic, partition, replicas } = entry
+  if (typeof topic !== 'string') throw wrong('topic', 'text')
+  if (!isIndex(partition)) throw wrong('partition', 'whole number from 0 on')
+  if (!Array.isArray(replicas) || !replicas.every(isIndex))
+    throw wrong('replicas', 'list of broker ids')
+  return { topic, partition, replicas }
+}
+
+/** Whether an entry of Kafka's tool wants certain directories: it writes `any` where it wants none. */
+function namesDirectories(entry: unknown): boolean {
+  const paths: unknown = isObject(entry) ? entry['log_dirs'] : undefined
+  return Array.isArray(paths) && paths.some((path) => path !== 'any')
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

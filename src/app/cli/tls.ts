@@ -1,4 +1,5 @@
 /** The options with which every command encrypts its connections: the files of `--tls-ca`, `--tls-cert` and `--tls-key`. */
+import { decodeText } from '../input/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
 import { CommandError } from './failure.ts'
 import { secretIn } from './password.ts'
@@ -32,7 +33,10 @@ export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
 }
 
 function pemIn(path: string): string {
-  const text = secretIn(path)
+  const bytes = secretIn(path)
+  const decoded = decodeText(bytes)
+  // Comments beside the blocks may have any encoding.
+  const text = decoded.ok ? decoded.text : Buffer.from(bytes).toString()
   if (text.includes('-----BEGIN ')) return text
   throw new CommandError(
     'USAGE',

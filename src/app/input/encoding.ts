@@ -1,7 +1,7 @@
 /**
  * Finds out how a text file is encoded. Windows programs put a byte-order mark first or write UTF-16
  * (PowerShell's `>`); read as UTF-8, such bytes would be part of the first key, or nonsense. Used for all
- * files of the user: records for `sluice produce` and configurations of nodes.
+ * files of the user: records, configurations, schemas, plans and passwords.
  */
 
 /** An encoding that `TextDecoder` knows, and the length of the byte-order mark. */

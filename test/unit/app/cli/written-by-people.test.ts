@@ -1,0 +1,73 @@
+/** Passwords, plans and first users are read as their writers read them, or refused with the cause. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { firstUserIn } from '../../../../src/app/cli/add-scram.ts'
+import { passwordIn } from '../../../../src/app/cli/password.ts'
+import { readPlan } from '../../../../src/app/cli/reassign-plan.ts'
+import { clientTls } from '../../../../src/app/cli/tls.ts'
+
+const dir = mkdtempSync(join(tmpdir(), 'sluice-written-'))
+
+afterAll(() => {
+  rmSync(dir, { recursive: true })
+})
+
+function fileWith(content: string | Uint8Array): string {
+  const path = join(dir, 'file')
+  writeFileSync(path, content)
+  return path
+}
+
+const planIn = async (content: string | Uint8Array) => readPlan(fileWith(content), () => undefined)
+const move = { topic: 'orders', partition: 0, replicas: [1, 2] }
+const planWith = (other: unknown): string => JSON.stringify({ partitions: [move, other] })
+
+test.each<[string, (text: string) => string | Uint8Array]>([
+  ['Notepad', (text) => `\uFEFF${text}\r\n`],
+  ['PowerShell', (text) => Buffer.from(`\uFEFF${text}\r\n`, 'utf16le')],
+  ['an editor that ends lines with a carriage return', (text) => `${text}\r`],
+])('a file means the same when %s has saved it', async (_, saved) => {
+  expect(passwordIn(fileWith(saved(' sécret ')))).toBe(' sécret ')
+  expect(await planIn(saved(planWith(move)))).toEqual([move, move])
+  const pem = '-----BEGIN CERTIFICATE-----'
+  expect(clientTls({ ca: fileWith(saved(pem)) })?.ca).toMatch(/^-----BEGIN CERTIFICATE/)
+})
+
+test('a password that is not UTF-8 is refused, and PKCS12 is told from PEM', () => {
+  expect(() => passwordIn(fileWith(Buffer.from('sécret', 'latin1')))).toThrow('save it as UTF-8')
+  expect(() => clientTls({ ca: fileWith(Buffer.from('3082ff00', 'hex')) })).toThrow('is no PEM')
+})
+
+test.each([
+  ['', 'It is empty.'],
+  ['{"partitions": [\n],}', /It is not JSON: .*position 19/],
+  ['{"topics": []}', 'It has no list "partitions".'],
+  [planWith(null), 'Entry 2 of "partitions" is no object.'],
+  [planWith({ ...move, topic: undefined }), 'Entry 2 of "partitions" has no "topic".'],
+  [planWith({ ...move, partition: '1' }), 'has "partition": "1", which is no whole number'],
+  [planWith({ ...move, replicas: '1,2' }), 'has "replicas": "1,2", which is no list of'],
+])('a file that is no plan is refused with the place: %s', async (content, words) => {
+  await expect(planIn(content)).rejects.toThrow(words)
+})
+
+test.each([
+  ['name=ann,password=se=cret', 'se=cret'],
+  ['name="ann",password="secret",iterations="4096"', 'secret'],
+  ['password=a,b,name=ann', 'a,b'],
+  ['name=ann,password=a"b', 'a"b'],
+  ['name=ann,password=secret,salt="c2FsdA=="', 'secret'],
+])('--add-scram reads [%s] as Kafka does', (fields, password) => {
+  const user = { mechanism: 'SCRAM-SHA-256', name: 'ann', password, iterations: 4096 }
+  expect(firstUserIn(`SCRAM-SHA-256=[${fields}]`)).toEqual(user)
+})
+
+test.each([
+  'name=ann,password=secret,iterations=many',
+  'name=ann,password=secret,iterations=8192x',
+  'name=ann,password=""',
+  'name=ann,salt=c2FsdA==,saltedpassword=c2FsdA==',
+])('--add-scram refuses [%s]', (fields) => {
+  expect(() => firstUserIn(`SCRAM-SHA-256=[${fields}]`)).toThrow('--add-scram takes')
+})
