@@ -2,6 +2,7 @@
  * The types of records and changes between operators. They are immutable: an operator that changes something
  * makes a new one.
  */
+import { type Serde } from '../../base/serde.ts'
 
 /** A header: a name and, unless absent, its bytes. Names may repeat; order is kept. */
 export interface RecordHeader {
@@ -54,3 +55,20 @@ export const noHeaders: readonly RecordHeader[] = []
 
 /** Part of a type without `undefined`. */
 export type Present<T> = Exclude<T, undefined>
+
+/**
+ * The key that a user's function has chosen. JSON writes a missing field as `null`, which is no key unless the
+ * serde can write it.
+ */
+export function keyOrNone<K>(
+  serde: Pick<Serde<K>, 'serialize'>,
+  key: K | undefined,
+): K | undefined {
+  if (key !== null) return key
+  try {
+    serde.serialize(key)
+    return key
+  } catch {
+    return undefined
+  }
+}

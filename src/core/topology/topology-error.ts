@@ -49,6 +49,15 @@ export function atOnce<T>(result: T): T {
   return result
 }
 
+/** The `[key, value]` of an operator's function. An object would be read as a deletion without a key, a text as two letters. */
+export function pairOf<T extends readonly [unknown, unknown]>(result: T): T {
+  const given: unknown = atOnce(result) // plain JavaScript may return anything
+  if (Array.isArray(given)) return result
+  throw new TypeError(
+    `its function has to give [key, value], and gave something of type ${typeof given}`,
+  )
+}
+
 /** Refuses what is no function, and `async` ones, when the topology is built. */
 export function checkFunctions(operator: string, functions: readonly unknown[]): void {
   for (const given of functions) {

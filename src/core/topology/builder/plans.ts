@@ -38,6 +38,7 @@ export interface GlobalPlan<K, V> {
   readonly graph: Graph
   readonly view: TableView<K, V>
   readonly store: StoreSpec
+  readonly key: Serde<unknown>
 }
 
 /** False for what has no serdes, such as a mere name: plain JavaScript may give one. */

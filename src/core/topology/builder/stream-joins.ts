@@ -5,6 +5,7 @@ import { checkName, type GraphNode, storeNameOf } from '../graph.ts'
 import { joinStore, joinStreams, type JoinWindow } from '../operators/stream-join.ts'
 import { joinStreamTable, recordBuffer } from '../operators/stream-table-join.ts'
 import { pass } from '../operators/stateless.ts'
+import { keyOrNone } from '../record.ts'
 import { atOnce, TopologyError } from '../topology-error.ts'
 import { type ChosenKey, type MadeValue, type TableLookup } from './faces.ts'
 import {
@@ -56,7 +57,7 @@ export function joinStream(
 function withGlobalTable(
   kind: JoinKind,
   stream: Plan,
-  { view }: GlobalPlan<unknown, unknown>,
+  { view, key: rowKey }: GlobalPlan<unknown, unknown>,
   { joiner, options }: Join,
 ): Plan {
   const name = stream.graph.nameFor(kind, options.name)
@@ -67,7 +68,7 @@ function withGlobalTable(
     )
   }
   const ownKeyOf = (value: unknown, key: unknown): unknown =>
-    atOnce(keyOf(copyOf(value), copyOf(key)))
+    keyOrNone(rowKey, atOnce(keyOf(copyOf(value), copyOf(key))))
   const operator = joinStreamTable({ view, keyOf: ownKeyOf, joiner, isLeft: kind === 'leftJoin' })
   const functions = [joiner, keyOf]
   return {

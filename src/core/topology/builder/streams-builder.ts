@@ -142,7 +142,8 @@ export class StreamsBuilder {
     const source = this.#read(`${name}-source`, topic, { isTable: true, isGlobal: true })
     const stores = (): readonly StoreSpec[] => [store]
     this.#graph.add(tableSource(rows, key), { name, parents: [source], stores })
-    return { plan: { type: 'global-table', graph: this.#graph, view: rows.view(), store } }
+    const plan = { type: 'global-table', graph: this.#graph, view: rows.view(), store } as const
+    return { plan: { ...plan, key: key as Serde<unknown> } } // joins ask it about null alone
   }
 
   /** Declares a store for processors: give it to `process(…, { stores: [store] })`. */

@@ -4,7 +4,6 @@ import {
   answerAll,
   answerSerde,
   answerSubscriptions,
-  identityWith,
   resolveAnswers,
   subscribe,
   subscriptions,
@@ -132,10 +131,11 @@ function byForeignKey(
     value: subscriptionSerde<unknown>(key),
   }
   const known = subscriptions(`${store}-subscriptions`, key, partnerKey)
-  const subscribing = graph.add(
-    subscribe({ ...shape, foreignKey, identity: identityWith(partnerKey) }),
-    { name: `${name}-subscribe`, parents: [left.node], functions },
-  )
+  const subscribing = graph.add(subscribe({ ...shape, foreignKey, partnerKey }), {
+    name: `${name}-subscribe`,
+    parents: [left.node],
+    functions,
+  })
   writeInternal(left, asked, { operator: name, parents: [subscribing], isAnswer: false })
   const answering = graph.add(answerSubscriptions(known, rightView), {
     name: `${name}-answer`,

@@ -6,7 +6,6 @@ import { selectKey } from '../operators/stateless.ts'
 import { changeBuffer, suppress } from '../operators/suppress.ts'
 import { regroup } from '../operators/table-aggregate.ts'
 import { changesToRecords, deriveTable, derivedPlan, storesOf } from '../operators/table.ts'
-import { identityWith } from '../operators/foreign-key-join.ts'
 import { type Present } from '../record.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { TopologyError } from '../topology-error.ts'
@@ -86,7 +85,7 @@ export class Table<K, V> implements KTable<K, V> {
     const name = graph.nameFor('groupBy', options.name)
     const key = needSerde(options.key, name, 'keys')
     rows.wantOld(true)
-    const operator = regroup(rows, fn, identityWith(key))
+    const operator = regroup(rows, fn, key)
     const node = graph.add(operator, { name, parents: [parent], functions: [fn] })
     return new GroupedTable(this.#faces, { graph, node, key, value: options.value })
   }

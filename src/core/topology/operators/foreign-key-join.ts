@@ -10,7 +10,7 @@ import { copyOf, keeping } from '../../../base/copy-of.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { around, type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
-import { type Change } from '../record.ts'
+import { type Change, keyOrNone } from '../record.ts'
 import { heldData } from '../stores/held-data.ts'
 import { textFromBytes } from '../stores/order-text.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
@@ -53,10 +53,13 @@ export interface ForeignKeyShape<K, V> {
 export function subscribe<K, V, KO>(
   shape: ForeignKeyShape<K, V> & {
     readonly foreignKey: (value: V, key: K) => KO | undefined
-    readonly identity: (key: KO) => unknown
+    readonly partnerKey: Serde<KO>
   },
 ): Operator<K, Change<V>, KO | undefined, Subscription<K>> {
-  const { isLeft, foreignKey, identity } = shape
+  const { isLeft, foreignKey, partnerKey } = shape
+  const identity = identityWith(partnerKey)
+  const namedBy = (value: V | undefined, key: K): KO | undefined =>
+    value === undefined ? undefined : keyOrNone(partnerKey, atOnce(foreignKey(value, copyOf(key))))
   return ({ forward, drop, partition }) =>
     ({ key, value: change, timestampMs, headers }) => {
       const { value, old } = change
@@ -65,8 +68,8 @@ export function subscribe<K, V, KO>(
         drop()
         return
       }
-      const next = value === undefined ? undefined : atOnce(foreignKey(copyOf(value), copyOf(key)))
-      const last = old === undefined ? undefined : atOnce(foreignKey(old, copyOf(key)))
+      const next = namedBy(copyOf(value), key)
+      const last = namedBy(old, key)
       const version = versionOf(shape.value, value)
       const send = (to: KO | undefined, wish: AnswerPolicy): void => {
         const subscription = { wish, key: copyOf(key), partition, version }

@@ -74,6 +74,9 @@ export function process<K, V, K2, V2>(
     let timestampMs = 0
     let headers = noHeaders
     const forward = (record: Forwarded<K2, V2>, child?: string): void => {
+      const given: unknown = record // a mere key or value from plain JavaScript would go on as a deletion
+      if (typeof given !== 'object' || given === null || !('value' in given || 'key' in given))
+        throw new TypeError('forward takes { key, value }')
       const ownMs = record.timestampMs ?? timestampMs
       if (ownMs !== timestampMs && !(Number.isSafeInteger(ownMs) && ownMs >= 0))
         throw new RangeError(`it forwarded the time ${String(ownMs)}, not whole milliseconds`)

@@ -1,7 +1,7 @@
 /** Operators that need no store and look at one record at a time. Functions take the value first. */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Operator } from '../operator.ts'
-import { atOnce } from '../topology-error.ts'
+import { atOnce, pairOf } from '../topology-error.ts'
 
 export type Test<K, V> = (value: V, key: K) => boolean
 
@@ -17,7 +17,7 @@ export function map<K, V, K2, V2>(
 ): Operator<K, V, K2, V2> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      const pair = atOnce(fn(value, key))
+      const pair = pairOf(fn(value, key))
       forward({ key: pair[0], value: pair[1], timestampMs, headers })
     }
 }
@@ -34,7 +34,8 @@ export function flatMap<K, V, K2, V2>(
 ): Operator<K, V, K2, V2> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      for (const [newKey, newValue] of atOnce(fn(value, key))) {
+      for (const pair of atOnce(fn(value, key))) {
+        const [newKey, newValue] = pairOf(pair)
         // Several records may have the same object.
         forward({ key: copyOf(newKey), value: copyOf(newValue), timestampMs, headers })
       }

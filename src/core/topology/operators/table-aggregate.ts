@@ -6,10 +6,11 @@ import { copyOf, copyWith } from '../../../base/copy-of.ts'
 import { around, type Serde } from '../../../base/serde.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { type Operator } from '../operator.ts'
-import { type Change } from '../record.ts'
+import { type Change, keyOrNone } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
-import { atOnce } from '../topology-error.ts'
+import { atOnce, pairOf } from '../topology-error.ts'
+import { identityWith } from './foreign-key-join.ts'
 import { changeOutput, type TablePlan } from './table.ts'
 
 /**
@@ -19,11 +20,13 @@ import { changeOutput, type TablePlan } from './table.ts'
 export function regroup<K, V, K2, V2>(
   parent: Pick<TablePlan<K, V>, 'isVersioned'>,
   fn: (value: V, key: K) => readonly [K2 | undefined, V2 | undefined],
-  identity: (key: K2) => unknown,
+  keys: Serde<K2>,
 ): Operator<K, Change<V>, K2, Change<V2>> {
+  const identity = identityWith(keys)
   const grouped = (value: V | undefined, key: K): { key: K2; value: V2 } | undefined => {
     if (value === undefined) return undefined
-    const [groupKey, groupValue] = atOnce(fn(value, copyOf(key)))
+    const [chosen, groupValue] = pairOf(fn(value, copyOf(key)))
+    const groupKey = keyOrNone(keys, chosen)
     if (groupKey === undefined || groupValue === undefined) return undefined
     return { key: groupKey, value: groupValue }
   }

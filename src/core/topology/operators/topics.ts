@@ -2,7 +2,7 @@
 import { copyOf, copyOfBytes } from '../../../base/copy-of.ts'
 import { isReader, type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
-import { type BytesRecord, type Present, type StreamRecord } from '../record.ts'
+import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
 import { blame } from '../topology-error.ts'
 
 /** A topic's name and the serdes of its keys and values. The SDK's topics have this type. */
@@ -116,16 +116,17 @@ export function writeTopic<K, V>(
   const { needsKey = false, partitionOf } = options
   return ({ emit, drop }) =>
     ({ key, value, timestampMs, headers }) => {
-      if (needsKey && key === undefined) {
-        drop('they have no key')
-        return
-      }
       try {
         const topic = topicOf(value, key)
+        const own = keyOrNone(topic.key, key as Present<K> | undefined)
+        if (needsKey && own === undefined) {
+          drop('they have no key')
+          return
+        }
         emit({
           topic: topic.name,
           serdes: topic,
-          key: key === undefined ? undefined : topic.key.serialize(key as Present<K>),
+          key: own === undefined ? undefined : topic.key.serialize(own),
           value: value === undefined ? undefined : topic.value.serialize(value as Present<V>),
           timestampMs,
           headers,

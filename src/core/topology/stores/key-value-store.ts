@@ -41,7 +41,7 @@ export class KeyValueStore<K, V> {
     }
   }
 
-  /** The keys from `from` to `to`, both included, with their values. */
+  /** The keys from `from` to `to`, both included, with their values. The order is that of the bytes: in `serde.int64`, -1 comes after 1. */
   *range(from: K, to: K): IterableIterator<readonly [key: K, value: V]> {
     for (const { text, value } of this.#rows.range(this.#text(from), `${this.#text(to)}\0`)) {
       yield [this.#keyOf(text), copyWith(this.#value, value)]

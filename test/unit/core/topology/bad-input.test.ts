@@ -189,3 +189,105 @@ test('a topic that nobody reads and a store that nobody has are named', () => {
   }).toThrow('the topology does not read items: it reads orders')
   expect(() => driver.store('counts')).toThrow('there is no store counts')
 })
+
+type Orders = KStream<string | undefined, string>
+const asObject = (value: string): never => ({ key: 'k', value }) as never
+
+test.each<[string, (stream: Orders) => unknown, string]>([
+  ['map', (stream) => stream.map(asObject), 'has to give [key, value]'],
+  ['map to a text', (stream) => stream.map((value) => value as never), 'has to give [key, value]'],
+  [
+    'flatMap',
+    (stream) => stream.flatMap((value) => [value, value] as never),
+    'has to give [key, value]',
+  ],
+  [
+    'groupBy of a table',
+    (stream) =>
+      stream
+        .toTable()
+        .groupBy<string, string>((value) => value as never, orders)
+        .count({ store: 's' }),
+    'has to give [key, value]',
+  ],
+  [
+    'forward',
+    (stream) =>
+      stream.process(({ forward }) => ({ value }) => {
+        forward(value as never)
+      }),
+    'forward takes { key, value }',
+  ],
+])(
+  '%s: a result that is no record fails, and is not sent as a deletion or in pieces',
+  (_, add, words) => {
+    const builder = new StreamsBuilder()
+    add(builder.stream(orders))
+    const driver = new TopologyTestDriver(builder.build())
+    expect(() => {
+      driver.pipe(orders, { key: 'a', value: 'xy' })
+    }).toThrow(words)
+  },
+)
+
+const parcels = topic('parcels', { key: serde.string, value: serde.json<{ to: string }>() })
+const counts = { store: 's' }
+const both = (_: unknown, item: string | undefined): string => item ?? 'none'
+const byTo = { store: 's', value: serde.string, foreignKey: ({ to }: { to: string }) => to }
+
+test.each<[string, (builder: StreamsBuilder) => { to: (sink: never) => void }]>([
+  ['selectKey', (builder) => builder.stream(parcels).selectKey(({ to }) => to)],
+  [
+    'groupBy',
+    (builder) =>
+      builder
+        .stream(parcels)
+        .groupBy(({ to }) => to)
+        .count(counts)
+        .toStream(),
+  ],
+  [
+    'groupBy of a table',
+    (builder) =>
+      builder
+        .table(parcels)
+        .groupBy(({ to }) => [to, 'x'], items)
+        .count(counts)
+        .toStream(),
+  ],
+  [
+    'join by foreign key',
+    (builder) => builder.table(parcels).join(builder.table(items), both, byTo).toStream(),
+  ],
+  [
+    'left join by foreign key',
+    (builder) => builder.table(parcels).leftJoin(builder.table(items), both, byTo).toStream(),
+  ],
+  [
+    'join with a global table',
+    (builder) =>
+      builder.stream(parcels).leftJoin(builder.globalTable(items), both, { key: ({ to }) => to }),
+  ],
+])('%s: a null from JSON is no key where the serde has no null', (name, add) => {
+  const resultsWith = (none: null | undefined): unknown => {
+    const builder = new StreamsBuilder()
+    add(builder).to(topic('out', { key: serde.string, value: serde.json() }) as never)
+    const driver = new TopologyTestDriver(builder.build())
+    if (name.includes('join')) driver.pipe(items, { key: 'ann', value: 'tea' })
+    for (const to of [none, 'ann', none])
+      driver.pipe(parcels, { key: 'p', value: { to: to as never } })
+    return driver.read('out').map(({ key, value }) => [key, name === 'selectKey' || value])
+  }
+  expect(resultsWith(null)).toEqual(resultsWith(undefined))
+})
+
+test('a null is a key like others where the serde can write it', () => {
+  const builder = new StreamsBuilder()
+  const table = builder
+    .stream(orders)
+    .groupBy(() => null, { key: serde.json<null>() })
+    .count(counts)
+  const driver = new TopologyTestDriver(builder.build())
+  driver.pipe(orders, { key: 'a', value: 'x' })
+  expect(driver.store(table).all()).toMatchObject([{ key: null, value: 1 }])
+})
