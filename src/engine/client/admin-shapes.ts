@@ -1,8 +1,9 @@
-/** The arguments and results of `client.admin`. */
+/** The arguments and results of `client.admin`, and the texts of the configs among them. */
 import { type Offset, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type PartitionDescription } from '../../core/api/metadata.ts'
+import { SluiceError } from './errors.ts'
 import { type CallOptions } from './records.ts'
 
 /** How a topic is made; absent numbers take the cluster's defaults. */
@@ -90,4 +91,18 @@ export interface ElectedPartition {
   readonly topic: string
   readonly partition: PartitionIndex
   readonly error?: ItemError
+}
+
+/** The values of a config as texts; undefined ones are left out. Plain JavaScript writes numbers and truth values without quotes. */
+export function configTexts(
+  config: Readonly<Record<string, unknown>>,
+): Readonly<Record<string, string>> {
+  const given = Object.entries(config).filter(([, value]) => value !== undefined)
+  return Object.fromEntries(
+    given.map(([key, value]) => {
+      if (['string', 'number', 'bigint', 'boolean'].includes(typeof value))
+        return [key, String(value)]
+      throw new SluiceError('INVALID_ARGUMENT', `the value of ${key} is no text`)
+    }),
+  )
 }

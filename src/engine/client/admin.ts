@@ -16,6 +16,7 @@ import { type MetadataResponse, type PartitionDescription } from '../../core/api
 import { type AnyBrokerApi } from '../../core/api/operations.ts'
 import { type DescribeQuorumResponse, type ReplicaKey } from '../../core/api/quorum.ts'
 import {
+  configTexts,
   type CreatedTopic,
   type DeletedPartition,
   type ElectedPartition,
@@ -115,7 +116,7 @@ export class Admin {
       ...(assignments !== undefined && {
         assignments: assignments.map((ids) => ids.map(checkedNodeId)),
       }),
-      configs: config ?? {},
+      configs: configTexts(config ?? {}),
     }
     const request = { topics: [topic], validateOnly: options.validateOnly ?? false }
     const [answer] = (await this.#ask('create-topics', request, options)).topics
@@ -224,10 +225,9 @@ export class Admin {
     changes: Readonly<Record<string, string | undefined>>,
     options: CallOptions = {},
   ): Promise<void> {
-    const list = Object.entries(changes).map(([key, value]) => ({
-      key,
-      ...(value !== undefined && { value }),
-    }))
+    const list = Object.entries({ ...changes, ...configTexts(changes) }).map(([key, value]) =>
+      value === undefined ? { key } : { key, value },
+    )
     const request = { resources: [{ resource, changes: list }], validateOnly: false }
     const value = await this.#ask('alter-configs', request, options)
     throwItem(value.resources[0]?.error)

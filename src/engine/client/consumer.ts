@@ -12,7 +12,7 @@ import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { untilAnswered } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { SluiceError, sluiceErrorOf } from './errors.ts'
+import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
 import { type StartQuestion } from './fetcher.ts'
 import { askOffsets } from './list-offsets.ts'
 import { refuseForeign } from './option-names.ts'
@@ -247,7 +247,10 @@ export class Consumer {
       return until === undefined ? undefined : await this.#presentEnds(options.signal)
     } catch (cause) {
       this.#isIterating = false
-      throw sluiceErrorOf(cause, 'subscribing')
+      const error = sluiceErrorOf(cause, 'subscribing')
+      // A `close` ends the loop before its first record as it does later.
+      if (this.isClosed && isCutOff(error)) return undefined
+      throw error
     }
   }
 
@@ -385,7 +388,10 @@ export function questionOf(from: StartFrom): StartQuestion {
   // Plain JavaScript may hand over anything.
   const value: unknown = typeof from === 'number' ? from : Reflect.get(Object(from), 'timestampMs')
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
-    throw new SluiceError('INVALID_ARGUMENT', `not a place to begin: ${JSON.stringify(from)}`)
+    const given: unknown = from
+    const shown =
+      typeof given === 'bigint' ? `${given}n, an offset is a number` : JSON.stringify(given)
+    throw new SluiceError('INVALID_ARGUMENT', `not a place to begin: ${shown}`)
   }
   return typeof from === 'number'
     ? { type: 'offset', offset: offset(from) }

@@ -120,6 +120,9 @@ function serialized<T>(
 }
 
 function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
+  const given: unknown = headers // plain JavaScript may hand over anything
+  if (typeof given !== 'object' || given === null)
+    throw new SluiceError('INVALID_ARGUMENT', `a record for ${topic}: headers are { name: value }`)
   const list = isHeaderList(headers)
     ? headers
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
@@ -127,9 +130,11 @@ function headerList(headers: HeadersInput, topic: string): readonly RecordHeader
     const isBytes = value === undefined || value instanceof Uint8Array
     if (typeof name === 'string' && isBytes && isWholeText(name)) continue
     const why =
-      typeof name === 'string' && isBytes
-        ? `the name of header ${JSON.stringify(name)} ${halfCharacter}`
-        : `the value of header ${String(name)} is not bytes`
+      typeof name !== 'string'
+        ? 'a header in a list has no name: write [name, value] or { name, value }'
+        : isBytes
+          ? `the name of header ${JSON.stringify(name)} ${halfCharacter}`
+          : `the value of header ${name} is not bytes`
     throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`)
   }
   return list

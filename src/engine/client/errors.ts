@@ -127,3 +127,8 @@ export function partlyRefused(
   const { code, isRetriable } = error
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }
+
+/** Whether this is the error of a wait that a `close` or a signal has ended. */
+export function isCutOff(cause: unknown): boolean {
+  return cause instanceof SluiceError && (cause.code === 'CANCELLED' || cause.code === 'CLOSED')
+}

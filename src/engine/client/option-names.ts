@@ -88,3 +88,17 @@ export function refuseForeign(options: object): void {
   const message = `there is no option ${foreign}, ${hintFor(foreign)}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
+
+/** Throws `INVALID_ARGUMENT` for an option of `owner` that is not known. `hints` has names that other libraries use for its options. */
+export function checkNames(
+  owner: string,
+  options: object,
+  known: readonly string[],
+  hints: Readonly<Record<string, string>> = {},
+): void {
+  const name = Object.keys(options).find((each) => !known.includes(each))
+  if (name === undefined) return
+  const own = Object.hasOwn(hints, name) ? hints[name] : undefined
+  const hint = own ?? hintFor(name, known) ?? `it has ${known.join(', ')}`
+  throw new SluiceError('INVALID_ARGUMENT', `${owner} has no option ${name}, ${hint}`)
+}

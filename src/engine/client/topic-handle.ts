@@ -61,7 +61,12 @@ export function handleOf<K, V>(topic: TopicHandle<K, V> | string): TopicHandle<K
   const given = topic as Partial<typeof topic> | null | undefined // plain JavaScript may hand over anything
   if (typeof given?.name === 'string') return topic
   const isObject = typeof given === 'object' && given !== null
-  const what = isObject ? `an object with ${Object.keys(given).join(', ')}` : String(given)
+  const what =
+    given instanceof RegExp
+      ? `the pattern ${String(given)}: client.admin.listTopics() gives the names to choose from`
+      : isObject
+        ? `an object with ${Object.keys(given).join(', ')}`
+        : String(given)
   const message = `the first argument is a topic, 'orders' or topic('orders', …), and not ${what}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

@@ -18,6 +18,7 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
 import { throwItem } from '../lost-answer.ts'
+import { checkIsObject, checkNames } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
@@ -80,6 +81,8 @@ export interface GroupDetail {
 export type GroupOffsetTarget =
   | 'earliest'
   | 'latest'
+  | 'beginning'
+  | 'end'
   | { readonly offset: number }
   | { readonly timestampMs: number }
   | { readonly shift: number }
@@ -88,7 +91,7 @@ export type GroupOffsetTarget =
 export interface ResetOffsetsOptions extends CallOptions {
   /** Default: every topic that the group has committed offsets of. */
   readonly topic?: NamedTopic
-  /** Default: all. */
+  /** Of `topic`, which has to be given with them. Default: all. */
   readonly partitions?: readonly number[]
   /** Only says what would be done. */
   readonly dryRun?: boolean
@@ -183,6 +186,7 @@ export class GroupAdmin {
     to: GroupOffsetTarget,
     options: ResetOffsetsOptions = {},
   ): Promise<readonly ResetOffset[]> {
+    checkReset(to, options)
     const deadline = this.#deadline(options)
     const topics = await this.#topics(deadline)
     const isShare = await this.#isShare(group, deadline)
@@ -408,11 +412,28 @@ function sharedPlace(
   return [{ topic, partition, committed, ...(lag !== undefined && { lag }), shared }]
 }
 
+/** Throws `INVALID_ARGUMENT` for what a reset would misread: it would skip records, or move more than was meant. */
+function checkReset(to: unknown, options: ResetOffsetsOptions): void {
+  checkIsObject(options, "{ topic: 'orders' }")
+  const known = ['topic', 'partitions', 'dryRun', 'signal', 'timeoutMs']
+  checkNames('resetOffsets', options, known, { topics: 'did you mean topic?' })
+  if (options.partitions !== undefined && options.topic === undefined)
+    throw new SluiceError('INVALID_ARGUMENT', 'the option partitions needs topic')
+  if (typeof to === 'string' && ['earliest', 'beginning', 'latest', 'end'].includes(to)) return
+  const [field, ...others] = Object.entries<unknown>({ ...(typeof to === 'object' && to) })
+  const [name = '', count] = field ?? []
+  const min = name === 'shift' ? -Infinity : 0
+  const isCount = typeof count === 'number' && Math.floor(count) === count && count >= min
+  if (isCount && others.length === 0 && ['offset', 'timestampMs', 'shift'].includes(name)) return
+  const message = `the place where a group goes on is 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with a whole number that only a shift may have below 0`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
 function targetOf(
   to: GroupOffsetTarget,
   place: { readonly start: number; readonly end: number; readonly from: number },
 ): number {
-  if (to === 'earliest') return place.start
+  if (to === 'earliest' || to === 'beginning') return place.start
   if (typeof to === 'string' || 'timestampMs' in to) return place.end
   return 'offset' in to ? to.offset : place.from + to.shift
 }

@@ -3,7 +3,7 @@ import { type Offset } from '../../../base/id.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
 import { type BatchOptions, questionOf, type StartFrom, type TopicPartition } from '../consumer.ts'
-import { SluiceError } from '../errors.ts'
+import { isCutOff, SluiceError } from '../errors.ts'
 import { markedHandler } from '../marked-handler.ts'
 import { refuseForeign } from '../option-names.ts'
 import { type Producer } from '../producer.ts'
@@ -29,7 +29,7 @@ import {
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from './run-options.ts'
-import { requireRights } from './rights-of-run.ts'
+import { requireRights, type UsedByRun } from './rights-of-run.ts'
 import { HandlerRun } from './run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
@@ -89,7 +89,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupSubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
-    refuseForeign(options)
+    checkLoop(options)
     const handles = handlesOf<K, V>(topics)
     const left = new AbortController()
     let ending: EitherSignal | undefined
@@ -116,7 +116,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
-    refuseForeign(options)
+    checkLoop(options)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
     let isInBody = false
@@ -172,9 +172,8 @@ export class GroupConsumer {
       transactionalId: 'transaction' in options ? options.transaction.transactionalId : undefined,
     }
     try {
-      await meetCluster(this.#cluster, signal, () => this.isClosed)
-      await requireRights(this.#cluster, used, signal)
-      if (deadLetter !== undefined) await this.#requireTopic(deadLetter, signal)
+      await this.#prepare(used, signal)
+      if (this.isClosed) return
       if ('transaction' in options) await this.#runInTransactions(topics, handler, options)
       else await this.#runFreely(topics, handler, options)
     } catch (cause) {
@@ -184,6 +183,22 @@ export class GroupConsumer {
     } finally {
       if (this.isClosed) await this.#session.close() // a handler that closed the consumer did not wait
     }
+  }
+
+  /** Waits for the cluster, and makes sure of the rights and the dead letters. A `close` meanwhile is no failure. */
+  async #prepare(used: UsedByRun, signal: AbortSignal | undefined): Promise<void> {
+    this.#checkOpen()
+    try {
+      await meetCluster(this.#cluster, signal, () => this.isClosed)
+      await requireRights(this.#cluster, used, signal)
+      if (used.deadLetter !== undefined) await this.#requireTopic(used.deadLetter, signal)
+    } catch (cause) {
+      if (!this.isClosed || !isCutOff(cause)) throw cause
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.isClosed) throw new SluiceError('CLOSED', 'the consumer is closed')
   }
 
   #marked<R extends object, C>(handler: (record: R, context: C) => unknown): typeof handler {
@@ -344,12 +359,14 @@ export class GroupConsumer {
     if (this.#isIterating) {
       throw new SluiceError('INVALID_ARGUMENT', 'the consumer is being iterated already')
     }
+    this.#checkOpen()
     this.#isIterating = true
     try {
       await this.#session.subscribe([...handles.keys()], signal)
     } catch (cause) {
       this.#isIterating = false
-      throw cause
+      // A `close` ends the loop before its first record as it does later.
+      if (!this.isClosed || !isCutOff(cause)) throw cause
     }
   }
 
@@ -375,6 +392,20 @@ export class GroupConsumer {
     const message = `${place.topic}-${place.partition} is not assigned to this member of the group now`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
+}
+
+/** Throws `INVALID_ARGUMENT` for options that a member's loop would pass over. */
+function checkLoop(options: object): void {
+  refuseForeign(options)
+  const name = ['from', 'until', 'partitions'].find(
+    (one) => Reflect.get(options, one) !== undefined,
+  )
+  if (name === undefined) return
+  const hint = name === 'from' ? ': a new group begins at client.consumer({ group, from })' : ''
+  throw new SluiceError(
+    'INVALID_ARGUMENT',
+    `the option ${name} is for consumers without a group${hint}`,
+  )
 }
 
 function topicPartitionOf({ topic, partition }: TopicPartition): TopicPartition {

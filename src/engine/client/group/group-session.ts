@@ -17,7 +17,7 @@ import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { questionOf, type TopicPartition } from '../consumer.ts'
-import { SluiceError, sluiceErrorOf } from '../errors.ts'
+import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type StartQuestion } from '../fetcher.ts'
 import { Reading } from '../reading.ts'
 import { awaitTopic } from '../topic-lookup.ts'
@@ -118,7 +118,6 @@ export class GroupSession implements MemberHost {
 
   /** Joins the group, or changes the topics of the member; rejects when a topic does not exist. */
   async subscribe(topicNames: readonly string[], signal: AbortSignal | undefined): Promise<void> {
-    if (this.isClosed) throw new SluiceError('CLOSED', 'the consumer is closed')
     const ending = eitherOf(this.#lifecycle.signal, signal)
     const before = this.#topicNames
     for (const name of topicNames) this.#cluster.use(name)

@@ -2,7 +2,7 @@
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type Offset, type PartitionIndex } from '../../../base/id.ts'
 import { SluiceError } from '../errors.ts'
-import { hintFor } from '../option-names.ts'
+import { checkIsObject, checkNames } from '../option-names.ts'
 import { type Producer } from '../producer.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 import { type Transaction } from '../transaction.ts'
@@ -116,17 +116,18 @@ export function checkRun<K, V>(
   }
   if (typeof handler !== 'function')
     refuse('run needs a function for the records: consumer.run(topic, async (record) => …)')
-  const unknown = Object.keys(options).find((name) => !knownNames.some((known) => known === name))
-  if (unknown !== undefined) {
-    const hint = hintFor(unknown, knownNames) ?? `it has ${knownNames.join(', ')}`
-    refuse(`run has no option ${unknown}, ${hint}`)
-  }
-  const { retry } = options
+  checkNames('run', options, knownNames)
+  const retry: Partial<RunOptions['retry']> = options.retry ?? {}
+  checkIsObject(retry, 'retry: { attempts: 5 }')
+  checkNames('retry', retry, ['attempts', 'backoff', 'when'], {
+    retries: 'here it is retry: { attempts }',
+  })
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
     refuse(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
-  const counts = { 'concurrency.max': concurrency?.max, 'retry.attempts': retry?.attempts }
+  checkNames('concurrency', concurrency ?? {}, ['by', 'max'])
+  const counts = { 'concurrency.max': concurrency?.max, 'retry.attempts': retry.attempts }
   for (const [name, count] of Object.entries(counts))
     if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
       refuse(`${name} is ${count}, it must be a whole number from 1 on`)

@@ -2,7 +2,7 @@
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { SluiceError } from '../errors.ts'
 import { type HandledRecord, type RunOptions } from '../group/run-options.ts'
-import { checkIsObject, hintFor } from '../option-names.ts'
+import { checkIsObject, checkNames } from '../option-names.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
 /** Which share group works on a topic. */
@@ -65,12 +65,12 @@ const runNames = ['signal', 'concurrency', 'retry', 'deadLetter', 'onFailure']
 const retryNames = ['attempts', 'backoff', 'when', 'topic']
 
 /** Names that BullMQ and SQS have for these options. */
-const namesHere: Readonly<Record<string, string>> = {
-  attempts: 'retry: { attempts }',
-  backoff: 'retry: { backoff: { initialMs, maxMs } }',
-  lockDuration: 'client.queue(topic, { lockMs })',
-  visibilityTimeout: 'client.queue(topic, { lockMs })',
-  group: 'client.queue(topic, { group })',
+const hints: Readonly<Record<string, string>> = {
+  attempts: 'here it is retry: { attempts }',
+  backoff: 'here it is retry: { backoff: { initialMs, maxMs } }',
+  lockDuration: 'here it is client.queue(topic, { lockMs })',
+  visibilityTimeout: 'here it is client.queue(topic, { lockMs })',
+  group: 'here it is client.queue(topic, { group })',
 }
 
 function refuse(message: string): never {
@@ -94,8 +94,8 @@ export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K
   checkIsObject(options, '{ concurrency: 32 }')
   const { concurrency, retry = {} } = options
   checkIsObject(retry, 'retry: { attempts: 5 }')
-  checkNames('run', options, runNames)
-  checkNames('retry', retry, retryNames)
+  checkNames('run', options, runNames, hints)
+  checkNames('retry', retry, retryNames, hints)
   for (const [name, count] of Object.entries({ concurrency, 'retry.attempts': retry.attempts }))
     if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
       refuse(`${name} is ${JSON.stringify(count)}, it must be a whole number from 1 on`)
@@ -109,12 +109,4 @@ export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K
   const { initialMs, maxMs } = retry.backoff
   if (!(initialMs >= 0 && maxMs >= initialMs && Number.isFinite(maxMs)))
     refuse('retry.backoff is { initialMs, maxMs }, two numbers of which the second is no smaller')
-}
-
-function checkNames(of: string, options: object, known: readonly string[]): void {
-  const name = Object.keys(options).find((each) => !known.includes(each))
-  if (name === undefined) return
-  const here = Object.hasOwn(namesHere, name) ? `here it is ${namesHere[name]}` : undefined
-  const hint = here ?? hintFor(name, known) ?? `it has ${known.join(', ')}`
-  refuse(`${of} has no option ${name}, ${hint}`)
 }

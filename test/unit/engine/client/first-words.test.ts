@@ -72,6 +72,72 @@ test('calls in the shape of other clients are refused, none waits for a topic wi
   await expect(creating).rejects.toThrow('numPartitions, here it is partitions')
 })
 
+test('what a call would pass over or misread is refused, with what to write', async () => {
+  await using cluster = await startCluster(1)
+  await using real = cluster.client()
+  const client = untyped(real)
+  await real.admin.createTopic('t', { partitions: 1 })
+  const member = client.consumer({ group: 'g' })
+  const send = async (headers: unknown) => client.producer().send('t', { value: 'v', headers })
+  const refused: readonly (readonly [() => unknown, string])[] = [
+    [() => member.subscribe('t', { from: 'earliest' }), 'client.consumer({ group, from })'],
+    [() => member.subscribe('t', { until: 'end' }), 'until is for consumers without a group'],
+    [async () => member.batches('t', { partitions: [0] }).next(), 'partitions is for consumers'],
+    [() => member.subscribe(/t.*/g), 'not the pattern /t.*/g: client.admin.listTopics()'],
+    [
+      async () => client.consumer().subscribe('t', { from: 3n }).next(),
+      'begin: 3n, an offset is a number',
+    ],
+    [async () => send('ab'), 'headers are { name: value }'],
+    [async () => send([{ key: 'a', value: 'b' }]), 'a header in a list has no name'],
+  ]
+  for (const [call, words] of refused)
+    await expect(Promise.resolve().then(call)).rejects.toThrow(words)
+})
+
+test('a reset that could be misread moves no offset', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { groups } = client.admin
+  await client.admin.createTopic('t', { partitions: 1 })
+  for (const value of ['a', 'b']) await client.producer().send('t', { value })
+  await groups.resetOffsets('g', { offset: 1 }, { topic: 't' })
+  const place = "is 'earliest', 'latest', { offset }, { timestampMs } or { shift }"
+  const refused: readonly (readonly [unknown, object, string])[] = [
+    ['start', {}, place],
+    [0, {}, place],
+    [{ timestamp: 5 }, {}, place],
+    [{ offset: -1 }, {}, place],
+    [{ shift: '1' }, {}, place],
+    [{ timestampMs: Number.NaN }, {}, place],
+    [{ offset: 0, partition: 3 }, {}, place],
+    ['latest', { partitions: [3] }, 'partitions needs topic'],
+    ['latest', { topics: ['u'] }, 'no option topics, did you mean topic?'],
+    ['latest', { dryrun: true }, 'no option dryrun, did you mean dryRun?'],
+  ]
+  for (const [to, options, words] of refused)
+    await expect(groups.resetOffsets('g', to as never, options)).rejects.toThrow(words)
+  expect((await groups.describe('g')).partitions).toMatchObject([{ committed: 1 }])
+  expect(await groups.resetOffsets('g', 'beginning')).toMatchObject([{ to: 0 }])
+  expect(await groups.resetOffsets('g', 'end')).toMatchObject([{ to: 2 }])
+})
+
+test('numbers and truth values in a config stand for their texts', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { admin } = client
+  const resource = { type: 'topic', name: 't' } as const
+  await admin.createTopic('t', { config: { 'retention.ms': 7000 } as never })
+  await admin.alterConfig(resource, { 'unclean.leader.election.enable': true } as never)
+  await expect(admin.alterConfig(resource, { 'retention.ms': null } as never)).rejects.toThrow(
+    'the value of retention.ms is no text',
+  )
+  expect((await admin.describeTopic('t')).config).toEqual({
+    'retention.ms': '7000',
+    'unclean.leader.election.enable': 'true',
+  })
+})
+
 test('a transaction says what it needs, and the next one goes on', async () => {
   await using cluster = await startCluster(1)
   await using real = cluster.client()

@@ -96,6 +96,70 @@ test('a program that is told to stop before its first record ends without an err
   })
 })
 
+interface Reader {
+  readonly close: () => Promise<void>
+}
+const ways: Readonly<
+  Record<string, (client: ClusterClient) => readonly [Reader, Promise<unknown>]>
+> = {
+  run: (client) => {
+    const consumer = client.consumer(group)
+    return [consumer, consumer.run(jobs, () => undefined, { deadLetter: 'dead' })]
+  },
+  'run in transactions': (client) => {
+    const consumer = client.consumer(group)
+    const transaction = client.producer({ transactionalId: 'x' })
+    return [consumer, consumer.run(jobs, () => undefined, { transaction })]
+  },
+  'a loop of a member': (client) => {
+    const consumer = client.consumer(group)
+    return [consumer, consumer.subscribe(jobs).next()]
+  },
+  'batches of a member': (client) => {
+    const consumer = client.consumer(group)
+    return [consumer, consumer.batches(jobs).next()]
+  },
+  'a loop': (client) => {
+    const consumer = client.consumer()
+    return [consumer, consumer.subscribe(jobs, { until: 'end' }).next()]
+  },
+  batches: (client) => {
+    const consumer = client.consumer()
+    return [consumer, consumer.batches(jobs).next()]
+  },
+}
+
+test('a close before the first record ends each way to read without an error', async () => {
+  await withJobs(async ({ admin }, { newClient, sleep }) => {
+    await admin.createTopic('dead')
+    const failures: string[] = []
+    const closes = ['consumer', 'client'].flatMap((closed) =>
+      [0, 1, 2, 4, 8].map((afterMs) => ({ closed, afterMs })),
+    )
+    for (const [way, begin] of Object.entries(ways))
+      for (const { closed, afterMs } of closes) {
+        const client = newClient()
+        const [consumer, reading] = begin(client)
+        const ended = reading.catch((cause: unknown) => {
+          failures.push(`${way}, ${closed} closed after ${afterMs} ms: ${String(cause)}`)
+        })
+        if (afterMs > 0) await sleep(afterMs)
+        await (closed === 'client' ? client : consumer).close()
+        await ended
+        await client.close()
+      }
+    expect(failures).toEqual([])
+  })
+})
+
+test('a run that begins after a close is refused', async () => {
+  await withJobs(async (client) => {
+    const consumer = client.consumer(group)
+    await consumer.close()
+    await expect(consumer.run(jobs, () => undefined)).rejects.toMatchObject({ code: 'CLOSED' })
+  })
+})
+
 test('without a logger or onEvent, a group that does not get on is a warning with its cause', async () => {
   await withJobs(async (client, { sleep }, warnings) => {
     const consumer = client.consumer({ ...group, stuckAfterMs: 1000, rebalanceTimeoutMs: 100 })
@@ -125,6 +189,13 @@ test('a call of run that makes no sense is refused by name before a record is re
       [never, { concurrency: { by: 'partitions' } }, /concurrency.by is partitions/],
       [never, { concurrency: { by: 'key', max: 0 } }, /concurrency.max is 0/],
       [never, { retry: { attempts: Number.NaN } }, /retry.attempts is NaN/],
+      [never, { retry: 3 }, /an object, such as retry: { attempts: 5 }/],
+      [
+        never,
+        { retry: { retries: 3 } },
+        /retry has no option retries, here it is retry: { attempts }/,
+      ],
+      [never, { concurrency: { by: 'key', maxx: 1 } }, /no option maxx, did you mean max/],
     ] as const
     for (const [handler, options, message] of wrong) {
       // @ts-expect-error -- as JavaScript without types may call it
