@@ -11,6 +11,8 @@ import {
   listenerKeyName,
   listenerSettingKey,
   listenerSettingOf,
+  namedListeners,
+  remarksOnListenerCase,
   respelledListeners,
 } from './listener-settings.ts'
 import { nearestWord } from './nearest.ts'
@@ -74,9 +76,31 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     if (stranger !== undefined) return { ok: false, message: strange(stranger, layer) }
   }
   const given = layers.map((layer) => ({ layer, values: givenIn(layer) }))
+  const ofNode = parseGiven(Object.keys(settings).filter(isSettingKey), given)
+  if (!ofNode.ok) return ofNode
+  // The key of a listener's own setting depends on which listeners there are.
+  const node = settingsOf(ofNode.sourced)
+  const own = layers.map((layer) => ({ layer, values: givenForListeners(layer, node) }))
+  const ofListeners = parseGiven([...new Set(own.flatMap(({ values }) => [...values.keys()]))], own)
+  if (!ofListeners.ok) return ofListeners
+  const sourced = withListenersRespelled([...ofNode.sourced, ...ofListeners.sourced])
+  const values = settingsOf(sourced)
+  const unmet =
+    layers.map((layer) => unmetIn(layer, values)).find((one) => one !== undefined) ??
+    unmetBetweenBrokers(layers, values)
+  if (unmet !== undefined) return { ok: false, message: unmet }
+  const remarks = [...layers.flatMap(remarksOn), ...remarksOnListenerCase(values)]
+  return { ok: true, settings: values, sourced, remarks }
+}
+
+/** Each key with the value of the strongest layer that has it, else with its default. */
+function parseGiven(
+  keys: readonly AnyKey[],
+  given: readonly { readonly layer: SettingLayer; readonly values: ReadonlyMap<AnyKey, Given> }[],
+):
+  | { readonly ok: true; readonly sourced: readonly SourcedSetting[] }
+  | { readonly ok: false; readonly message: string } {
   const sourced: SourcedSetting[] = []
-  const ofListeners = given.flatMap(({ values }) => [...values.keys()].filter(isOfListener))
-  const keys = [...Object.keys(settings).filter(isSettingKey), ...new Set(ofListeners)]
   for (const key of keys) {
     const setting = declarationOf(key)
     const found = given.find(({ values }) => values.has(key))
@@ -99,13 +123,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
       }
     sourced.push({ key, value: parsed.value, source, where })
   }
-  const inForce = withListenersRespelled(sourced)
-  const values = settingsOf(inForce)
-  const unmet =
-    layers.map((layer) => unmetIn(layer, values)).find((one) => one !== undefined) ??
-    unmetBetweenBrokers(layers, values)
-  if (unmet !== undefined) return { ok: false, message: unmet }
-  return { ok: true, settings: values, sourced: inForce, remarks: layers.flatMap(remarksOn) }
+  return { ok: true, sourced }
 }
 
 function settingsOf(sourced: readonly SourcedSetting[]): Settings {
@@ -189,10 +207,6 @@ function isOfKubernetes(name: string, value: string): boolean {
   )
 }
 
-function isOfListener(key: AnyKey): key is ListenerSettingKey {
-  return !isSettingKey(key)
-}
-
 /** The declaration of a setting, also under the key that it has for one listener. */
 export function declarationOf(key: AnyKey): Setting {
   return settings[isSettingKey(key) ? key : present(listenerSettingOf(key), key).key]
@@ -209,16 +223,26 @@ function isKnown(key: string): boolean {
  */
 function givenIn({ values, nameOf = same }: SettingLayer): ReadonlyMap<AnyKey, Given> {
   const given = new Map<AnyKey, Given>()
-  for (const [name, value] of Object.entries(values)) {
-    const ofListener = listenerSettingOf(name)
-    const key = ofListener === undefined ? name : listenerSettingKey(ofListener)
-    if (isSettingKey(key) || ofListener !== undefined)
-      given.set(key as AnyKey, { raw: unquoted(value), name: nameOf(name) })
-  }
+  for (const [name, value] of Object.entries(values))
+    if (isSettingKey(name)) given.set(name, { raw: unquoted(value), name: nameOf(name) })
   for (const [name, { key, convert }] of Object.entries(kafkaMeanings)) {
     const value = values[name]
     if (value === undefined || given.has(key)) continue
     given.set(key, { raw: convert(unquoted(value)), name: nameOf(name) })
+  }
+  return given
+}
+
+/** The values that a layer has for single listeners. */
+function givenForListeners(
+  { values, nameOf = same }: SettingLayer,
+  node: Settings,
+): ReadonlyMap<AnyKey, Given> {
+  const given = new Map<AnyKey, Given>()
+  for (const [name, value] of Object.entries(values)) {
+    const setting = listenerSettingOf(name)
+    if (setting === undefined) continue
+    given.set(listenerSettingKey(setting, node), { raw: unquoted(value), name: nameOf(name) })
   }
   return given
 }
@@ -265,15 +289,11 @@ function unmetBetweenBrokers(
   return wrong === undefined ? undefined : `Setting ${nameOf(key)} in ${where} ${wrong}.`
 }
 
-/** The end of a sentence about a key for a listener that no setting names. The map also names listeners that only other nodes have. */
+/** The end of a sentence about a key for a listener that no setting names. */
 function strayListener(key: string, settings: Settings): string | undefined {
   const [, named] = /^listener\.name\.([^.]+)\./.exec(key) ?? []
   if (named === undefined) return undefined
-  const names = [
-    ...settings.listeners.map((text) => text.split('://')[0] ?? ''),
-    ...settings['listener.security.protocol.map'].map((text) => text.split(':')[0] ?? ''),
-    ...settings['controller.listener.names'],
-  ].map((name) => listenerKeyName(name.trim()))
+  const names = namedListeners(settings).map(listenerKeyName)
   if (names.includes(listenerKeyName(named))) return undefined
   const near = nearestWord(listenerKeyName(named), names)
   // A listener that is named after its protocol needs no map, and may be another node's.

@@ -2,7 +2,7 @@
  * The security protocol of a listener: whether its connections are encrypted, and whether clients log in. It comes
  * from `listener.security.protocol.map`, with Kafka's words. A listener that is named like a protocol has that one.
  */
-import { isSameListener } from '../../base/listener-name.ts'
+import { findListener } from '../../base/listener-name.ts'
 import { type Settings } from './settings.ts'
 
 const securityProtocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
@@ -66,7 +66,7 @@ export function wrongBrokerProtocol(
   if (asked === '' || wanted === 'PLAINTEXT' || wanted === protocol) return undefined
   if (wanted !== undefined && protocol === 'SASL_SSL') return undefined
   // Alone, the key names the listener between brokers, also one whose name is no protocol.
-  if (isSameListener(asked, listener) && wanted === undefined) return undefined
+  if (findListener([listener], asked) !== undefined && wanted === undefined) return undefined
   return `asks for ${asked}, but brokers call each other at the listener ${listener}, which has ${protocol}: take the setting out, or change inter.broker.listener.name or listener.security.protocol.map`
 }
 

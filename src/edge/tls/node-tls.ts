@@ -3,7 +3,7 @@
  * the same listener of other nodes when it calls them.
  */
 import { getCiphers } from 'node:tls'
-import { isSameListener } from '../../base/listener-name.ts'
+import { findListener } from '../../base/listener-name.ts'
 import { type PrincipalNames, readPrincipalRules } from '../../core/certificate/principal-rules.ts'
 import { settingOfListener } from '../../core/config/listener-settings.ts'
 import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
@@ -65,7 +65,7 @@ export function openNodeTls(
       return certificates && { certificates, clientAuth, nameOf: namesAt(settings, listener) }
     },
     caller: (named) => {
-      const known = [...opened, ...controllers].find((name) => isSameListener(name, named ?? ''))
+      const known = findListener([...opened, ...controllers], named ?? '')
       const listener = known ?? controllers[0] ?? ''
       const certificates = byListener.get(listener)
       const key = 'ssl.endpoint.identification.algorithm'

@@ -1,6 +1,6 @@
 /** The brokers of the newest image, as this broker sees them. */
 import { type NodeId } from '../../base/id.ts'
-import { isSameListener } from '../../base/listener-name.ts'
+import { findListener } from '../../base/listener-name.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type BrokerFacts } from '../../core/replica/isr-change.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
@@ -32,7 +32,7 @@ export class Peers {
   /** The broker's address for other brokers. */
   endpoint(id: NodeId): Endpoint | undefined {
     const endpoints = this.#metadata.current().brokers.get(id)?.endpoints
-    return endpoints?.find(({ listener }) => isSameListener(listener, this.#listener))
+    return endpoints && findListener(endpoints, this.#listener)
   }
 
   /** Ids of all brokers but this one. */

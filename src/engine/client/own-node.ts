@@ -2,7 +2,7 @@
  * A transport for a client that lives inside a node: the node's own handler answers what concerns the node, and every
  * question about the cluster; other brokers are reached as usual, on the listener of the same name.
  */
-import { isSameListener } from '../../base/listener-name.ts'
+import { findListener } from '../../base/listener-name.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
@@ -114,6 +114,6 @@ function seenFrom(
 ): BrokerDescription {
   const { listener } = endpoint
   if (broker.id === nodeId) return { ...broker, endpoints: [{ listener, ...ownAddress }] }
-  const same = broker.endpoints.filter((each) => isSameListener(each.listener, listener))
-  return same.length === 0 ? broker : { ...broker, endpoints: same }
+  const same = findListener(broker.endpoints, listener)
+  return same === undefined ? broker : { ...broker, endpoints: [same] }
 }

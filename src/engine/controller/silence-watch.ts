@@ -3,7 +3,7 @@
  * ms, it looks for evidence of a crash; after the session time silence alone is enough to fence it. It wakes
  * when the next of these is due, a few times a second at most.
  */
-import { isSameListener } from '../../base/listener-name.ts'
+import { findListener } from '../../base/listener-name.ts'
 import { type BrokerRegistration } from '../../core/metadata/image/image.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -80,9 +80,7 @@ export class SilenceWatch {
   #hunt(broker: BrokerRegistration): void {
     const { clock, transport, term, heartbeats, settings, lifecycle } = this.#options
     const listener = settings['inter.broker.listener.name']
-    const endpoint = broker.endpoints.find((candidate) =>
-      isSameListener(candidate.listener, listener),
-    )
+    const endpoint = findListener(broker.endpoints, listener)
     const isOff = !settings['controller.crash.evidence.enable'] || endpoint === undefined
     if (isOff || this.#hunted.has(broker.id)) return
     this.#hunted.add(broker.id)

@@ -1,5 +1,5 @@
 /** The login of a node at the listeners of others that ask for one. */
-import { isSameListener } from '../../../base/listener-name.ts'
+import { findListener } from '../../../base/listener-name.ts'
 import { hasLogin, protocolOf } from '../../../core/config/security-protocol.ts'
 import { type Settings } from '../../../core/config/settings.ts'
 import { readNodeLogin } from '../../../core/security/node-login.ts'
@@ -18,7 +18,7 @@ export function nodeCallerLogin(
   const controllers = settings['controller.listener.names']
   const known = [...settings.listeners.map((text) => text.split('://')[0] ?? ''), ...controllers]
   return (named) => {
-    const listener = known.find((name) => isSameListener(name, named ?? '')) ?? controllers[0] ?? ''
+    const listener = findListener(known, named ?? '') ?? controllers[0] ?? ''
     return hasLogin(protocolOf(settings, listener)) ? own : undefined
   }
 }

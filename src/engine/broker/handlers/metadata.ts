@@ -1,6 +1,6 @@
 /** Describes the cluster as this broker's newest image has it. Refused until that image is known to be up to date. */
 import { partitionIndex } from '../../../base/id.ts'
-import { isSameListener } from '../../../base/listener-name.ts'
+import { findListener } from '../../../base/listener-name.ts'
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import {
@@ -92,10 +92,9 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
 
 function describeBroker(broker: BrokerRegistration, listener: string): BrokerDescription {
   const { id, epoch, rack, machine, isFenced, inControlledShutdown } = broker
+  const asked = findListener(broker.endpoints, listener)
   const endpoints = broker.endpoints.toSorted(
-    (left, right) =>
-      Number(isSameListener(right.listener, listener)) -
-      Number(isSameListener(left.listener, listener)),
+    (left, right) => Number(right === asked) - Number(left === asked),
   )
   return {
     id,

@@ -1,7 +1,10 @@
 /** Logins over gRPC that count for a limited time, over real sockets. */
 import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
-import { PasswordLogin } from '../../../../src/edge/grpc/login/caller-login.ts'
+import { parseSettings } from '../../../../src/core/config/parse.ts'
+import { type CallerLogin, PasswordLogin } from '../../../../src/edge/grpc/login/caller-login.ts'
+import { nodeCallerLogin } from '../../../../src/edge/grpc/login/node-caller.ts'
 import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
 import { newCredential } from '../../../../src/engine/client/security-admin.ts'
 import { NodeLogins } from '../../../../src/engine/node/logins.ts'
@@ -15,7 +18,9 @@ const credential = await newCredential(systemPasswords, 'SCRAM-SHA-512', {
 })
 
 /** A listener where a login counts for a minute, and a client of it. The time of each side is moved by hand. */
-async function open(): Promise<{
+async function open(
+  login: CallerLogin = new PasswordLogin({ username: 'ann', password }),
+): Promise<{
   readonly channel: Channel
   readonly send: () => Promise<string>
   /** A call of its own, which leaves no stream open. */
@@ -58,7 +63,7 @@ async function open(): Promise<{
   const { port } = listener.endpoint
   const channel = connect(port, {
     clock: { ...clock, nowMs: () => clock.nowMs() + passedMs.client },
-    login: new PasswordLogin({ username: 'ann', password }),
+    login,
   })
   const resultOf = async (asked: Promise<{ ok: boolean; code?: string }>): Promise<string> =>
     asked.then(
@@ -90,6 +95,22 @@ async function open(): Promise<{
     },
   }
 }
+
+test.each(['INSIDE', 'inside'])(
+  'a node logs in on its listener Inside, which another spells %s',
+  async (name) => {
+    const values = {
+      listeners: 'Inside://h:1,CONTROLLER://h:2',
+      'listener.security.protocol.map': 'INSIDE:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+      'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="${password}";`,
+    }
+    const parsed = parseSettings([{ source: 'file', where: 'a test', values }])
+    const login = parsed.ok ? nodeCallerLogin(parsed.settings)(name) : undefined
+    await using caller = await open(present(login, 'a login'))
+    expect(await caller.call()).toBe('done')
+    expect(caller.loginCount()).toBe(1)
+  },
+)
 
 test('a caller logs in again before its time is over, and its stream goes on', async () => {
   await using caller = await open()

@@ -204,11 +204,16 @@ test.each([
   })
 })
 
-test('a follower finds a leader that spells the listener between brokers in another case', async () => {
+const inSmall = (one: Endpoint): Endpoint => ({ ...one, listener: one.listener.toLowerCase() })
+
+test.each([
+  ['in another case', (one: Endpoint) => [inSmall(one)]],
+  ['exactly, after one in another case', (one: Endpoint) => [{ ...inSmall(one), port: 1 }, one]],
+])('a follower finds a leader that spells the listener between brokers %s', async (_name, told) => {
   const between: Between = async (api, ask, request) => {
     const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
-    const small = endpoints.map((one) => ({ ...one, listener: one.listener.toLowerCase() }))
-    if (api === 'register-broker') Object.assign(request as object, { endpoints: small })
+    if (api === 'register-broker')
+      Object.assign(request as object, { endpoints: endpoints.flatMap(told) })
     return ask()
   }
   await onBrokers(

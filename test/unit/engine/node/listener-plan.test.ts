@@ -35,7 +35,7 @@ test('others are told the bound port, or the advertised address', () => {
   expect(outside && advertise(outside, bound)).toEqual({ ...bound, host: 'me.example' })
 })
 
-test('the case of a listener’s name matters in no setting, and others are told it as listeners has it', () => {
+test('settings may name a listener in another case, and others are told it as listeners has it', () => {
   const spelt = (name: string): fc.Arbitrary<string> => fc.mixedCase(fc.constant(name))
   const names = fc.tuple(spelt('inside'), spelt('quorum'))
   fc.assert(
@@ -58,8 +58,57 @@ test('the case of a listener’s name matters in no setting, and others are told
       },
     ),
   )
-  const twice = settingsWith({ listeners: 'CLIENT://h:1,client://h:2,CONTROLLER://h:3' })
-  expect(() => planListeners(twice)).toThrow('names one listener twice')
+})
+
+const alone = { 'process.roles': 'broker' }
+
+test.each([
+  ['CLIENT,client,CONTROLLER', {}, 'broker,broker,controller'],
+  ['client,CLIENT,CONTROLLER', {}, 'broker,broker,controller'],
+  ['CLIENT,controller,CONTROLLER', {}, 'broker,broker,controller'],
+  ['CLIENT,controller', alone, 'broker,broker'],
+  ['CLIENT,controller', { ...alone, 'controller.listener.names': 'CONTROLLER' }, 'broker,broker'],
+  ['CLIENT,a,B', { 'controller.listener.names': 'A,B' }, 'broker,broker,controller'],
+])('%s with %j are all opened, for %s, with a remark', (names, more, roles) => {
+  const listeners = names.replaceAll(/\w+/g, '$&://h:0')
+  const values = { listeners, ...more }
+  const planned = planListeners(settingsWith(values))
+  expect(planned.map(({ endpoint }) => endpoint.listener).join()).toBe(names)
+  expect(planned.map(({ role }) => role).join()).toBe(roles)
+  expect(parseSettings([{ source: 'file', where: 'a test', values }])).toMatchObject({
+    remarks: [expect.stringContaining('differ only in case')],
+  })
+})
+
+test.each([
+  ['CLIENT://h:1', ['exact']],
+  ['client://h:1,CLIENT://h:2', ['small', 'exact']],
+])('of two advertised addresses, each of %s gets the one that is spelt like it', (own, hosts) => {
+  const settings = settingsWith({
+    ...alone,
+    listeners: own,
+    'advertised.listeners': 'client://small:1,CLIENT://exact:2',
+  })
+  expect(planListeners(settings).map(({ advertised }) => advertised?.host)).toEqual(hosts)
+  expect(settings['inter.broker.listener.name']).toBe('CLIENT')
+})
+
+test.each([
+  ['CLIENT,client', { Client: 'required' }, 'required,required'],
+  ['A-B', { a_b: 'required' }, 'required'],
+  ['A-B,A_B', { 'a-b': 'required', a_b: 'none' }, 'required,none'],
+  ['A-B,A_B', { a_b: 'none' }, 'requested,none'],
+])('the listeners %s with ssl.client.auth of %j have %s', (names, own, wanted) => {
+  const keyed = Object.entries(own).map(
+    ([name, value]) => [`listener.name.${name}.ssl.client.auth`, value] as const,
+  )
+  const settings = settingsWith({
+    listeners: names.replaceAll(/[\w-]+/g, '$&://h:0'),
+    'ssl.client.auth': 'requested',
+    ...Object.fromEntries(keyed),
+  })
+  const found = names.split(',').map((name) => settingOfListener(settings, name, 'ssl.client.auth'))
+  expect(found.join()).toBe(wanted)
 })
 
 test('listeners that cannot work are refused with what is wrong', () => {
