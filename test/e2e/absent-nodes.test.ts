@@ -270,6 +270,15 @@ test('without an active controller, each command that shows state says so', asyn
   await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
   const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
   await mapBounded(5, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
+  // Programs find stdout as always, and one JSON value on stderr, also when the command fails.
+  const warning = { code: 'NO_ACTIVE_CONTROLLER', message: expect.stringMatching(saysSo) as string }
+  const [listed, failed] = await Promise.all([
+    run('topic list --json'),
+    run('broker describe 9 --json'),
+  ])
+  expect(JSON.parse(listed.stdout)).toContainEqual(expect.objectContaining({ name: 'all' }))
+  expect([listed.status, JSON.parse(listed.stderr)]).toEqual([0, { warning }])
+  expect(JSON.parse(failed.stderr)).toEqual({ error: expect.any(Object) as object, warning })
   const { stdout } = await run('doctor --timeout 2s')
   expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
 })

@@ -20,18 +20,19 @@ export async function withState<T>(shell: Shell, work: (client: Client) => Promi
   return withClient(shell, async (client) => {
     const answer = await work(client).catch(async (cause: unknown) => {
       if (await isFailureWithoutController(client, cause))
-        shell.note(
-          'No controller is active, so no broker takes the place of one that is down. See: sluice doctor',
-        )
+        warnOfNoController(shell, 'no broker takes the place of one that is down')
       throw cause
     })
     const { controllerId } = await client.admin.describeCluster()
     if (controllerId === undefined)
-      shell.note(
-        'No controller is active, so this is the last that was heard, and may be true no more. See: sluice doctor',
-      )
+      warnOfNoController(shell, 'this is the last that was heard, and may be true no more')
     return answer
   })
+}
+
+function warnOfNoController(shell: Shell, consequence: string): void {
+  const message = `No controller is active, so ${consequence}. See: sluice doctor`
+  shell.warn({ code: 'NO_ACTIVE_CONTROLLER', message })
 }
 
 async function isFailureWithoutController(client: Client, cause: unknown): Promise<boolean> {

@@ -8,6 +8,7 @@ import { commands as described } from './commands.ts'
 import { CommandError, describeFailure, exitStatus } from './failure.ts'
 import { withNameHere } from './kafka-options.ts'
 import { visible } from './visible.ts'
+import { warningOf } from './warning.ts'
 
 const commands = {
   ...described,
@@ -25,7 +26,8 @@ Examples:
   sluice consume orders --from earliest --until end
   sluice cluster down
 
-Exit status: 0 done, 1 failed, 2 usage, 3 timed out, 130 interrupted.`
+Exit status: 0 done, 1 failed, 2 usage, 3 timed out, 130 interrupted.
+With --json, stderr has one JSON value at most: "error", and "warning" when the answer may be old.`
 
 const program = new Command('sluice')
   .description('Sluice: a distributed event log.')
@@ -101,6 +103,7 @@ async function run(argv: readonly string[]): Promise<void> {
     // Without this, the general help would be printed for a command that does not exist.
     const words = isKnown ? argv : argv.filter((word) => word !== '--help' && word !== '-h')
     await program.parseAsync(words.length === 0 ? ['--help'] : [...words], { from: 'user' })
+    printForPrograms(undefined)
   } catch (cause) {
     fail(cause, isJson)
   }
@@ -119,7 +122,7 @@ function fail(cause: unknown, isJson: boolean): void {
   if (cause instanceof CommanderError) {
     process.exitCode = cause.exitCode === 0 ? exitStatus.done : exitStatus.usage
     if (isJson && cause.exitCode !== 0)
-      printError({
+      printForPrograms({
         code: 'USAGE',
         message:
           cause.code === 'commander.help'
@@ -131,13 +134,16 @@ function fail(cause: unknown, isJson: boolean): void {
   }
   const { status, code, message, isRetriable } = describeFailure(cause)
   process.exitCode = status
-  if (isJson) printError({ code, message, isRetriable })
+  if (isJson) printForPrograms({ code, message, isRetriable })
   else process.stderr.write(`sluice: ${visible(message)}\n`)
   if (process.env['SLUICE_DEBUG'] !== undefined) process.stderr.write(`${stackOf(cause)}\n`)
 }
 
-function printError(error: object): void {
-  process.stderr.write(`${JSON.stringify({ error })}\n`)
+/** With --json stderr gets one value or none: `{ error }`, `{ warning }`, or both keys. */
+function printForPrograms(error: object | undefined): void {
+  const warning = warningOf(program)
+  if (error !== undefined || warning !== undefined)
+    process.stderr.write(`${JSON.stringify({ error, warning })}\n`)
 }
 
 function stackOf(cause: unknown): string {

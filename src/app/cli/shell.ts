@@ -8,6 +8,7 @@ import { CommandError, exitStatus } from './failure.ts'
 import { type TlsFiles, tlsFilesOf } from './tls.ts'
 import { type CommandLogin, loginOf } from './password.ts'
 import { visible } from './visible.ts'
+import { keepWarning, type Warning } from './warning.ts'
 import { watchReader } from './watch-reader.ts'
 
 /** The options that may come before or after any command. */
@@ -31,6 +32,7 @@ export interface Table {
 /** The terminal of one command. */
 export class Shell {
   readonly options: GlobalOptions
+  readonly #command: Command
   readonly #abort = new AbortController()
   #hasReader = true
 
@@ -38,7 +40,7 @@ export class Shell {
   static of(command: Command): Shell {
     const options: Record<string, unknown> = command.optsWithGlobals()
     const { bootstrap, json, timeout, quiet } = options
-    return new Shell({
+    return new Shell(command, {
       bootstrap: typeof bootstrap === 'string' ? bootstrap : '127.0.0.1:7092',
       json: json === true,
       timeoutMs: typeof timeout === 'string' ? durationMs(timeout, '--timeout') : undefined,
@@ -48,7 +50,8 @@ export class Shell {
     })
   }
 
-  private constructor(options: GlobalOptions) {
+  private constructor(command: Command, options: GlobalOptions) {
+    this.#command = command
     this.options = options
   }
 
@@ -93,11 +96,17 @@ export class Shell {
   }
 
   /**
-   * Prints a remark for people on stderr. With `--json` stderr is for errors, which programs parse, and gets
-   * no remarks.
+   * Prints a remark for people on stderr. With `--json` stderr is for errors and warnings, which programs
+   * parse, and gets no remarks.
    */
   note(text: string): void {
     if (!this.options.quiet && !this.options.json) process.stderr.write(`${visible(text)}\n`)
+  }
+
+  /** As `note`, for a remark that programs need too: with `--json` it is `warning` in the JSON value on stderr. */
+  warn(warning: Warning): void {
+    if (this.options.json && !this.options.quiet) keepWarning(this.#command, warning)
+    else this.note(warning.message)
   }
 
   /** Prints a line that the next call replaces; only on a terminal. */
