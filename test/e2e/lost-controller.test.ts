@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
+import { Client } from '../../src/app/sdk/index.ts'
+import { untilServed } from '../processes/brokers-know.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
@@ -17,8 +19,12 @@ interface Quorum {
   readonly observers: readonly { readonly id: number; readonly directoryId: string }[]
 }
 
+const patience = { timeout: 60_000 }
+
 test('a controller whose disk is lost comes back with an empty one and gets its vote again; the last one left goes on alone', async () => {
-  await using running = await startTemporaryCluster()
+  await using running = await startTemporaryCluster({
+    set: ['offsets.topic.replication.factor=1', 'offsets.topic.num.partitions=3'],
+  })
   const on = async (...args: readonly string[]): Promise<Ended> =>
     sluice([...args, '--bootstrap', running.bootstrap])
   const quorum = async (): Promise<Quorum> =>
@@ -45,21 +51,41 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   expect((await on('quorum', 'remove-voter', '3')).stdout).toContain('The voters are 1, 2.')
   expect((await on('quorum', 'add-voter', '3')).stdout).toContain('The voters are 1, 2, 3.')
 
+  // Each broker coordinates one of these groups, and no other can take its place.
+  const http = running.status.nodes.find(({ id }) => id === 2)?.http ?? ''
+  const api = new WebApi(http)
+  await using client = new Client({ bootstrap: running.bootstrap })
+  await client.admin.createTopic('read', { partitions: 1 })
+  await untilServed(client, 'read')
+  for (const name of ['a', 'b', 'c'])
+    await client.admin.groups.resetOffsets(name, 'earliest', { topic: 'read' })
+  await client.close()
+  const states = async (): Promise<readonly string[]> =>
+    (await api.ask('GET /groups')).map(({ state }) => state).toSorted()
+  await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Empty'])
+
   // With another controller gone nothing is decided without the new one.
   await running.cluster.kill(1)
   const created = await on('topic', 'create', 'orders', '--replication-factor', '2')
   expect(created).toMatchObject({ status: 0 })
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
 
-  // Without a majority the JSON API and the metrics say that their answers may be old.
-  const http = running.status.nodes.find(({ id }) => id === 2)?.http ?? ''
-  const api = new WebApi(http)
+  // The JSON API keeps the group of that broker as it was last seen, forgets one that is deleted, and names the broker.
+  await expect.poll(async () => (await api.ask('GET /brokers'))[0]?.state, patience).toBe('fenced')
+  await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Unknown'])
+  const name = (await api.ask('GET /groups')).find(({ state }) => state === 'Empty')?.group ?? ''
+  await api.ask('DELETE /groups/{group}', { name })
   await expect
-    .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
+    .poll(async () => [await states(), (await api.ask('GET /node')).unheardBrokers], patience)
+    .toEqual([['Empty', 'Unknown'], [1]])
+
+  // Without a majority the JSON API and the metrics say that their answers may be old.
+  await expect
+    .poll(async () => api.ask('GET /node'), patience)
     .toMatchObject({ hasController: true })
   await running.cluster.kill(3)
   await expect
-    .poll(async () => api.ask('GET /node'), { timeout: 60_000 })
+    .poll(async () => api.ask('GET /node'), patience)
     .toMatchObject({ hasController: false })
   const [doctor, state, metrics] = await Promise.all([
     api.ask('GET /doctor'),

@@ -5,6 +5,7 @@ import { node } from '../api.ts'
 import { Badge, Finder, Head, isFound, Loaded, Named, Note, Sentence } from '../parts/basics.tsx'
 import { Sparkline } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
+import { NoneYet, Unheard } from '../parts/unheard.tsx'
 import { link, recordLink } from '../place.ts'
 import { useAnswer } from '../use-answer.ts'
 import { count, counted, sum } from '../words.ts'
@@ -19,6 +20,7 @@ export function Groups(): VNode {
   return (
     <>
       <Head title="Groups" facts={facts} />
+      <Unheard />
       <div class="toolbar">
         <Finder label="Find a group, or a topic that it reads" />
       </div>
@@ -34,10 +36,10 @@ export function Groups(): VNode {
               rows.length > 0 ? (
                 'No group has that in its name.'
               ) : (
-                <>
+                <NoneYet>
                   No groups yet. One begins with its first consumer:{' '}
                   <code>sluice consume orders --group billing</code>
-                </>
+                </NoneYet>
               )
             }
           />

@@ -4,6 +4,7 @@ import type { BrokerView, GroupRow } from '../../core/web/views.ts'
 import { Badge, Head, Loaded, Meter, Named, Note, Section, Sentence } from '../parts/basics.tsx'
 import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
+import { Unheard } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
 import { useAnswer } from '../use-answer.ts'
 import { count, counted, size, sum } from '../words.ts'
@@ -41,6 +42,7 @@ export function Overview(): VNode {
               ))
           }
         </Loaded>
+        <Unheard />
         <Standstills groups={behind} />
         {doctor.value?.findings.some(({ ok }) => ok) === true && doctor.error === undefined && (
           <Note tone="good">

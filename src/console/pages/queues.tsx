@@ -5,6 +5,7 @@ import type { GroupRow, QueueView } from '../../core/web/views.ts'
 import { Head, Loaded, Meter, Named, Section } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
+import { NoneYet, Unheard } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
 import { Glimpse } from '../records/record-detail.tsx'
 import { useAnswer } from '../use-answer.ts'
@@ -59,6 +60,7 @@ function AllQueues(): VNode {
     <>
       <Head title="Queues" facts={['What is in flight, waiting and dead']} />
       <Section title="Workers">
+        <Unheard />
         <Workers />
       </Section>
       <Section title="Records for later">
@@ -110,10 +112,10 @@ function Workers(): VNode {
           label="Share groups"
           rows={groups.filter(({ shared }) => shared !== null)}
           empty={
-            <>
+            <NoneYet>
               No share group yet. This is a worker:{' '}
               <code>sluice consume jobs --share --group resize</code>
-            </>
+            </NoneYet>
           }
           columns={[
             { head: 'Group', cell: ({ group }) => <Named to="groups" name={group} /> },

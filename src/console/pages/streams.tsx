@@ -2,6 +2,7 @@
 import type { VNode } from 'preact'
 import { Head, Loaded, Named, Section } from '../parts/basics.tsx'
 import { Topology } from '../parts/topology.tsx'
+import { NoneYet, Unheard } from '../parts/unheard.tsx'
 import { useAnswer } from '../use-answer.ts'
 import { counted } from '../words.ts'
 import { Members } from './group.tsx'
@@ -12,12 +13,15 @@ export function Streams(): VNode {
   return (
     <>
       <Head title="Streams" facts={answer.value && [counted(answer.value.length, 'application')]} />
+      <Unheard />
       <Loaded answer={answer}>
         {(applications) =>
           applications.length === 0 ? (
             <p class="empty">
-              No application has run yet. One shows here once a <code>StreamsApp</code> of{' '}
-              <code>sluice/streams</code> starts.
+              <NoneYet>
+                No application has run yet. One shows here once a <code>StreamsApp</code> of{' '}
+                <code>sluice/streams</code> starts.
+              </NoneYet>
             </p>
           ) : (
             applications.map((group) => (

@@ -34,6 +34,10 @@ export const nodeView = object({
     'False while no controller is active: other answers are then the last that was heard.',
     flag,
   ),
+  unheardBrokers: said(
+    'Brokers of whose groups the last survey has not heard: lists lack those, or have them in the state Unknown.',
+    ids,
+  ),
   brokerHosts: said('Of a node that is only a controller: where brokers are.', list(text)),
 })
 export type NodeView = Json<typeof nodeView>

@@ -47,6 +47,7 @@ export const clusterHandlers = {
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,
+      unheardBrokers: roles.includes('broker') ? shared.part(Surveyor).unheardBrokers() : [],
       brokerHosts: [...new Set(hosts)],
     })
   },

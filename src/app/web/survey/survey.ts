@@ -5,7 +5,9 @@
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
+import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
+import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { clusterOf, placesOf, type SeenTopic } from '../known-topics.ts'
 import { brokerMsMax, offsetsAt } from '../partition-offsets.ts'
@@ -25,6 +27,13 @@ type FoundPlace = Pick<GroupPlace, 'topicId' | 'partition' | 'committed' | 'shar
 interface FoundGroup {
   readonly described: DescribedGroup
   readonly offsets: readonly FoundPlace[]
+}
+
+/** The answer of one broker. */
+interface FoundGroups {
+  readonly groups: readonly FoundGroup[]
+  /** Partitions of `__consumer_offsets` wait for these brokers, so nobody lists their groups. */
+  readonly awaitedBrokers: readonly NodeId[]
 }
 
 /** Requests for the offsets of groups that are in flight to one broker. */
@@ -62,9 +71,13 @@ export async function takeSurvey(
   }
   const directories = new Map(disks.flat().map(([id, own]) => [id, own.map(sized)]))
   const groups = new Map<string, SurveyedGroup>()
-  if (found.includes(undefined))
-    for (const [name, group] of before?.groups ?? []) groups.set(name, { ...group, isOld: true })
-  for (const group of found.flatMap((each) => each ?? [])) {
+  const unheard = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
+  const isAnySilent = found.includes(undefined)
+  // A broker may be away for days: meanwhile the groups that others coordinate are forgotten when they are deleted.
+  const offsets = cluster.topics.find(({ name }) => name === offsetsTopic)
+  for (const [name, group] of before?.groups ?? [])
+    if (isAnySilent || lacksCoordinator(name, offsets)) groups.set(name, { ...group, isOld: true })
+  for (const group of found.flatMap((each) => each?.groups ?? [])) {
     const { groupId } = group.described
     const places = placesOfGroup(group, topics, { atMs, before: before?.groups.get(groupId) })
     groups.set(groupId, { described: group.described, places })
@@ -75,7 +88,21 @@ export async function takeSurvey(
     atMs,
     before: before?.markers,
   })
-  return { atMs, topics, groups: withoutMarkers(groups, markers), directories, markers }
+  return {
+    atMs,
+    topics,
+    groups: withoutMarkers(groups, markers),
+    unheardBrokers: [...unheard].toSorted((one, other) => one - other),
+    directories,
+    markers,
+  }
+}
+
+/** Whether the partition that keeps a group has no leader. */
+function lacksCoordinator(group: string, offsets: SeenTopic | undefined): boolean {
+  const partitions = offsets?.partitions ?? []
+  if (partitions.length === 0) return false
+  return partitions[coordinatorPartition(group, partitions.length)]?.leader === undefined
 }
 
 async function surveyTopics(
@@ -116,15 +143,16 @@ async function surveyTopics(
 }
 
 /** The groups that a broker coordinates; undefined when it does not say. */
-async function groupsAt(reach: Reach, id: NodeId): Promise<readonly FoundGroup[] | undefined> {
+async function groupsAt(reach: Reach, id: NodeId): Promise<FoundGroups | undefined> {
   const listed = await reach.askBroker(
     id,
     { api: 'list-groups', request: { knowsShareGroups: true } },
     brokerMsMax,
   )
   if (!listed.ok) return undefined
+  const { awaitedBrokers = [] } = listed.value
   const groupIds = listed.value.groups.map(({ groupId }) => groupId)
-  if (groupIds.length === 0) return []
+  if (groupIds.length === 0) return { groups: [], awaitedBrokers }
   const described = await reach.askBroker(
     id,
     { api: 'describe-groups', request: { groupIds } },
@@ -138,7 +166,7 @@ async function groupsAt(reach: Reach, id: NodeId): Promise<readonly FoundGroup[]
     if (outcome?.ok === false && outcome.code !== 'GROUP_ID_NOT_FOUND') failures.push(outcome)
     return { described: group, offsets: outcome?.ok === true ? outcome.value : [] }
   })
-  return failures.length > 0 ? undefined : found
+  return failures.length > 0 ? undefined : { groups: found, awaitedBrokers }
 }
 
 async function offsetsOf(

@@ -47,6 +47,8 @@ export interface Survey {
   readonly atMs: number
   readonly topics: ReadonlyMap<TopicId, SurveyedTopic>
   readonly groups: ReadonlyMap<string, SurveyedGroup>
+  /** Brokers whose groups are missing or old: they gave no answer, or are down and no other can take their place. */
+  readonly unheardBrokers: readonly NodeId[]
   /** See `markers.ts`. */
   readonly markers: ReadonlyMap<string, boolean>
   /** The log directories of the brokers that answered. */

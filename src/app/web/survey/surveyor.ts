@@ -88,6 +88,11 @@ export class Surveyor {
     return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
   }
 
+  /** The brokers whose groups the last survey lacks. */
+  unheardBrokers(): Survey['unheardBrokers'] {
+    return this.#last?.unheardBrokers ?? []
+  }
+
   /** Something was changed: the next caller waits for a survey that shows it. */
   changed(): void {
     this.#changedAtMs = this.#clock.nowMs()
