@@ -47,10 +47,10 @@ const bySchemas = `const { Client, serde, topic } = require('sluice')
   }
   main()`
 
-function run(cwd: string, command: string, args: readonly string[]): string {
+function run(cwd: string, command: string, args: readonly string[], more = {}): string {
   return execFileSync(command, args, {
     cwd,
-    env,
+    env: { ...env, ...more },
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
   })
@@ -71,7 +71,10 @@ beforeAll(() => {
 
 /** Without `postpack`, which would make the link of the command anew while other tests use it. */
 function borrowPackages(): void {
-  run(checkout, 'npm', ['pkg', 'delete', 'scripts.postpack'])
+  const path = join(checkout, 'package.json')
+  const fields = JSON.parse(readFileSync(path, 'utf8')) as { scripts: { postpack?: string } }
+  delete fields.scripts.postpack
+  writeFileSync(path, JSON.stringify(fields))
   symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
 }
 
@@ -97,6 +100,15 @@ function commit(): void {
   run(checkout, 'git', [...author, 'commit', '--quiet', '--no-verify', '--message', 'as it is'])
 }
 
+/** Makes an empty project and runs `npm install` in it; returns its path. */
+function projectWith(name: string, args: readonly string[]): string {
+  const path = join(scratch, name)
+  mkdirSync(path)
+  writeFileSync(join(path, 'package.json'), '{ "private": true }')
+  run(path, 'npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', ...args])
+  return path
+}
+
 afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
@@ -104,11 +116,7 @@ afterAll(() => {
 test('installed without optional packages, the README’s program runs imported, required and bundled', async () => {
   const origin = isFromGit ? `git+file://${checkout}` : checkout
   run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin])
-  const project = join(scratch, 'project') // an empty project with the package in it
-  mkdirSync(project)
-  writeFileSync(join(project, 'package.json'), '{ "private": true }')
-  const quietly = ['install', '--prefer-offline', '--no-audit', '--no-fund']
-  run(project, 'npm', [...quietly, '--omit=optional', join(scratch, 'sluice-0.1.0.tgz')])
+  const project = projectWith('project', ['--omit=optional', join(scratch, 'sluice-0.1.0.tgz')])
   const command = join(project, 'node_modules/.bin/sluice')
   const sluice = (...args: string[]): string => run(project, command, args)
   expect(run(project, 'npx', ['--no-install', 'sluice', '--version'])).toMatch(/^sluice \d/)
@@ -136,10 +144,12 @@ test('installed without optional packages, the README’s program runs imported,
     // As in jest, whose `require` reads no ES modules.
     const onlyCommonJs = '--no-experimental-require-module'
     expect(run(project, process.execPath, [onlyCommonJs, 'requires.cts'])).toMatch(said)
-    run(project, 'npm', [...quietly, bundler])
+    // Installed into the project, the bundler would bring all optional packages along.
+    const esbuild = join(projectWith('tools', [bundler]), 'node_modules/.bin/esbuild')
     const bundle = join(scratch, 'bundle.cjs')
     const how = ['--bundle', '--platform=node', `--outfile=${bundle}`]
-    run(project, 'npx', ['--no-install', 'esbuild', 'requires.cts', ...how])
+    // It finds them in the checkout instead: a bundler that is led to a native package fails.
+    run(project, esbuild, ['requires.cts', ...how], { NODE_PATH: join(root, 'node_modules') })
     expect(run(scratch, process.execPath, [bundle])).toMatch(said)
     expect(sluice('consume', 'orders', '--bootstrap', bootstrap)).toBe('{"item":"tea"}\n'.repeat(3))
     sluice('schema', 'takeover', '--bootstrap', bootstrap)
