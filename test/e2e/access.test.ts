@@ -254,6 +254,52 @@ test('the start of a run names every right that it lacks, with a command that gr
   expect(await codeOf(working)).toBe('done')
 })
 
+/** A command line or a call of the SDK, and the rights that it is to name. */
+// prettier-ignore
+const beginnings: readonly (readonly [string | ((client: Client) => Promise<unknown>), ...string[]])[] = [
+  ['consume closed',                       'read --topic closed'],
+  ['consume closed --group h',             'read --topic closed', 'read --group h'],
+  ['consume closed --group h --share',     'read --topic closed', 'read --group h'],
+  ['produce closed',                       'write --topic closed'],
+  ['produce closed --delay 1h',            'write --topic closed'],
+  ['produce closed --transactional-id t',  'write --topic closed', 'write --transactional-id t'],
+  ['queue list closed',                    'read --topic closed'],
+  ['queue retry closed --all',             'read --topic closed'],
+  ['queue delete closed --all --yes',      'read --topic closed'],
+  [async (client) => client.producer().send('closed', { value: 'no' }),             'write --topic closed'],
+  [async (client) => client.producer({ transactionalId: 't' }).transaction(async (tx) => tx.send('closed', { value: 'no' })), 'write --transactional-id t'],
+  [async (client) => client.consumer().subscribe(['closed', 'vault']).next(),       'read --topic closed', 'read --topic vault'],
+  [async (client) => client.consumer().batches(['closed', 'vault']).next(),         'read --topic closed', 'read --topic vault'],
+  [async (client) => client.consumer({ group: 'h' }).batches('closed').next(),      'read --topic closed', 'read --group h'],
+]
+
+test('a first refusal names all rights that the work takes, and no weaker ones', async () => {
+  const login = { username: 'dee', password: 'own' }
+  await admin.admin.users.set(login.username, login.password)
+  for (const name of ['closed', 'vault']) {
+    await admin.admin.createTopic(name, { partitions: 1 })
+    await admin.producer().send(name, { value: 'secret' })
+  }
+  const env = { SLUICE_BOOTSTRAP: running.bootstrap, SLUICE_USER: 'dee', SLUICE_PASSWORD: 'own' }
+  const refusalOf = async (work: (typeof beginnings)[number][0]): Promise<string> => {
+    if (typeof work === 'string')
+      return (await sluice(work.split(' '), { env, input: 'no\n' })).stderr
+    await using client = new Client({ bootstrap: running.bootstrap, sasl: login })
+    return await work(client).then(() => 'done', String)
+  }
+  const expectNamed = async (when: string): Promise<void> => {
+    await untilBrokersKnow(admin)
+    for (const [work, ...rights] of beginnings) {
+      const named = (await refusalOf(work)).match(/(?<=--operation ).*/g)
+      expect.soft(named, `${when}: ${String(work)}`).toEqual(rights)
+    }
+  }
+  await expectNamed('without any right')
+  const seeing = { principal: 'User:dee', operation: 'describe', resourceType: 'topic' } as const
+  await admin.admin.acls.add(['closed', 'vault'].map((name) => ({ ...seeing, name })))
+  await expectNamed('with the right to describe')
+})
+
 test('the rights that were refused and are still missing are suggested', async () => {
   const env = {
     SLUICE_BOOTSTRAP: running.bootstrap,

@@ -3,6 +3,7 @@
  * closed in any case.
  */
 import { type SilentBroker } from '../../engine/client/ask-every-broker.ts'
+import type { UsedResources } from '../../engine/client/missing-rights.ts'
 import { type Client, type Logger } from '../sdk/client.ts'
 import { CommandError, describeFailure } from './failure.ts'
 import { type Shell } from './shell.ts'
@@ -63,6 +64,20 @@ function waitingLogger(shell: Shell): Logger {
       shell.note(`Still waiting: ${isTold ? reason : `${what}: ${reason}`}`)
     },
     error: nothing,
+  }
+}
+
+/** Runs `work`. When a right is refused, the error names all that are missing for `used`. */
+export async function namingRights<T>(
+  client: Client,
+  used: UsedResources,
+  work: () => Promise<T>,
+): Promise<T> {
+  try {
+    return await work()
+  } catch (cause) {
+    const { withAllRights } = await import('../../engine/client/missing-rights.ts')
+    throw await withAllRights(client.connection(), cause, used)
   }
 }
 

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promi
 import { type Command } from 'commander'
 import { type Client } from '../sdk/client.ts'
 import { type RecordBatch } from '../../engine/client/consumed-record.ts'
-import { withClient } from './connect.ts'
+import { namingRights, withClient } from './connect.ts'
 import { consumeAsMember } from './consume-group.ts'
 import {
   type ConsumePlan,
@@ -128,7 +128,9 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   try {
     await withClient(shell, async (client) => {
       await requireTopic(client, topic)
-      const plan = await planConsume(client, shell, { ...range, topic, signal })
+      const plan = await namingRights(client, { topics: [topic] }, async () =>
+        planConsume(client, shell, { ...range, topic, signal }),
+      )
       if (options.schemas) schemas = await schemaLines(format, { client, shell, topic })
       const printing = { countMax, print: counted, schemas }
       await read(client, shell, { ...range, ...plan, ...printing, topic, signal })

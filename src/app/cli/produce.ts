@@ -8,10 +8,12 @@ import { type Command, Option } from 'commander'
 import { type Acks } from '../../core/api/produce.ts'
 import { compressionNames, type CompressionName } from '../../core/record/compression.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
+import { requireRights } from '../../engine/client/missing-rights.ts'
 import { serde } from '../../engine/client/serde.ts'
 import { type Producer } from '../../engine/client/producer.ts'
 import { type ProducerRecord } from '../../engine/client/records.ts'
 import { type TopicHandle } from '../../engine/client/topic-handle.ts'
+import { type Client } from '../sdk/client.ts'
 import { AckedLog } from './acked-log.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
@@ -172,7 +174,7 @@ async function produce(
       sendAndSettle({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
     const failure = await (transactionalId === undefined
       ? sendTo(producer)
-      : inTransaction(producer, run, sendTo))
+      : inTransaction({ client, producer }, run, sendTo))
     // After an abort, records in flight have so long to be acknowledged; the others fail.
     await producer.close({ timeoutMs: closeLimitMs }).catch(() => undefined)
     await remarkOn(run)
@@ -205,11 +207,14 @@ async function sendAndSettle(
 
 /** Commits what `work` sends, unless a record failed, the input ended early or the user stopped it. */
 async function inTransaction(
-  producer: Producer,
-  { report, stop }: ProduceCommand,
+  { client, producer }: { readonly client: Client; readonly producer: Producer },
+  { report, stop, topic }: ProduceCommand,
   work: (writer: Pick<Producer, 'send'>) => Promise<Error | undefined>,
 ): Promise<Error | undefined> {
+  const used = { sinks: [topic.name], transactionalId: producer.transactionalId }
   try {
+    // The producer would be refused its id before it has heard of the topic.
+    await requireRights(client.connection(), used, stop)
     await producer.transaction(async (transaction) => {
       const failure = (await work(transaction)) ?? report.failure()
       if (failure !== undefined) throw failure

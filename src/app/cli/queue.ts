@@ -7,7 +7,7 @@ import { type DeadLetterList } from '../../engine/client/dead-letter-admin.ts'
 import { type ScheduledRecord } from '../../engine/client/scheduled-admin.ts'
 import { withState } from './absent-nodes.ts'
 import { confirm } from './confirm.ts'
-import { withClient } from './connect.ts'
+import { namingRights, withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { Shell, wholeNumber } from './shell.ts'
 import { requireTopic } from './topic-rules.ts'
@@ -79,11 +79,13 @@ async function list(
   }
   const found = await withState(shell, async (client) => {
     const { scheduled, deadLetters } = client.admin
-    const [counts, waiting, dead] = await Promise.all([
-      scheduled.counts(),
-      scheduled.list(topic, { countMax: reason === undefined ? countMax : 0 }),
-      deadLetters.list(topic, { reason, countMax }),
-    ])
+    const [counts, waiting, dead] = await namingRights(client, { topics: [topic] }, async () =>
+      Promise.all([
+        scheduled.counts(),
+        scheduled.list(topic, { countMax: reason === undefined ? countMax : 0 }),
+        deadLetters.list(topic, { reason, countMax }),
+      ]),
+    )
     const count = counts.find((each) => each.topic === topic)?.waitingCount ?? 0
     if (count + dead.count === 0) await requireTopic(client, topic)
     return { waiting: { count, records: waiting }, dead }
@@ -164,7 +166,7 @@ async function retry(
 ): Promise<void> {
   const shell = Shell.of(command)
   const choice = choiceOf(topic, ids, options)
-  const { count, incompleteCount } = await withClient(shell, async ({ admin }) => {
+  const { count, incompleteCount } = await withLetters(shell, topic, async (admin) => {
     const letters = await admin.deadLetters.retry(topic, { ids: choice.ids, reason: choice.reason })
     const nowCount = await forWaiting(choice, letters.count, async (id) =>
       admin.scheduled.deliverNow(id, { topic }),
@@ -187,7 +189,7 @@ async function remove(
 ): Promise<void> {
   const shell = Shell.of(command)
   const choice = choiceOf(topic, ids, options)
-  const count = await withClient(shell, async ({ admin }) => {
+  const count = await withLetters(shell, topic, async (admin) => {
     if (choice.ids === undefined && options.yes !== true) await askFirst(admin, choice)
     const dead = await admin.deadLetters.delete(topic, { ids: choice.ids, reason: choice.reason })
     return (
@@ -196,6 +198,17 @@ async function remove(
   })
   shell.answer({ topic, count }, `${counted(count, 'record')} deleted.`)
   requireAll(choice, count)
+}
+
+/** As `withClient`, for work that reads the letters of `topic` before it changes them. */
+async function withLetters<T>(
+  shell: Shell,
+  topic: string,
+  work: (admin: Admin) => Promise<T>,
+): Promise<T> {
+  return withClient(shell, async (client) =>
+    namingRights(client, { topics: [topic] }, async () => work(client.admin)),
+  )
 }
 
 function choiceOf(topic: string, ids: readonly string[], { reason, all }: ChoiceOptions): Choice {

@@ -15,6 +15,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
 import { type StartQuestion } from './fetcher.ts'
 import { askOffsets } from './list-offsets.ts'
+import { withAllRights } from './missing-rights.ts'
 import { refuseForeign } from './option-names.ts'
 import { type Ends, Reading } from './reading.ts'
 import { RecordIteration } from './record-iteration.ts'
@@ -146,7 +147,10 @@ export class Consumer {
         ending = eitherOf(left.signal, options.signal) // only what has begun is ended, and released
       },
       reading: this.#reading,
-      next: async () => this.#reading.nextReader(ending?.signal, ends),
+      next: async () =>
+        this.#reading
+          .nextReader(ending?.signal, ends)
+          .catch(async (cause: unknown) => this.#fail(cause, handles)),
       isOver: () => this.#lifecycle.isClosing || ending?.signal.aborted === true,
       end: () => {
         this.#isIterating = false
@@ -169,6 +173,8 @@ export class Consumer {
         if (batch === undefined) return
         yield batch
       }
+    } catch (cause) {
+      await this.#fail(cause, handles)
     } finally {
       this.#isIterating = false
     }
@@ -250,8 +256,12 @@ export class Consumer {
       const error = sluiceErrorOf(cause, 'subscribing')
       // A `close` ends the loop before its first record as it does later.
       if (this.isClosed && isCutOff(error)) return undefined
-      throw error
+      return this.#fail(error, handles)
     }
+  }
+
+  async #fail<K, V>(cause: unknown, handles: Handles<K, V>): Promise<never> {
+    throw await withAllRights(this.#cluster, cause, { topics: [...handles.keys()] })
   }
 
   async #subscribe(name: string, options: SubscribeOptions): Promise<void> {

@@ -89,6 +89,7 @@ export class ProduceSender {
   #writing: WritingProducer | undefined
   readonly #requests = new InFlight<ProduceRequest>()
   readonly #missingSinceMs = new Map<string, number>()
+  readonly #topicNames = new Set<string>()
   readonly #lastFailure = new WeakMap<PartitionQueue<Delivery>, SluiceError>()
   readonly #failingSinceMs = new WeakMap<PartitionQueue<Delivery>, number>()
   /** Topics with records for a partition without a leader, and since when. */
@@ -166,6 +167,7 @@ export class ProduceSender {
     const topic = this.#cluster.cache.topic(name)
     if (topic?.id !== undefined && topic.partitions.length > 0) {
       this.#missingSinceMs.delete(name)
+      this.#topicNames.add(name)
       const leaders = topic.partitions.map((partition) => partition.leader)
       this.accumulator.setTopic(name, leaders)
       return true
@@ -213,7 +215,7 @@ export class ProduceSender {
     if (this.#isAskingId) return
     this.#isAskingId = true
     this.#lifecycle.spawn('producer-id', async (signal) => {
-      const producerId = await askProducerId(this.#cluster, signal)
+      const producerId = await askProducerId(this.#cluster, this.#topicNames, signal)
       this.#isAskingId = false
       if (typeof producerId === 'number') {
         this.accumulator.setProducerId(producerId)

@@ -1,4 +1,5 @@
 /** Gets an idempotent producer its id: from any broker, asked again until one answers. */
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { retryPauses } from '../../core/client/retry-policy.ts'
 import { type Address } from '../../core/client/address.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -6,12 +7,17 @@ import { sleep } from '../runtime/sleep.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
+import { withAllRights } from './missing-rights.ts'
 
 const requestTimeoutMs = 3000
 
-/** An id that no other producer has, or why no broker will ever give one; undefined when `signal` aborted first. */
+/**
+ * An id that no other producer has, or why no broker will ever give one; undefined when `signal` aborted first. The right
+ * to write to any topic includes that to get an id, so a refusal names the rights on the producer's `topics`.
+ */
 export async function askProducerId(
   cluster: ClusterView,
+  topics: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<number | SluiceError | undefined> {
   const { clock, entropy } = cluster.ports
@@ -28,7 +34,10 @@ export async function askProducerId(
       if (answer.code !== 'CANCELLED')
         cluster.waits.failed({ what: 'asking for a producer id', why: answer, sinceMs })
     }
-    if (last !== undefined && !mayPass) return last
+    if (last !== undefined && !mayPass) {
+      const sinks = [...topics].filter((name) => name !== scheduledTopic)
+      return withAllRights(cluster, last, { sinks }, signal)
+    }
     cluster.refreshSoon()
     await sleep(clock, backoff.nextMs(), signal)
   }

@@ -1,9 +1,11 @@
 /** The topics a producer writes to: each is looked up once, and calls wait in its line until it is known. */
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
+import { missingRights, withAllRights } from './missing-rights.ts'
 import { type ProduceSender } from './produce-sender.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { type Progress, type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
@@ -126,9 +128,22 @@ export class TopicLines {
   async #resolve(line: TopicLine, signal: AbortSignal): Promise<void> {
     const { sender, timeoutMs } = this.#parts
     const deadline = { atMs: this.#cluster.ports.clock.nowMs() + timeoutMs, signal }
-    await awaitTopic(this.#cluster, line.name, deadline)
+    try {
+      await awaitTopic(this.#cluster, line.name, deadline)
+    } catch (cause) {
+      throw await this.#whyNotFound(line, cause, signal)
+    }
     sender.takeMetadata(line.name)
     line.queues = sender.accumulator.topic(line.name)
+  }
+
+  async #whyNotFound({ name }: TopicLine, cause: unknown, signal: AbortSignal): Promise<unknown> {
+    if (name !== scheduledTopic)
+      return withAllRights(this.#cluster, cause, { sinks: [name] }, signal)
+    // `__scheduled` is made only for a caller that may write to some topic.
+    if (!(cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION')) return cause
+    const sinks = [...this.#lines.keys()].filter((each) => each !== scheduledTopic)
+    return (await missingRights(this.#cluster, { sinks }, signal)) ?? cause
   }
 
   async #followMetadata(signal: AbortSignal): Promise<void> {

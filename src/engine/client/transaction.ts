@@ -10,6 +10,7 @@ import { type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { SluiceError, errorOfRefusal, sluiceErrorOf } from './errors.ts'
+import { withAllRights } from './missing-rights.ts'
 import { type TransactionalOffsets } from './group/transactional-offsets.ts'
 import {
   type CallOptions,
@@ -253,7 +254,15 @@ export class Transactions {
 
   async #begin(deadline: Deadline): Promise<ProducerIdentity> {
     const { transactionalId, transactionTimeoutMs } = this.#options
-    return this.#ask('init-producer-id', { transactionalId, transactionTimeoutMs }, deadline)
+    try {
+      return await this.#ask(
+        'init-producer-id',
+        { transactionalId, transactionTimeoutMs },
+        deadline,
+      )
+    } catch (cause) {
+      throw await withAllRights(this.#cluster, cause, { transactionalId }, deadline.signal)
+    }
   }
 
   async #end(

@@ -10,7 +10,7 @@ import { changelogTopic, type Subtopology, type Topology } from '../../core/topo
 import { type Admin } from '../client/admin.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { SluiceError } from '../client/errors.ts'
-import { requireRights } from '../client/group/rights-of-run.ts'
+import { requireRights } from '../client/missing-rights.ts'
 import { awaitTopic } from '../client/topic-lookup.ts'
 import { type Deadline } from '../client/waiting.ts'
 import { mapBounded } from '../runtime/gate.ts'

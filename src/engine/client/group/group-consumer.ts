@@ -29,7 +29,7 @@ import {
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from './run-options.ts'
-import { requireRights, type UsedByRun } from './rights-of-run.ts'
+import { requireRights, type UsedByRun, withAllRights } from '../missing-rights.ts'
 import { HandlerRun } from './run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
@@ -100,7 +100,10 @@ export class GroupConsumer {
         ending = eitherOf(left.signal, options.signal)
       },
       reading,
-      next: async () => reading.nextReader(ending?.signal),
+      next: async () =>
+        reading
+          .nextReader(ending?.signal)
+          .catch(async (cause: unknown) => this.#fail(cause, handles)),
       isOver: () => this.#session.isClosed || ending?.signal.aborted === true,
       end: ({ isLeft }) => {
         this.#isIterating = false
@@ -128,6 +131,8 @@ export class GroupConsumer {
         yield batch
         isInBody = false
       }
+    } catch (cause) {
+      await this.#fail(cause, handles)
     } finally {
       this.#isIterating = false
       if (isInBody) this.#session.loopLeft()
@@ -366,8 +371,13 @@ export class GroupConsumer {
     } catch (cause) {
       this.#isIterating = false
       // A `close` ends the loop before its first record as it does later.
-      if (!this.isClosed || !isCutOff(cause)) throw cause
+      if (!this.isClosed || !isCutOff(cause)) await this.#fail(cause, handles)
     }
+  }
+
+  async #fail<K, V>(cause: unknown, handles: Handles<K, V>): Promise<never> {
+    const used = { topics: [...handles.keys()], group: this.#options.group }
+    throw await withAllRights(this.#cluster, cause, used)
   }
 
   async #requireTopic(name: string, signal: AbortSignal | undefined): Promise<void> {
