@@ -29,7 +29,7 @@ import {
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from './run-options.ts'
-import { requireRights, type UsedByRun, withAllRights } from '../missing-rights.ts'
+import { requireRights, type UsedResources, withAllRights } from '../missing-rights.ts'
 import { HandlerRun } from './run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
@@ -191,7 +191,7 @@ export class GroupConsumer {
   }
 
   /** Waits for the cluster, and makes sure of the rights and the dead letters. A `close` meanwhile is no failure. */
-  async #prepare(used: UsedByRun, signal: AbortSignal | undefined): Promise<void> {
+  async #prepare(used: UsedResources, signal: AbortSignal | undefined): Promise<void> {
     this.#checkOpen()
     try {
       await meetCluster(this.#cluster, signal, () => this.isClosed)
