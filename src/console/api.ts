@@ -37,7 +37,17 @@ export async function ask<E extends EndpointName>(
   endpoint: E,
   question: Question<E> = {},
 ): Promise<Gives<E>> {
-  return (await (await send(endpoint, question)).json()) as Gives<E>
+  return (await askForPart(endpoint, question)).value
+}
+
+/** As `ask`, with the ids of the brokers whose part the answer lacks. */
+export async function askForPart<E extends EndpointName>(
+  endpoint: E,
+  question: Question<E>,
+): Promise<{ readonly value: Gives<E>; readonly unheardBrokers: readonly string[] }> {
+  const response = await send(endpoint, question)
+  const unheardBrokers = response.headers.get('sluice-unheard-brokers')?.split(',') ?? []
+  return { value: (await response.json()) as Gives<E>, unheardBrokers }
 }
 
 /** Calls `heard` for each server-sent event, until the stream ends. `EventSource` could send no login. */

@@ -2,13 +2,15 @@
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
 import type { EndpointName, Gives } from '../core/web/endpoints.ts'
-import { type ApiError, apiErrorOf, ask, type Question } from './api.ts'
+import { type ApiError, apiErrorOf, askForPart, type Question } from './api.ts'
 
 /** Both are there when an answer came, and a later one did not. */
 export interface Answer<T> {
   readonly value?: T | undefined
   /** When the value came. */
   readonly atMs?: number | undefined
+  /** The brokers whose part the value lacks. */
+  readonly unheardBrokers?: readonly string[]
   readonly error?: ApiError
 }
 
@@ -38,9 +40,9 @@ export function useAnswer<E extends EndpointName>(
       if (everyMs > 0 && !isLast && !document.hidden) timer = setTimeout(look, everyMs)
     }
     const look = (): void => {
-      ask(endpoint, { ...question, signal: abort.signal }).then(
-        (value) => {
-          learn(() => ({ key, value, atMs: Date.now() }))
+      askForPart(endpoint, { ...question, signal: abort.signal }).then(
+        (part) => {
+          learn(() => ({ key, ...part, atMs: Date.now() }))
         },
         (cause: unknown) => {
           const error = apiErrorOf(cause)

@@ -10,7 +10,7 @@ import { count, counted, duration, visible } from '../words.ts'
 
 export function Transactions(): VNode {
   const answer = useAnswer('GET /transactions')
-  const all = answer.value
+  const { value: all, unheardBrokers = [] } = answer
   const hangingCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
   const facts = all && [
     `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
@@ -19,6 +19,11 @@ export function Transactions(): VNode {
   return (
     <>
       <Head title="Transactions" facts={facts} />
+      {unheardBrokers.length > 0 && (
+        <Note tone="warn">
+          No answer from broker {unheardBrokers.join(' and ')}, so transactions may be missing here.
+        </Note>
+      )}
       {hangingCount > 0 && (
         <Note tone="warn">
           <b>{counted(hangingCount, 'transaction')} open for over a minute.</b> Readers of committed
@@ -37,6 +42,8 @@ export function Transactions(): VNode {
             empty={
               rows.length > 0 ? (
                 'No id has that in it.'
+              ) : unheardBrokers.length > 0 ? (
+                'None is known.'
               ) : (
                 <>
                   No producer has used a transaction. This does:{' '}

@@ -78,8 +78,12 @@ async function answer(
   if (asked['follow'] === true && kind === 'records')
     return followRecords(reach, name, asked, request)
   const handler: (call: never) => Promise<unknown> = handlers[endpoint]
-  const given = await handler({ reach, name, asked, request } as never) // decoder: `asked` is as its row says
-  if (kind !== 'change') return { json: given }
+  const headers: Record<string, string> = {}
+  const setHeader = (header: string, value: string): void => {
+    headers[header] = value
+  }
+  const given = await handler({ reach, name, asked, request, setHeader } as never) // decoder: `asked` is as its row says
+  if (kind !== 'change') return { json: given, headers }
   const { run, ...plan } = given as PlannedChange
   if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }
   const done = await run()

@@ -70,32 +70,31 @@ export const groupHandlers = {
       .map((group) => seen.group(group))
   },
 
-  'GET /transactions': async ({ reach }) => {
+  'GET /transactions': async ({ reach, setHeader }) => {
     const { transactions } = reach.client().admin
     const { clock } = reach.shared.started.ports
-    const all = await mapBounded(
-      16,
-      await transactions.list(),
-      async (listed): Promise<TransactionView> => {
-        const { transactionalId, state, producerId, producerEpoch } = listed
-        const open = state === 'ongoing' ? await transactions.describe(transactionalId) : undefined
-        const { startedAtMs = null, timeoutMs = null, topics = [] } = open ?? {}
-        const isHanging = startedAtMs !== null && clock.wallMs() - startedAtMs > hangingMs
-        const partitions = topics.flatMap((one) =>
-          one.partitions.map((each) => `${one.topic}-${each}`),
-        )
-        return {
-          transactionalId,
-          state,
-          producerId,
-          producerEpoch,
-          startedAtMs,
-          timeoutMs,
-          isHanging,
-          partitions,
-        }
-      },
-    )
+    const unheard: number[] = []
+    const found = await transactions.list({}, { onSilentBroker: ({ id }) => unheard.push(id) })
+    if (unheard.length > 0) setHeader('sluice-unheard-brokers', unheard.join())
+    const all = await mapBounded(16, found, async (listed): Promise<TransactionView> => {
+      const { transactionalId, state, producerId, producerEpoch } = listed
+      const open = state === 'ongoing' ? await transactions.describe(transactionalId) : undefined
+      const { startedAtMs = null, timeoutMs = null, topics = [] } = open ?? {}
+      const isHanging = startedAtMs !== null && clock.wallMs() - startedAtMs > hangingMs
+      const partitions = topics.flatMap((one) =>
+        one.partitions.map((each) => `${one.topic}-${each}`),
+      )
+      return {
+        transactionalId,
+        state,
+        producerId,
+        producerEpoch,
+        startedAtMs,
+        timeoutMs,
+        isHanging,
+        partitions,
+      }
+    })
     const never = Number.MAX_SAFE_INTEGER
     return all.toSorted((one, other) => (one.startedAtMs ?? never) - (other.startedAtMs ?? never))
   },

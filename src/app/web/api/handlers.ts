@@ -16,6 +16,8 @@ export interface Call<E extends EndpointName> {
   /** Checked by the row's schema. */
   readonly asked: Takes<E>
   readonly request: WebRequest
+  /** Adds a header to the answer of a question, for what its JSON has no place for. */
+  readonly setHeader: (name: string, value: string) => void
 }
 
 /** A change that was checked as far as it can be without making it. */

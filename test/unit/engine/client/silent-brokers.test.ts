@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { type SilentBroker } from '../../../../src/engine/client/ask-every-broker.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
+import { groupHandlers } from '../../../../src/app/web/api/groups.ts'
 import { startCluster } from './start-cluster.ts'
 
 const groupIds = ['a', 'b', 'c', 'd']
@@ -39,4 +40,29 @@ test('who does not want to wait gets the groups of the others, and the name of t
   await expect(client.admin.groups.list({ timeoutMs: 100 })).rejects.toMatchObject({
     isRetriable: true,
   })
+})
+
+test('the JSON API lists the transactions of the others while a partition of their state has no leader', async () => {
+  const settings = {
+    'transaction.state.log.num.partitions': 3,
+    'transaction.state.log.replication.factor': 1,
+    'transaction.state.log.min.isr': 1,
+  }
+  await using cluster = await startCluster(3, { settings })
+  await using client = cluster.client()
+  await client.admin.createTopic('orders', { partitions: 1 })
+  for (const transactionalId of groupIds) {
+    await using producer = client.producer({ transactionalId })
+    await producer.transaction(async (tx) => tx.send('orders', { value: 'v' }))
+  }
+  const dead = await cluster.leaderOf('__transaction_state')
+  await cluster.kill(dead)
+  const headers = new Map<string, string>()
+  const ports = cluster.parts().clientPorts()
+  const reach = { client: () => client, shared: { started: { ports } } }
+  const call = { reach, setHeader: headers.set.bind(headers) }
+  const listed = await groupHandlers['GET /transactions'](call as never)
+  expect(listed.length).toBeGreaterThan(0)
+  expect(listed.length).toBeLessThan(groupIds.length)
+  expect([...headers]).toEqual([['sluice-unheard-brokers', String(dead)]])
 })
