@@ -93,15 +93,26 @@ export interface ElectedPartition {
   readonly error?: ItemError
 }
 
-/** The values of a config as texts; undefined ones are left out. Plain JavaScript writes numbers and truth values without quotes. */
+/** The changes of a config as requests have them. `null` from JSON removes a value, as undefined does. */
+export function configChanges(
+  changes: Readonly<Record<string, unknown>>,
+): readonly { readonly key: string; readonly value?: string }[] {
+  return Object.entries(changes).map(([key, given]) => {
+    const value = configTexts({ [key]: given ?? undefined })[key]
+    return value === undefined ? { key } : { key, value }
+  })
+}
+
+/** The values of a config as texts; undefined ones are left out. Plain JavaScript writes numbers and truth values without quotes, and lists. */
 export function configTexts(
   config: Readonly<Record<string, unknown>>,
 ): Readonly<Record<string, string>> {
   const given = Object.entries(config).filter(([, value]) => value !== undefined)
   return Object.fromEntries(
     given.map(([key, value]) => {
-      if (['string', 'number', 'bigint', 'boolean'].includes(typeof value))
-        return [key, String(value)]
+      const items: readonly unknown[] = Array.isArray(value) ? value : [value]
+      if (items.every((item) => ['string', 'number', 'bigint', 'boolean'].includes(typeof item)))
+        return [key, items.map(String).join()]
       throw new SluiceError('INVALID_ARGUMENT', `the value of ${key} is no text`)
     }),
   )

@@ -16,6 +16,7 @@ import { type MetadataResponse, type PartitionDescription } from '../../core/api
 import { type AnyBrokerApi } from '../../core/api/operations.ts'
 import { type DescribeQuorumResponse, type ReplicaKey } from '../../core/api/quorum.ts'
 import {
+  configChanges,
   configTexts,
   type CreatedTopic,
   type DeletedPartition,
@@ -225,9 +226,7 @@ export class Admin {
     changes: Readonly<Record<string, string | undefined>>,
     options: CallOptions = {},
   ): Promise<void> {
-    const list = Object.entries({ ...changes, ...configTexts(changes) }).map(([key, value]) =>
-      value === undefined ? { key } : { key, value },
-    )
+    const list = configChanges(changes)
     const request = { resources: [{ resource, changes: list }], validateOnly: false }
     const value = await this.#ask('alter-configs', request, options)
     throwItem(value.resources[0]?.error)

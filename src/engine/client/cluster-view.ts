@@ -25,6 +25,7 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { errorOfRefusal, SluiceError, sluiceErrorOf } from './errors.ts'
 import { LongWaits } from './long-waits.ts'
+import { PassedOver } from './passed-over.ts'
 import { before, checkDeadline, type Deadline } from './waiting.ts'
 
 /** The ports that the SDK uses. */
@@ -68,6 +69,7 @@ export class ClusterView {
   readonly learned = new Bell()
   /** The reasons why parts of this client wait. */
   readonly waits: LongWaits
+  readonly passedOver: PassedOver
   readonly #lifecycle: Lifecycle
   readonly #clientId: string
   readonly #bootstrap: readonly Address[]
@@ -101,6 +103,7 @@ export class ClusterView {
     this.#refusedTimeoutMs = options.refusedTimeoutMs ?? Infinity
     this.#lifecycle = new Lifecycle(ports.telemetry)
     this.waits = new LongWaits(ports)
+    this.passedOver = new PassedOver(ports.telemetry)
   }
 
   /**

@@ -246,6 +246,8 @@ export class Consumer {
     if (this.#isIterating) {
       throw new SluiceError('INVALID_ARGUMENT', 'the consumer is being iterated already')
     }
+    if (handles.size === 0)
+      this.#cluster.passedOver.tell('A consumer gets no record: its list of topics is empty')
     this.#isIterating = true
     try {
       for (const name of this.#subscriptions.keys()) if (!handles.has(name)) this.#unsubscribe(name)

@@ -121,8 +121,9 @@ function serialized<T>(
 
 function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
   const given: unknown = headers // plain JavaScript may hand over anything
-  if (typeof given !== 'object' || given === null)
+  if (given === null || (typeof given === 'string' && given !== ''))
     throw new SluiceError('INVALID_ARGUMENT', `a record for ${topic}: headers are { name: value }`)
+  if (typeof given !== 'object') return noHeaders // `RecordFields` warns
   const list = isHeaderList(headers)
     ? headers
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)

@@ -98,7 +98,17 @@ export function checkNames(
 ): void {
   const name = Object.keys(options).find((each) => !known.includes(each))
   if (name === undefined) return
+  throw new SluiceError('INVALID_ARGUMENT', unknownName(owner, name, known, hints))
+}
+
+/** The sentence that `owner` has no such option, with what to write instead. */
+export function unknownName(
+  owner: string,
+  name: string,
+  known: readonly string[],
+  hints: Readonly<Record<string, string>>,
+): string {
   const own = Object.hasOwn(hints, name) ? hints[name] : undefined
   const hint = own ?? hintFor(name, known) ?? `it has ${known.join(', ')}`
-  throw new SluiceError('INVALID_ARGUMENT', `${owner} has no option ${name}, ${hint}`)
+  return `${owner} has no option ${name}, ${hint}`
 }

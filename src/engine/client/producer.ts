@@ -14,6 +14,7 @@ import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.
 import { partlyDone, partlyRefused, SluiceError, sluiceErrorOf } from './errors.ts'
 import { LaterRecords } from './later.ts'
 import { OldRecords } from './old-records.ts'
+import { RecordFields } from './record-fields.ts'
 import { ProduceSender, type RightToWrite } from './produce-sender.ts'
 import {
   type CallOptions,
@@ -73,6 +74,7 @@ export class Producer {
   readonly #waiting: WaitingCalls
   readonly #why = (): unknown => this.#cluster.waits.reason()
   readonly #old: OldRecords
+  readonly #fields: RecordFields
   readonly #later: LaterRecords
   readonly #putHost: PutHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
@@ -109,6 +111,7 @@ export class Producer {
     const lifecycle = new Lifecycle(cluster.ports.telemetry)
     this.#lifecycle = lifecycle
     this.#old = new OldRecords(cluster)
+    this.#fields = new RecordFields(cluster.passedOver)
     this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(right && { right }) })
     this.#lines = new TopicLines(cluster, {
       sender: this.#sender,
@@ -356,6 +359,7 @@ export class Producer {
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
     const input = encodeRecord(topic, record, atMs, added)
+    this.#fields.saw(record)
     this.#old.saw(topic.name, input.timestampMs, atMs)
     return input
   }

@@ -18,10 +18,10 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
 import { throwItem } from '../lost-answer.ts'
-import { checkIsObject, checkNames } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
+import { checkReset } from './check-reset.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
 
 /** How far a group is in one partition. */
@@ -186,7 +186,7 @@ export class GroupAdmin {
     to: GroupOffsetTarget,
     options: ResetOffsetsOptions = {},
   ): Promise<readonly ResetOffset[]> {
-    checkReset(to, options)
+    checkReset(to, options, this.#parts.cluster.passedOver)
     const deadline = this.#deadline(options)
     const topics = await this.#topics(deadline)
     const isShare = await this.#isShare(group, deadline)
@@ -410,23 +410,6 @@ function sharedPlace(
   const { inFlightCount: inFlight, retryCount: retrying, deadCount: dead } = counts
   const shared = { inFlight, retrying, dead }
   return [{ topic, partition, committed, ...(lag !== undefined && { lag }), shared }]
-}
-
-/** Throws `INVALID_ARGUMENT` for what a reset would misread: it would skip records, or move more than was meant. */
-function checkReset(to: unknown, options: ResetOffsetsOptions): void {
-  checkIsObject(options, "{ topic: 'orders' }")
-  const known = ['topic', 'partitions', 'dryRun', 'signal', 'timeoutMs']
-  checkNames('resetOffsets', options, known, { topics: 'did you mean topic?' })
-  if (options.partitions !== undefined && options.topic === undefined)
-    throw new SluiceError('INVALID_ARGUMENT', 'the option partitions needs topic')
-  if (typeof to === 'string' && ['earliest', 'beginning', 'latest', 'end'].includes(to)) return
-  const [field, ...others] = Object.entries<unknown>({ ...(typeof to === 'object' && to) })
-  const [name = '', count] = field ?? []
-  const min = name === 'shift' ? -Infinity : 0
-  const isCount = typeof count === 'number' && Math.floor(count) === count && count >= min
-  if (isCount && others.length === 0 && ['offset', 'timestampMs', 'shift'].includes(name)) return
-  const message = `the place where a group goes on is 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with a whole number that only a shift may have below 0`
-  throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 function targetOf(

@@ -6,6 +6,7 @@ import { type BatchOptions, questionOf, type StartFrom, type TopicPartition } fr
 import { isCutOff, SluiceError } from '../errors.ts'
 import { markedHandler } from '../marked-handler.ts'
 import { refuseForeign } from '../option-names.ts'
+import { type PassedOver } from '../passed-over.ts'
 import { type Producer } from '../producer.ts'
 import { RecordIteration } from '../record-iteration.ts'
 import {
@@ -89,7 +90,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupSubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
-    checkLoop(options)
+    checkLoop(options, this.#cluster.passedOver)
     const handles = handlesOf<K, V>(topics)
     const left = new AbortController()
     let ending: EitherSignal | undefined
@@ -119,7 +120,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
-    checkLoop(options)
+    checkLoop(options, this.#cluster.passedOver)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
     let isInBody = false
@@ -167,7 +168,7 @@ export class GroupConsumer {
     handler: TransactionalHandler<K, V> & RecordHandler<K, V>,
     options: RunOptions<K, V> | TransactionalRunOptions<K, V> = {},
   ): Promise<void> {
-    checkRun(handler, options)
+    checkRun(handler, options, this.#cluster.passedOver)
     const { signal } = options
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
     const used = {
@@ -175,6 +176,10 @@ export class GroupConsumer {
       group: this.#options.group,
       deadLetter,
       transactionalId: 'transaction' in options ? options.transaction.transactionalId : undefined,
+    }
+    if (deadLetter !== undefined && used.topics.includes(deadLetter)) {
+      const message = `deadLetter is ${deadLetter}, which this run reads: a record that always fails would come back for ever. Name another topic`
+      throw new SluiceError('INVALID_ARGUMENT', message)
     }
     try {
       await this.#prepare(used, signal)
@@ -365,6 +370,10 @@ export class GroupConsumer {
       throw new SluiceError('INVALID_ARGUMENT', 'the consumer is being iterated already')
     }
     this.#checkOpen()
+    if (handles.size === 0)
+      this.#cluster.passedOver.tell(
+        `A consumer of group ${this.#options.group} gets no record: its list of topics is empty`,
+      )
     this.#isIterating = true
     try {
       await this.#session.subscribe([...handles.keys()], signal)
@@ -404,18 +413,14 @@ export class GroupConsumer {
   }
 }
 
-/** Throws `INVALID_ARGUMENT` for options that a member's loop would pass over. */
-function checkLoop(options: object): void {
+/** Refuses the options of other clients, and warns of those that only a consumer without a group has. */
+function checkLoop(options: object, passedOver: PassedOver): void {
   refuseForeign(options)
-  const name = ['from', 'until', 'partitions'].find(
-    (one) => Reflect.get(options, one) !== undefined,
-  )
-  if (name === undefined) return
-  const hint = name === 'from' ? ': a new group begins at client.consumer({ group, from })' : ''
-  throw new SluiceError(
-    'INVALID_ARGUMENT',
-    `the option ${name} is for consumers without a group${hint}`,
-  )
+  for (const name of ['from', 'until', 'partitions']) {
+    if (Reflect.get(options, name) === undefined) continue
+    const hint = name === 'from' ? '. A new group begins at client.consumer({ group, from })' : ''
+    passedOver.tell(`${name} is ignored: it is for consumers without a group${hint}`)
+  }
 }
 
 function topicPartitionOf({ topic, partition }: TopicPartition): TopicPartition {

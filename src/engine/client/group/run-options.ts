@@ -2,7 +2,8 @@
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type Offset, type PartitionIndex } from '../../../base/id.ts'
 import { SluiceError } from '../errors.ts'
-import { checkIsObject, checkNames } from '../option-names.ts'
+import { checkNames } from '../option-names.ts'
+import { type PassedOver } from '../passed-over.ts'
 import { type Producer } from '../producer.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 import { type Transaction } from '../transaction.ts'
@@ -73,7 +74,7 @@ export interface RunOptions<K = unknown, V = unknown> {
     readonly when?: (error: unknown) => boolean
   }
   /**
-   * Topic for records that finally failed, which has to exist: its name or its handle. Their headers say why, from
+   * Topic for records that finally failed, which has to exist and is none that the run reads: its name or its handle. Their headers say why, from
    * where and after how many tries. No record goes there for an error that the next one would meet as well, such as a
    * missing right: that ends the run.
    */
@@ -106,10 +107,14 @@ const knownNames: readonly (keyof RunOptions | keyof TransactionalRunOptions)[] 
   'recordCountMax',
 ]
 
-/** Throws `INVALID_ARGUMENT` for a handler that is none, and for options that make no sense, before a record is read. */
+/**
+ * Throws `INVALID_ARGUMENT` for a handler that is none, and for options that make no sense, before a record is read.
+ * Unknown fields of `retry` and `concurrency` get a warning.
+ */
 export function checkRun<K, V>(
   handler: unknown,
   options: RunOptions<K, V> | TransactionalRunOptions<K, V>,
+  passedOver: PassedOver,
 ): void {
   const refuse = (message: string): never => {
     throw new SluiceError('INVALID_ARGUMENT', message)
@@ -117,17 +122,22 @@ export function checkRun<K, V>(
   if (typeof handler !== 'function')
     refuse('run needs a function for the records: consumer.run(topic, async (record) => …)')
   checkNames('run', options, knownNames)
-  const retry: Partial<RunOptions['retry']> = options.retry ?? {}
-  checkIsObject(retry, 'retry: { attempts: 5 }')
-  checkNames('retry', retry, ['attempts', 'backoff', 'when'], {
-    retries: 'here it is retry: { attempts }',
-  })
+  const retry: unknown = options.retry ?? {}
+  if (typeof retry === 'object' && retry !== null)
+    passedOver.tellUnknown('retry', retry, ['attempts', 'backoff', 'when'], {
+      retries: 'here it is retry: { attempts }',
+    })
+  // `isWanted && { attempts }` gives false, which means what it does.
+  else if (retry !== false)
+    passedOver.tell(
+      'retry is ignored, and a record is tried once: it is an object, such as retry: { attempts: 5 }',
+    )
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
     refuse(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
-  checkNames('concurrency', concurrency ?? {}, ['by', 'max'])
-  const counts = { 'concurrency.max': concurrency?.max, 'retry.attempts': retry.attempts }
+  passedOver.tellUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
+  const counts = { 'concurrency.max': concurrency?.max, 'retry.attempts': options.retry?.attempts }
   for (const [name, count] of Object.entries(counts))
     if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
       refuse(`${name} is ${count}, it must be a whole number from 1 on`)

@@ -80,9 +80,6 @@ test('what a call would pass over or misread is refused, with what to write', as
   const member = client.consumer({ group: 'g' })
   const send = async (headers: unknown) => client.producer().send('t', { value: 'v', headers })
   const refused: readonly (readonly [() => unknown, string])[] = [
-    [() => member.subscribe('t', { from: 'earliest' }), 'client.consumer({ group, from })'],
-    [() => member.subscribe('t', { until: 'end' }), 'until is for consumers without a group'],
-    [async () => member.batches('t', { partitions: [0] }).next(), 'partitions is for consumers'],
     [() => member.subscribe(/t.*/g), 'not the pattern /t.*/g: client.admin.listTopics()'],
     [
       async () => client.consumer().subscribe('t', { from: 3n }).next(),
@@ -107,12 +104,13 @@ test('a reset that could be misread moves no offset', async () => {
     ['start', {}, place],
     [0, {}, place],
     [{ timestamp: 5 }, {}, place],
-    [{ offset: -1 }, {}, place],
     [{ shift: '1' }, {}, place],
     [{ timestampMs: Number.NaN }, {}, place],
     [{ offset: 0, partition: 3 }, {}, place],
     ['latest', { partitions: [3] }, 'partitions needs topic'],
     ['latest', { topics: ['u'] }, 'no option topics, did you mean topic?'],
+    ['latest', { topic: 't', partition: 3 }, 'no option partition, did you mean partitions?'],
+    ['latest', { validateOnly: true }, 'no option validateOnly'],
     ['latest', { dryrun: true }, 'no option dryrun, did you mean dryRun?'],
   ]
   for (const [to, options, words] of refused)
@@ -122,17 +120,20 @@ test('a reset that could be misread moves no offset', async () => {
   expect(await groups.resetOffsets('g', 'end')).toMatchObject([{ to: 2 }])
 })
 
-test('numbers and truth values in a config stand for their texts', async () => {
+test('numbers, truth values and lists in a config stand for their texts, and null removes a value', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
   const resource = { type: 'topic', name: 't' } as const
-  await admin.createTopic('t', { config: { 'retention.ms': 7000 } as never })
+  await admin.createTopic('t', { config: { 'retention.ms': 7000, 'retention.bytes': 5 } as never })
   await admin.alterConfig(resource, { 'unclean.leader.election.enable': true } as never)
-  await expect(admin.alterConfig(resource, { 'retention.ms': null } as never)).rejects.toThrow(
+  await admin.alterConfig(resource, { 'retention.bytes': null } as never)
+  await admin.alterConfig(resource, { 'cleanup.policy': ['compact', 'delete'] } as never)
+  await expect(admin.alterConfig(resource, { 'retention.ms': {} } as never)).rejects.toThrow(
     'the value of retention.ms is no text',
   )
   expect((await admin.describeTopic('t')).config).toEqual({
+    'cleanup.policy': 'compact,delete',
     'retention.ms': '7000',
     'unclean.leader.election.enable': 'true',
   })

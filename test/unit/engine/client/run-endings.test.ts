@@ -90,7 +90,7 @@ test('a program that is told to stop before its first record ends without an err
   await withJobs(async (client) => {
     const transaction = client.producer({ transactionalId: 'x' })
     const signal = AbortSignal.abort()
-    for (const options of [{ signal }, { signal, deadLetter: 'jobs' }, { signal, transaction }]) {
+    for (const options of [{ signal }, { signal, deadLetter: 'dead' }, { signal, transaction }]) {
       await client.consumer(group).run(jobs, () => expect.fail('nothing was to be read'), options)
     }
   })
@@ -189,18 +189,90 @@ test('a call of run that makes no sense is refused by name before a record is re
       [never, { concurrency: { by: 'partitions' } }, /concurrency.by is partitions/],
       [never, { concurrency: { by: 'key', max: 0 } }, /concurrency.max is 0/],
       [never, { retry: { attempts: Number.NaN } }, /retry.attempts is NaN/],
-      [never, { retry: 3 }, /an object, such as retry: { attempts: 5 }/],
-      [
-        never,
-        { retry: { retries: 3 } },
-        /retry has no option retries, here it is retry: { attempts }/,
-      ],
-      [never, { concurrency: { by: 'key', maxx: 1 } }, /no option maxx, did you mean max/],
+      [never, { deadLetter: 'jobs' }, /deadLetter is jobs, which this run reads/],
+      [never, { deadLetter: jobs }, /deadLetter is jobs, which this run reads/],
     ] as const
     for (const [handler, options, message] of wrong) {
       // @ts-expect-error -- as JavaScript without types may call it
       await expect(consumer.run(jobs, handler, options)).rejects.toThrow(message)
     }
+  })
+})
+
+type Use = (client: ClusterClient, stage: TestStage) => Promise<unknown>
+
+/** A member of a new group, which begins at the first record. */
+const memberOf = (client: ClusterClient, { nowMs }: TestStage) =>
+  client.consumer({ ...group, group: `g${nowMs()}` })
+
+const runningWith =
+  (options: object): Use =>
+  async (client, stage) => {
+    await using consumer = memberOf(client, stage)
+    await consumer.run(jobs, async () => consumer.close(), options)
+  }
+const looping =
+  (way: 'subscribe' | 'batches', options: object): Use =>
+  async (client, stage) => {
+    await using consumer = memberOf(client, stage)
+    const loop: AsyncIterator<unknown> = consumer[way](jobs, options)
+    expect((await loop.next()).done).toBe(false)
+    await loop.return?.()
+  }
+const sending =
+  (...fields: readonly object[]): Use =>
+  async (client) => {
+    await using producer = client.producer()
+    for (const more of fields) await producer.send(jobs, { value: 'd', ...more })
+  }
+const resetting =
+  (to: unknown, options: object, expected: number): Use =>
+  async ({ admin }) => {
+    const resets = await admin.groups.resetOffsets('g', to as never, { topic: 'jobs', ...options })
+    expect(resets).toMatchObject([{ to: expected }])
+  }
+const runningOnNothing: Use = async (client, stage) => {
+  const consumer = client.consumer(group)
+  const ended = consumer.run([], () => undefined)
+  await stage.sleep(100)
+  await consumer.close()
+  await ended
+}
+
+test.each<[string, Use]>([
+  ['an object, such as retry: { attempts: 5 }', runningWith({ retry: 3 })],
+  ['no option retries, here it is retry: { attempts }', runningWith({ retry: { retries: 3 } })],
+  ['no option maxx, did you mean max', runningWith({ concurrency: { by: 'key', maxx: 1 } })],
+  ['client.consumer({ group, from })', looping('subscribe', { from: 'earliest' })],
+  ['until is ignored', looping('subscribe', { until: 'end' })],
+  ['partitions is ignored', looping('batches', { partitions: [0] })],
+  ['its list of topics is empty', runningOnNothing],
+  ['timestamp of a record is ignored, here it is timestampMs', sending({}, { timestamp: '5' })],
+  ['header of a record is ignored, did you mean headers', sending({ header: {} })],
+  ['headers of a record are ignored', sending({ headers: false }, { headers: 0 })],
+  ['resetOffsets has no option reason', resetting({ offset: '1' }, { reason: 'replay' }, 1)],
+  ["takes 'LATEST' for 'latest'", resetting('LATEST', {}, 3)],
+  ["an offset below 0 for 'earliest'", resetting({ offset: -97 }, {}, 0)],
+])(
+  'a call goes on without an argument that has no effect, and warns once: %s',
+  async (words, use) => {
+    await withJobs(async (client, stage, warnings) => {
+      await use(client, stage)
+      await stage.sleep(1)
+      await use(client, stage)
+      expect(warnings).toEqual([expect.stringContaining(words)])
+    })
+  },
+)
+
+test('a record that was read is sent on without a warning', async () => {
+  await withJobs(async (client, _, warnings) => {
+    const consumer = client.consumer(group)
+    await consumer.run(jobs, async (record) => {
+      await client.producer().send(jobs, record)
+      await consumer.close()
+    })
+    expect(warnings).toEqual([])
   })
 })
 
