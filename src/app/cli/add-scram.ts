@@ -7,11 +7,12 @@ import { CommandError } from './failure.ts'
 /** The first users of a cluster, each as `SCRAM-SHA-256=[name=admin,password=secret,iterations=4096]`. */
 export async function firstUsers(
   texts: readonly string[],
+  note: (text: string) => void,
 ): Promise<readonly UserScramCredentialRecord[]> {
   const { systemPasswords } = await import('../../edge/system/system-passwords.ts')
   return Promise.all(
     texts.map(async (text): Promise<UserScramCredentialRecord> => {
-      const { mechanism, name, password, iterations } = firstUserIn(text)
+      const { mechanism, name, password, iterations } = firstUserIn(text, note)
       const credential = await newCredential(systemPasswords, mechanism, { password, iterations })
       return { type: 'user-scram-credential', name, mechanism, ...credential }
     }),
@@ -19,7 +20,10 @@ export async function firstUsers(
 }
 
 /** The fields of one `--add-scram`. Quotes around a value are no part of it, as in Kafka. */
-export function firstUserIn(text: string): {
+export function firstUserIn(
+  text: string,
+  note: (text: string) => void,
+): {
   readonly mechanism: UserScramCredentialRecord['mechanism']
   readonly name: string
   readonly password: string
@@ -33,12 +37,14 @@ export function firstUserIn(text: string): {
   // A password may have commas. A salt is left out: the password is the same under a random one.
   const password = valueAt(/(?:^|,)password=(.+?)(?:,(?:name|iterations|salt)=.*)?$/) ?? ''
   const count = valueAt(/(?:^|,)iterations=([^,]*)/) ?? `${iterationsMin}`
-  const iterations = /^\d+$/.test(count) ? Number(count) : 0
+  const iterations = Number(/^\d+/.exec(count)?.[0] ?? iterationsMin)
   const isBounded = iterations >= iterationsMin && iterations <= iterationsMax
   if (mechanism === undefined || name === '' || password === '' || !isBounded)
     throw new CommandError(
       'USAGE',
       "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with iterations=4096 to 16384 if wanted.",
     )
+  if (!/^\d+$/.test(count))
+    note(`The iterations of --add-scram are no whole number: ${iterations} are taken.`)
   return { mechanism, name, password, iterations }
 }

@@ -72,7 +72,7 @@ export function addCommand(program: Command): void {
 
 async function format(options: FormatOptions, shell: Shell): Promise<void> {
   const { settings } = await readConfig({ file: options.config, set: options.set ?? [] })
-  const { cluster, formatted } = await formatWith(settings, options)
+  const { cluster, formatted } = await formatWith(settings, options, shell)
   shell.answer(
     {
       clusterId: cluster,
@@ -94,13 +94,14 @@ export async function formatIfNew(
   shell: Shell,
 ): Promise<void> {
   if ((await clusterOf(settings)) !== undefined) return
-  const { cluster, formatted } = await formatWith(settings, quorum)
+  const { cluster, formatted } = await formatWith(settings, quorum, shell)
   shell.note(`Formatted. ${describe(settings, cluster, formatted)}`)
 }
 
 async function formatWith(
   settings: Settings,
   options: FirstQuorum & Pick<FormatOptions, 'ignoreFormatted'>,
+  shell: Shell,
 ): Promise<{ readonly cluster: string; readonly formatted: FormattedNode }> {
   const { systemEntropy } = await import('../../edge/system/system-entropy.ts')
   const entropy = systemEntropy()
@@ -138,6 +139,7 @@ async function formatWith(
     initialControllers,
     ignoreFormatted: isAdding,
     users: options.addScram ?? [],
+    note: shell.note.bind(shell),
   })
   return { cluster, formatted }
 }
@@ -158,6 +160,7 @@ async function formatHere(
     readonly initialControllers: readonly InitialController[]
     readonly ignoreFormatted: boolean
     readonly users: readonly string[]
+    readonly note: Shell['note']
   },
 ): Promise<FormattedNode> {
   const [{ formatNode }, { storagePorts }] = await Promise.all([
@@ -171,7 +174,7 @@ async function formatHere(
     nodeId: nodeId(settings['node.id']),
     initialControllers: of.initialControllers,
     ignoreFormatted: of.ignoreFormatted,
-    firstUsers: await firstUsers(of.users),
+    firstUsers: await firstUsers(of.users, of.note),
   })
 }
 

@@ -2,8 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
-import { decodeText } from '../input/encoding.ts'
+import { decodeLoosely } from '../../base/encoding.ts'
 import { CommandError } from './failure.ts'
+
+/** Prints a remark for people. */
+type Note = (text: string) => void
 
 /** The login of a command, as the SDK takes it. */
 export type CommandLogin =
@@ -14,13 +17,16 @@ export type CommandLogin =
  * The login of a command: an access token in a file, or `--user NAME` with `SLUICE_PASSWORD` or a file; undefined
  * without either.
  */
-export function loginOf(options: Readonly<Record<string, unknown>>): CommandLogin | undefined {
+export function loginOf(
+  options: Readonly<Record<string, unknown>>,
+  note: Note,
+): CommandLogin | undefined {
   const { user, passwordFile, tokenFile } = options
   // Read at every login: whoever renews tokens replaces the file.
-  if (typeof tokenFile === 'string') return { token: () => passwordIn(tokenFile) }
+  if (typeof tokenFile === 'string') return { token: () => tokenIn(tokenFile) }
   if (typeof user !== 'string' || user === '') return undefined
   if (typeof passwordFile === 'string')
-    return { username: user, password: passwordIn(passwordFile) }
+    return { username: user, password: passwordIn(passwordFile, note) }
   const password = process.env['SLUICE_PASSWORD']
   if (password !== undefined) return { username: user, password }
   throw new CommandError(
@@ -47,18 +53,40 @@ export function secretIn(path: string): Uint8Array {
   }
 }
 
-/** The first line of a file; `-` is standard input. */
-export function passwordIn(path: string): string {
-  const decoded = decodeText(secretIn(path))
-  if (!decoded.ok) throw new CommandError('USAGE', `The file ${path} ${decoded.reason}.`)
-  const [line = ''] = decoded.text.split(/[\r\n]/)
+/** Characters of a password that its writer does not see in an editor. */
+const unseen: readonly (readonly [RegExp, string])[] = [
+  [/\0/, 'zero bytes, as in UTF-16'],
+  [/^\uFEFF/, 'a byte-order mark'],
+  [/\uFFFD/, 'a replacement character for bytes that are not UTF-8'],
+  [/\r/, 'a carriage return'],
+]
+
+/**
+ * The first line of a file, read as UTF-8 with nothing taken off; `-` is standard input. A cluster may hold a password
+ * that was set from this very file, so to take off a byte-order mark would lock its user out.
+ */
+export function passwordIn(path: string, note: Note): string {
+  const line = firstLine(Buffer.from(secretIn(path)).toString().split(/\r?\n/), path)
+  const what = unseen.find(([pattern]) => pattern.test(line))?.[1]
+  if (what !== undefined)
+    note(
+      `The password in ${path === '-' ? 'standard input' : path} has ${what}, and that counts as part of it. For the password as you would type it, save a copy as UTF-8 without a byte-order mark, with LF or CRLF at the end of the line. A password that was set from the original has to be set again from the copy.`,
+    )
+  return line
+}
+
+function tokenIn(path: string): string {
+  return firstLine(decodeLoosely(secretIn(path)).split(/[\r\n]/), path)
+}
+
+function firstLine([line = '']: readonly string[], path: string): string {
   if (line === '') throw new CommandError('USAGE', `The first line of ${path} is empty.`)
   return line
 }
 
 /** Asks for a new password twice, on a terminal; else takes the first line of standard input. */
-export async function newPassword(username: string): Promise<string> {
-  if (!process.stdin.isTTY) return passwordIn('-')
+export async function newPassword(username: string, note: Note): Promise<string> {
+  if (!process.stdin.isTTY) return passwordIn('-', note)
   const password = await ask(`New password of ${username}: `)
   if (password === '') throw new CommandError('USAGE', 'A password has at least one letter.')
   if ((await ask('Once more: ')) === password) return password

@@ -9,7 +9,7 @@ import {
 } from '../../core/controller/placement/even-out.ts'
 import { countMachines } from '../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
-import { decodeText } from '../input/encoding.ts'
+import { decodeLoosely, decodeText } from '../../base/encoding.ts'
 import { type Client } from '../sdk/client.ts'
 import { areDown, brokersDown } from './absent-nodes.ts'
 import { CommandError, describeFailure } from './failure.ts'
@@ -132,8 +132,12 @@ export async function readPlan(
     },
   )
   const decoded = decodeText(bytes)
-  if (!decoded.ok) throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
-  const entries = entriesIn(decoded.text, where)
+  // Names of topics are ASCII, so a comment in another encoding does no harm. UTF-16 without a mark is no JSON.
+  const text = decodeLoosely(bytes)
+  if (!decoded.ok && text.includes('\0'))
+    throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
+  const entries = entriesIn(text, where)
+  if (!decoded.ok) note(`${where} ${decoded.reason}.`)
   const moves = entries.map((entry, index) => moveOf(entry, index, where))
   if (entries.some(namesDirectories))
     note('Brokers choose log_dirs here: those of the plan do not count.')

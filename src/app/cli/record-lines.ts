@@ -7,7 +7,7 @@ import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
 import { type Readable } from 'node:stream'
 import { concatBytes, utf8 } from '../../base/bytes.ts'
-import { encodingOf, mayBecomeMark } from '../input/encoding.ts'
+import { encodingOf, mayBecomeMark } from '../../base/encoding.ts'
 import { CommandError } from './failure.ts'
 
 /** How the input is cut into lines. */

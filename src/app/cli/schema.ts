@@ -16,7 +16,7 @@ import {
 } from '../../core/api/schemas.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type NewSchema } from '../../engine/client/schemas/schema-admin.ts'
-import { decodeText } from '../input/encoding.ts'
+import { decodeText } from '../../base/encoding.ts'
 import { withState } from './absent-nodes.ts'
 import { confirm } from './confirm.ts'
 import { withClient } from './connect.ts'

@@ -40,14 +40,17 @@ export class Shell {
   static of(command: Command): Shell {
     const options: Record<string, unknown> = command.optsWithGlobals()
     const { bootstrap, json, timeout, quiet } = options
-    return new Shell(command, {
+    const remarks: string[] = []
+    const shell = new Shell(command, {
       bootstrap: typeof bootstrap === 'string' ? bootstrap : '127.0.0.1:7092',
       json: json === true,
       timeoutMs: typeof timeout === 'string' ? durationMs(timeout, '--timeout') : undefined,
       quiet: quiet === true,
       tls: tlsFilesOf(options),
-      login: loginOf(options),
+      login: loginOf(options, (text) => remarks.push(text)),
     })
+    for (const remark of remarks) shell.note(remark)
+    return shell
   }
 
   private constructor(command: Command, options: GlobalOptions) {

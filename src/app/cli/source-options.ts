@@ -10,11 +10,12 @@ import {
   type SourceTls,
 } from '../../core/api/mirrors.ts'
 import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
+import { unquoted } from '../../core/config/value.ts'
 import { readLoginOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
-import { decodeText } from '../input/encoding.ts'
+import { decodeText } from '../../base/encoding.ts'
 import { CommandError } from './failure.ts'
 import { type Shell } from './shell.ts'
 
@@ -43,12 +44,12 @@ export function sourceAccessOf(
 ): SourceAccess {
   const text = fromConfig === undefined ? '' : textIn(fromConfig)
   for (const remark of remarksOnEscapes(text, fromConfig ?? '')) shell.note(remark)
-  const properties: Properties = readProperties(text)
+  const properties = withoutQuotes(readProperties(text), shell)
   const addresses = given ?? properties['bootstrap.servers']
   if (addresses === undefined) throw usage('Name the source: --from HOST:PORT.')
   const from = addresses
     .split(',')
-    .map((one) => one.trim().replace(/^\w+:\/\//, ''))
+    .map((one) => unquoted(one).replace(/^\w+:\/\//, ''))
     .filter((one) => one !== '')
     .map((one) => (/:\d+$/.test(one) ? one : `${one}:${kafkaPort}`))
     .join()
@@ -68,6 +69,23 @@ export function sourceAccessOf(
   }
 }
 
+/**
+ * Takes quotes off the values, as a node does in its own file. Kafka's clients keep them, so those around a secret may be
+ * part of it: they go only if `security.protocol` has quotes too, which no such client would take.
+ */
+function withoutQuotes(properties: Properties, shell: Pick<Shell, 'note'>): Properties {
+  const isQuoted = (value = ''): boolean => unquoted(value) !== value.trim()
+  const quotesAll = isQuoted(properties['security.protocol'])
+  return Object.fromEntries(
+    Object.entries(properties).map(([key, value = '']) => {
+      if (!isQuoted(value)) return [key, value]
+      if (quotesAll || !/\.(password|secret)$/.test(key)) return [key, unquoted(value)]
+      shell.note(`The quotes around ${key} count as part of it, as for Kafka's clients.`)
+      return [key, value]
+    }),
+  )
+}
+
 /** Java's clients have the login in `sasl.jaas.config`, librdkafka has keys for it. */
 function loginOf(properties: Properties): SourceLogin {
   const named = (properties['sasl.mechanism'] ?? properties['sasl.mechanisms'] ?? 'GSSAPI').trim()
@@ -83,8 +101,10 @@ function loginOf(properties: Properties): SourceLogin {
     keys.map((key) => properties[`sasl.${key}`]).find((one) => one !== undefined)
   if (mechanism !== 'OAUTHBEARER') {
     const [username, password] = [first('username', 'username'), first('password', 'password')]
-    if (username !== undefined && password !== undefined) return { mechanism, username, password }
-    throw usage(`A login by ${mechanism} needs username and password in sasl.jaas.config.`)
+    if (isGiven(username) && isGiven(password)) return { mechanism, username, password }
+    throw usage(
+      `A login by ${mechanism} needs username and password in sasl.jaas.config, or sasl.username and sasl.password. Neither may be empty.`,
+    )
   }
   const ofClient = (option: string, key: string): string | undefined =>
     first(option, `oauthbearer.client.credentials.${key}`, `oauthbearer.${key}`)
@@ -94,11 +114,15 @@ function loginOf(properties: Properties): SourceLogin {
   ]
   const tokenUrl = properties['sasl.oauthbearer.token.endpoint.url']?.trim()
   const scope = first('scope', 'oauthbearer.scope')
-  if (username === undefined || password === undefined || tokenUrl === undefined)
+  if (!isGiven(username) || !isGiven(password) || !isGiven(tokenUrl))
     throw usage(
       'A login by OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
     )
   return { mechanism, username, password, tokenUrl, ...(scope !== undefined && { scope }) }
+}
+
+function isGiven(value: string | undefined): value is string {
+  return value !== undefined && value !== ''
 }
 
 function tlsOf(properties: Properties): SourceTls {

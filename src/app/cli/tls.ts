@@ -1,5 +1,5 @@
 /** The options with which every command encrypts its connections: the files of `--tls-ca`, `--tls-cert` and `--tls-key`. */
-import { decodeText } from '../input/encoding.ts'
+import { decodeLoosely } from '../../base/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
 import { CommandError } from './failure.ts'
 import { secretIn } from './password.ts'
@@ -33,10 +33,7 @@ export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
 }
 
 function pemIn(path: string): string {
-  const bytes = secretIn(path)
-  const decoded = decodeText(bytes)
-  // Comments beside the blocks may have any encoding.
-  const text = decoded.ok ? decoded.text : Buffer.from(bytes).toString()
+  const text = decodeLoosely(secretIn(path))
   if (text.includes('-----BEGIN ')) return text
   throw new CommandError(
     'USAGE',

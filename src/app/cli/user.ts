@@ -63,8 +63,11 @@ async function set(
       : {
           iterations: wholeNumber(iterations, { what: '--iterations', min: 4096, max: 16_384 }),
         }
+  const note = shell.note.bind(shell)
   const password =
-    newPasswordFile === undefined ? await newPassword(name) : passwordIn(newPasswordFile)
+    newPasswordFile === undefined
+      ? await newPassword(name, note)
+      : passwordIn(newPasswordFile, note)
   await withClient(shell, async ({ admin }) => admin.users.set(name, password, how))
   shell.answer(
     { user: name },

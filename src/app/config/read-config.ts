@@ -12,7 +12,7 @@ import {
 import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
-import { decodeText } from '../input/encoding.ts'
+import { decodeText } from '../../base/encoding.ts'
 import { remarksOnAdvertised } from './advertised.ts'
 import { likeKafka } from './like-kafka.ts'
 

@@ -1,4 +1,5 @@
 /** Reads a file with certificates and keys, whichever of Java's and OpenSSL's formats it has. */
+import { decodeLoosely } from '../../base/encoding.ts'
 import { isCutShort } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import { OldEncryptionError, readPkcs12 } from './pkcs12.ts'
@@ -20,7 +21,7 @@ export function partsOfStore(path: string, bytes: Buffer, password: string): Pem
     )
   }
   const parts =
-    bytes[0] === 0x30 ? partsOfPkcs12(path, bytes, password) : pemPartsOf(bytes.toString())
+    bytes[0] === 0x30 ? partsOfPkcs12(path, bytes, password) : pemPartsOf(decodeLoosely(bytes))
   if (parts.certificates.length > 0 || parts.keys.length > 0) return parts
   throw new CertificateProblem(`${path} has neither a certificate nor a key in PEM or PKCS12.`)
 }

@@ -34,6 +34,14 @@ test.each([
     'those who name protocols and leave out ports',
     java.replace('a:9092,b:9092', 'SASL_PLAINTEXT://a:9092, b,'),
   ],
+  [
+    'those who quote each value',
+    `${head}sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=p;w\n`.replaceAll(
+      /=(.*)/g,
+      '="$1"',
+    ),
+  ],
+  ['those who quote each address', java.replace('a:9092,b:9092', '"a:9092", "b:9092"')],
   ['librdkafka', `${head}sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=p;w\n`],
 ])('a client’s properties are read as written by %s', (_, content) => {
   expect(accessOf(content)).toEqual({
@@ -45,8 +53,14 @@ test.each([
 test.each([
   [java.replace('security.protocol', 'security.protocl'), /counts only with security.protocol/],
   [java.replace(' password="p;w"', ''), /needs username and password/],
+  [`${head}sasl.mechanism=PLAIN\nsasl.username=\nsasl.password=p`, /Neither may be empty/],
   [`${head}sasl.mechanism=AWS_MSK_IAM`, /cannot log in by AWS_MSK_IAM/],
   ['security.protocol=SSL', /Name the source/],
 ])('properties that would connect in another way than meant are refused', (content, why) => {
   expect(() => accessOf(content)).toThrow(why)
+})
+
+test('quotes are part of a password in a file that Kafka’s clients take', () => {
+  const content = `${head}sasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password="p"`
+  expect(accessOf(content)).toMatchObject({ login: { password: '"p"' } })
 })

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { firstUserIn } from '../../../../src/app/cli/add-scram.ts'
-import { passwordIn } from '../../../../src/app/cli/password.ts'
+import { loginOf, passwordIn } from '../../../../src/app/cli/password.ts'
 import { readPlan } from '../../../../src/app/cli/reassign-plan.ts'
 import { clientTls } from '../../../../src/app/cli/tls.ts'
 
@@ -29,14 +29,28 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ['PowerShell', (text) => Buffer.from(`\uFEFF${text}\r\n`, 'utf16le')],
   ['an editor that ends lines with a carriage return', (text) => `${text}\r`],
 ])('a file means the same when %s has saved it', async (_, saved) => {
-  expect(passwordIn(fileWith(saved(' sécret ')))).toBe(' sécret ')
+  const login = loginOf({ tokenFile: fileWith(saved('token')) }, () => undefined)
+  expect(login && 'token' in login && login.token()).toBe('token')
   expect(await planIn(saved(planWith(move)))).toEqual([move, move])
   const pem = '-----BEGIN CERTIFICATE-----'
   expect(clientTls({ ca: fileWith(saved(pem)) })?.ca).toMatch(/^-----BEGIN CERTIFICATE/)
 })
 
-test('a password that is not UTF-8 is refused, and PKCS12 is told from PEM', () => {
-  expect(() => passwordIn(fileWith(Buffer.from('sécret', 'latin1')))).toThrow('save it as UTF-8')
+test.each<[string | Uint8Array, string, string?]>([
+  [' sécret \r\nmore', ' sécret '],
+  ['\uFEFFab\r\n', '\uFEFFab', 'a byte-order mark'],
+  [Buffer.from('sé\n', 'latin1'), 's\uFFFD', 'bytes that are not UTF-8'],
+  [Buffer.from('\uFEFFab\r\n', 'utf16le'), '\uFFFD\uFFFDa\0b\0\r\0', 'as in UTF-16'],
+  ['ab\r', 'ab\r', 'a carriage return'],
+])('a password keeps what an editor hides, with a remark: %#', (content, password, words) => {
+  const notes: string[] = []
+  expect(passwordIn(fileWith(content), (note) => notes.push(note))).toBe(password)
+  expect(notes).toEqual(words === undefined ? [] : [expect.stringContaining(words)])
+})
+
+test('a plan may have a comment that is not UTF-8, and PKCS12 is told from PEM', async () => {
+  const plan = JSON.stringify({ by: 'René', partitions: [move] })
+  expect(await planIn(Buffer.from(plan, 'latin1'))).toEqual([move])
   expect(() => clientTls({ ca: fileWith(Buffer.from('3082ff00', 'hex')) })).toThrow('is no PEM')
 })
 
@@ -60,14 +74,25 @@ test.each([
   ['name=ann,password=secret,salt="c2FsdA=="', 'secret'],
 ])('--add-scram reads [%s] as Kafka does', (fields, password) => {
   const user = { mechanism: 'SCRAM-SHA-256', name: 'ann', password, iterations: 4096 }
-  expect(firstUserIn(`SCRAM-SHA-256=[${fields}]`)).toEqual(user)
+  expect(firstUserIn(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toEqual(user)
 })
 
 test.each([
-  'name=ann,password=secret,iterations=many',
-  'name=ann,password=secret,iterations=8192x',
+  ['many', 4096],
+  ['8192x', 8192],
+])('--add-scram says what it takes for iterations=%s', (count, iterations) => {
+  const notes: string[] = []
+  const text = `SCRAM-SHA-256=[name=ann,password=secret,iterations=${count}]`
+  expect(firstUserIn(text, (note) => notes.push(note))).toMatchObject({ iterations })
+  expect(notes).toEqual([expect.stringContaining(`${iterations} are taken`)])
+})
+
+test.each([
+  'name=ann,password=secret,iterations=1',
   'name=ann,password=""',
   'name=ann,salt=c2FsdA==,saltedpassword=c2FsdA==',
 ])('--add-scram refuses [%s]', (fields) => {
-  expect(() => firstUserIn(`SCRAM-SHA-256=[${fields}]`)).toThrow('--add-scram takes')
+  expect(() => firstUserIn(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toThrow(
+    '--add-scram takes',
+  )
 })

@@ -59,6 +59,15 @@ test('PEM and PKCS12 are taken, also with a password, and authorities from both'
   expect(resultOf(both)).toContain('the password of the key is missing or wrong')
 })
 
+test.each<[string, (text: string) => string | Uint8Array]>([
+  ['Notepad', (text) => `\uFEFF${text}`],
+  ['PowerShell', (text) => Buffer.from(`\uFEFF${text}`, 'utf16le')],
+  ['an editor with comments in Latin-1', (text) => Buffer.from(`René\n${text}`, 'latin1')],
+])('PEM is taken as %s saves it', (_, saved) => {
+  const path = write('saved.pem', saved(readFileSync(node, 'utf8').replaceAll('\n', '\r\n')))
+  expect(resultOf(path, { trusted: { path, password: '' } })).toBe('cert,key,ca')
+})
+
 test('text that was one line of a properties file is taken', () => {
   const text = readFileSync(node, 'utf8').replaceAll('\n', ' ')
   const options = { own: [{ text, name: 'ssl.keystore.key' }] }

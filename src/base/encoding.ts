@@ -1,7 +1,7 @@
 /**
  * Finds out how a text file is encoded. Windows programs put a byte-order mark first or write UTF-16
  * (PowerShell's `>`); read as UTF-8, such bytes would be part of the first key, or nonsense. Used for all
- * files of the user: records, configurations, schemas, plans and passwords.
+ * files of the user: records, configurations, schemas, plans, tokens and certificates.
  */
 
 /** An encoding that `TextDecoder` knows, and the length of the byte-order mark. */
@@ -57,6 +57,12 @@ export function decodeText(
     const expected = name === 'utf-8' ? 'UTF-8' : 'the UTF-16 that its byte-order mark promises'
     return { ok: false, reason: `is not ${expected}: save it as UTF-8` }
   }
+}
+
+/** The text of a file whose parts that count are ASCII, such as PEM: comments beside them may have any encoding. */
+export function decodeLoosely(bytes: Uint8Array): string {
+  const decoded = decodeText(bytes)
+  return decoded.ok ? decoded.text : new TextDecoder().decode(bytes)
 }
 
 /** Whether the bytes look like Latin letters in UTF-16 without a mark: every other byte is 0. */
