@@ -44,7 +44,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Coordinator } from '../term/coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { type MachinePlan, type Seat, seatsAtOnceMax } from '../term/seat.ts'
+import { type MachinePlan, type Seat } from '../term/seat.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { GroupDesk } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
@@ -59,6 +59,8 @@ export const groupPlan: MachinePlan<Groups, GroupRecord> = {
 
 /** How long ListGroups waits for partitions whose groups are still being loaded, in ms. */
 export const loadMsMax = 1000
+/** So many partitions are asked side by side, since each read waits for a round trip to the followers. */
+const seatsAtOnceMax = 64
 
 /** Operations that a group's coordinator answers. */
 export type GroupApi = AnsweredBy<'group-coordinator'>
@@ -343,7 +345,6 @@ export class GroupCoordinator {
     blank: (groupId: string) => G,
   ): Promise<Outcome<WithGroups<G>>> {
     const found = new Map<string, G>()
-    // Side by side: each read waits for a round trip to the followers.
     await mapBounded(seatsAtOnceMax, [...this.#byPartition(groupIds)], async ([partition, ids]) => {
       const desk = await this.#deskFor(partition)
       const about = { groupIds: ids }
@@ -380,13 +381,13 @@ export class GroupCoordinator {
     const refusal = await this.#options.coordinator.loaded(loadMsMax)
     if (refusal !== undefined) return refusal
     const groups: ListedGroup[] = []
-    const seats = [...this.#options.coordinator.seats()]
-    const lists = await mapBounded(seatsAtOnceMax, seats, async (seat) => {
+    for (const seat of [...this.#options.coordinator.seats()]) {
       const desk = await this.#deskOf(seat)
       if (!desk.ok) return desk
-      return desk.value.ask((view) => decideListGroups(view, request), deadlineAtMs)
-    })
-    for (const listed of lists) {
+      const listed = await desk.value.askUnconfirmed(
+        (view) => decideListGroups(view, request),
+        deadlineAtMs,
+      )
       if (!listed.ok) return listed
       groups.push(...listed.value.groups)
     }

@@ -149,7 +149,7 @@ export class GroupDesk {
     return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs })
   }
 
-  /** As `ask`, for the talk with members and for metrics: a decision without records waits for no follower. */
+  /** As `ask`, for the talk with members, lists and metrics: a decision without records waits for no follower. */
   async askUnconfirmed<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,

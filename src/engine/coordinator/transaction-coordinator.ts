@@ -38,8 +38,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type Coordinator } from '../term/coordinator.ts'
-import { mapBounded } from '../runtime/gate.ts'
-import { type MachinePlan, type Seat, seatsAtOnceMax } from '../term/seat.ts'
+import { type MachinePlan, type Seat } from '../term/seat.ts'
 import { loadMsMax } from './group-coordinator.ts'
 import { type Markers } from './markers.ts'
 import { PastEvents } from './past-events.ts'
@@ -435,11 +434,11 @@ export class TransactionCoordinator {
     const nowMs = this.#options.ports.clock.wallMs()
     const transactions: ListTransactionsResponse['transactions'][number][] = []
     for (const { note } of [...this.#unnoted.values()]) note()
-    const seats = [...this.#options.coordinator.seats()]
-    const lists = await mapBounded(seatsAtOnceMax, seats, async (seat) =>
-      seat.ask((machine) => decided([], machine.all()), { deadlineAtMs }),
-    )
-    for (const all of lists) {
+    for (const seat of this.#options.coordinator.seats()) {
+      const all = await seat.ask((machine) => decided([], machine.all()), {
+        deadlineAtMs,
+        mayBeOld: true,
+      })
       if (!all.ok) return all
       for (const { transactionalId, state, producerId, producerEpoch, startedAtMs } of all.value) {
         const isLong = runsLongerThanMs === undefined || nowMs - (startedAtMs ?? nowMs) > runsLongerThanMs // prettier-ignore

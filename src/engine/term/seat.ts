@@ -30,13 +30,10 @@ export interface Seat<M extends Machine<R>, R> {
    * one batch. After `deadlineAtMs` the answer is REQUEST_TIMED_OUT, and the records may be committed or not.
    *
    * A decision without records costs a round trip to the followers, which confirm that this broker still leads. `mayBeOld`
-   * saves that where the answer of a replaced leader does no harm: for upkeep, metrics and heartbeats.
+   * saves that where the answer of a replaced leader does no harm: for upkeep, metrics, lists and heartbeats.
    */
   readonly ask: <T>(
     decide: (machine: M) => Decision<R, T>,
     context: { readonly deadlineAtMs: number; readonly mayBeOld?: boolean },
   ) => Promise<Outcome<T>>
 }
-
-/** Whoever asks many seats asks so many side by side, since each read waits for a round trip. */
-export const seatsAtOnceMax = 64
