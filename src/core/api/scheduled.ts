@@ -124,6 +124,8 @@ export const changeScheduled = {
     ids: list(offset),
     /** Records for other topics count as not there. */
     topic: optional(text),
+    /** Records that may have arrived are left as they are; `cancel` answers `UNKNOWN_OUTCOME` for them. */
+    sparesDoubtful: optional(flag),
   }),
   /** An answer for each of the first ids, at least one: the caller asks again for the rest. */
   response: shape({ changes: list(scheduledChange) }),

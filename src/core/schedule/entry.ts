@@ -31,7 +31,7 @@ export interface Entry extends Target, Sender {
   /** When it is due, on the clock of its kind; for a dead letter, the time of day at which it became one. */
   readonly dueMs: number
   readonly topic: string
-  /** Why it is a dead letter; empty otherwise. */
+  /** Why it is a dead letter. Empty otherwise, but for the doubt (`isInDoubt`) of a letter that was retried. */
   readonly reason: string
   /** -1: it gets the time of its delivery. */
   readonly timestampMs: number
@@ -51,6 +51,19 @@ export interface Placing {
 
 /** Length of a target and a kind. */
 export const laneBytes = 21
+
+/** Stored with dead letters, and read back by `isInDoubt`: the words must stay. */
+const doubt = ' (an earlier try may have arrived)'
+
+/** Whether an entry's record may be in its topic already: a try to deliver it went without an answer. */
+export function isInDoubt({ reason }: Pick<Entry, 'reason'>): boolean {
+  return reason.endsWith(doubt)
+}
+
+/** The reason, ending with the doubt if the record may have arrived. */
+export function withDoubt(reason: string, mayHaveArrived: boolean): string {
+  return mayHaveArrived && !isInDoubt({ reason }) ? reason + doubt : reason
+}
 
 /** The bytes of an entry. Many entries may share one writer, and so one buffer: each gets a view of its part. */
 export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array {

@@ -18,7 +18,7 @@ import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
 import { schemaIdAt } from '../schema/framing.ts'
 import { type AskedOperation } from '../security/acl.ts'
-import { type Entry, type Sender } from './entry.ts'
+import { isInDoubt, withDoubt, type Entry, type Sender } from './entry.ts'
 
 export interface JudgeFacts {
   readonly image: MetadataImage
@@ -130,7 +130,8 @@ export class Judge {
         : entry.partition % partitions.length
     const { principal, peer } = caller
     const target = { topicId, partition: partitionIndex(partition) }
-    const due = { kind: 'at', dueMs: timeOfDayMs, reason: '' } as const
+    const reason = withDoubt('', isInDoubt(entry))
+    const due = { kind: 'at', dueMs: timeOfDayMs, reason } as const
     return { ok: true, value: { ...entry, ...target, ...due, principal, peer } }
   }
 }

@@ -5,12 +5,21 @@
  *
  * Invariants:
  * - An entry is in one shipment at most, and nobody changes it there: it may be in its topic already.
+ * - An entry that may be in its topic stays marked so until it is deleted, through retries and further deaths.
  * - A target has one shipment at most, so the epochs that it sees of a producer only grow.
  */
 import { type Offset } from '../../base/id.ts'
 import { type ItemError, type Refusal } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
-import { decodeEntry, encodeEntry, targetKey, type Entry, type Sender } from './entry.ts'
+import {
+  decodeEntry,
+  encodeEntry,
+  isInDoubt,
+  targetKey,
+  withDoubt,
+  type Entry,
+  type Sender,
+} from './entry.ts'
 import { type Judge } from './judge.ts'
 import { type ScheduleRecord, type Shipment, type Stamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
@@ -66,8 +75,9 @@ export class Round {
     {
       action,
       topic,
+      sparesDoubtful,
       caller,
-    }: Pick<ChangeScheduledRequest, 'action' | 'topic'> & { readonly caller: Sender },
+    }: Omit<ChangeScheduledRequest, 'partition' | 'ids'> & { readonly caller: Sender },
     id: Offset,
     bytes: Uint8Array | undefined,
   ): ScheduledChange {
@@ -79,6 +89,8 @@ export class Round {
     if (refusal !== undefined) return { isDone: false, error: itemErrorOf(refusal) }
     if (this.#schedule.shipments.get(targetKey(entry))?.ids.includes(id) === true)
       return { isDone: false }
+    if (sparesDoubtful === true && isInDoubt(entry))
+      return { isDone: false, ...(action === 'cancel' && { error: doubtError(entry) }) }
     if (action === 'cancel') {
       this.#write(id, undefined)
       return { isDone: true }
@@ -150,7 +162,8 @@ export class Round {
     return lane.first.dueMs - timeFor(lane.kind, this.#now)
   }
 
-  #bury({ id, entry }: Kept, reason: string): void {
+  #bury({ id, entry }: Kept, cause: string): void {
+    const reason = withDoubt(cause, isInDoubt(entry))
     this.#write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })
     const deaths = this.deaths.get(reason) ?? { topic: entry.topic, count: 0 }
     deaths.count += 1
@@ -163,6 +176,11 @@ export class Round {
     this.#changed.add(id)
     this.records.push({ type: 'entry', id, bytes })
   }
+}
+
+function doubtError({ topic }: Entry): ItemError {
+  const message = `the record was not cancelled, and may have arrived in ${topic}: a try to deliver it went without an answer. Look there, and at the dead letters of ${topic}`
+  return { code: 'UNKNOWN_OUTCOME', message }
 }
 
 function itemErrorOf({ code, message }: Refusal): ItemError {

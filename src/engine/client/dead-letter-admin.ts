@@ -115,8 +115,9 @@ export class DeadLetterAdmin {
 
   /**
    * Puts dead letters back into the topics that they came from or were meant for, with their keys, values and own
-   * headers. Every group that reads such a topic gets them. A record for later arrives once. A letter of a topic is
-   * written first and then noted as settled: if the call ends between the two, the next one writes it again.
+   * headers. Every group that reads such a topic gets them. A record for later arrives once, unless its reason says
+   * that a try may have arrived. A letter of a topic is written first and then noted as settled:
+   * if the call ends between the two, the next one writes it again.
    */
   async retry(
     topic: NamedTopic,
@@ -141,7 +142,8 @@ export class DeadLetterAdmin {
     try {
       for await (const piece of this.#pieces(name, options)) {
         const ids = piece.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
-        count += (await this.#scheduled.change(action, ids, { ...options, topic: name })).doneCount
+        count += (await this.#scheduled.change({ action }, ids, { ...options, topic: name }))
+          .doneCount
         const all = piece.filter((found) => found.type === 'topic')
         const chosen = all.filter(({ of }) => action === 'cancel' || !of.facts.has('lacks'))
         incompleteCount += all.length - chosen.length

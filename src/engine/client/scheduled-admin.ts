@@ -121,18 +121,27 @@ export class ScheduledAdmin {
    * Deletes a record that waits, or its dead letter. True: it will never arrive. False: it is too late, the record
    * was delivered or cancelled before. Its sender may do this, and whoever has the right to delete on its topic.
    *
-   * @throws SluiceError `UNKNOWN_OUTCOME` when the record is gone and a try without an answer may have cancelled it.
+   * @throws SluiceError `UNKNOWN_OUTCOME` when the record is gone and a try without an answer may have cancelled it;
+   * and for a dead letter that may have arrived, which stays.
    */
   async cancel(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
-    const { doneCount, isSure } = await this.#calls.change('cancel', [scheduleId], options)
+    const { doneCount, isSure } = await this.#calls.change(
+      { action: 'cancel', sparesDoubtful: true },
+      [scheduleId],
+      options,
+    )
     if (doneCount > 0 || isSure) return doneCount > 0
     const message = `the record ${scheduleId} waits no more, and an answer was lost: either this call cancelled it, or it was delivered`
     throw new SluiceError('UNKNOWN_OUTCOME', message, { isRetriable: false })
   }
 
-  /** Makes a record due now, with the caller's rights; false when it waits no more. */
+  /** Makes a record due now, with the caller's rights; false when it waits no more, or is a dead letter that may have arrived. */
   async deliverNow(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
-    const { doneCount } = await this.#calls.change('retry', [scheduleId], options)
+    const { doneCount } = await this.#calls.change(
+      { action: 'retry', sparesDoubtful: true },
+      [scheduleId],
+      options,
+    )
     return doneCount > 0
   }
 }
@@ -192,7 +201,7 @@ export class ScheduledCalls {
 
   /** Rejects with the first refusal. `isSure`: no try went without an answer. */
   async change(
-    action: ChangeScheduledRequest['action'],
+    what: Pick<ChangeScheduledRequest, 'action' | 'sparesDoubtful'>,
     scheduleIds: readonly string[],
     options: ChangeOptions,
   ): Promise<{ readonly doneCount: number; readonly isSure: boolean }> {
@@ -203,11 +212,13 @@ export class ScheduledCalls {
     let [doneCount, isSure] = [0, true]
     for (const [keptIn, ids] of byPartition) {
       while (ids.length > 0) {
-        const request = { action, ids: ids.slice(0, scheduledCountMax), ...only }
+        const request = { ...what, ids: ids.slice(0, scheduledCountMax), ...only }
         const deadline = this.#deadline(options)
         const asked = await this.#ask('change-scheduled', { keptIn, request, deadline })
         const { changes } = asked.response
         const error = changes.find((change) => change.error !== undefined)?.error
+        if (error?.code === 'UNKNOWN_OUTCOME')
+          throw new SluiceError(error.code, error.message, { isRetriable: false })
         if (error !== undefined) throw errorOfRefusal({ ok: false, ...error })
         doneCount += changes.filter(({ isDone }) => isDone).length
         isSure &&= asked.isSure

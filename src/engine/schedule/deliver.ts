@@ -11,6 +11,7 @@ import {
   type ItemError,
 } from '../../core/api/error-code.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
+import { withDoubt } from '../../core/schedule/entry.ts'
 import { goneReason } from '../../core/schedule/judge.ts'
 import { type Shipment } from '../../core/schedule/records.ts'
 import { type Kept } from '../../core/schedule/round.ts'
@@ -60,15 +61,15 @@ export async function deliver(
   let mayHaveArrived = cargo.isInherited
   while (!signal.aborted) {
     const image = parts.metadata.current()
-    if (!image.topics.has(topicId)) return { reason: goneReason(image, topic) }
+    if (!image.topics.has(topicId))
+      return { reason: withDoubt(goneReason(image, topic), mayHaveArrived) }
     const error = await sendOnce(parts, cargo, signal)
     // A later epoch at the target is of a later shipment, and that is made only after this one has ended.
     if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
     if (isFinal(error, cargo)) {
-      const doubt = mayHaveArrived ? ' (an earlier try may have arrived)' : ''
       // Records that may have arrived must not go again under another epoch.
       const isDivisible = !mayHaveArrived && ids.length > 1 && recordCodes.includes(error.code)
-      return { reason: `${error.message}${doubt}`, isDivisible }
+      return { reason: withDoubt(error.message, mayHaveArrived), isDivisible }
     }
     mayHaveArrived ||= outcomeOf(error.code) === 'unknown'
     if (clock.nowMs() >= tellAtMs) {

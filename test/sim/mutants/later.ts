@@ -51,6 +51,22 @@ export const laterMutants: readonly Mutant[] = [
   },
   {
     ...later,
+    name: 'a dead letter that may have arrived is cancelled or hurried',
+    stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
+    file: 'src/core/schedule/round.ts',
+    find: 'sparesDoubtful === true && isInDoubt(entry)',
+    replacement: 'sparesDoubtful === false && isInDoubt(entry)',
+  },
+  {
+    ...later,
+    name: 'a retry forgets that a dead letter may have arrived',
+    stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
+    file: 'src/core/schedule/judge.ts',
+    find: "withDoubt('', isInDoubt(entry))",
+    replacement: "''",
+  },
+  {
+    ...later,
     name: 'a cancellation is answered before it is committed',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'await unlessAborted(proposed.committed, signal)',

@@ -1,0 +1,99 @@
+/** Dead letters that may be in their topic: a try went without an answer, and the topic refused the next one. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { type Admin } from '../../../../src/engine/client/admin.ts'
+import { onCluster, type Stage } from '../client/cluster.ts'
+
+const jobs = { type: 'topic', name: 'jobs' } as const
+const doubt = expect.stringContaining('an earlier try may have arrived') as unknown
+const unknown = { code: 'UNKNOWN_OUTCOME', outcome: 'unknown', isRetriable: false }
+
+interface Doubted extends Stage {
+  readonly admin: Admin
+  readonly ids: readonly [string, string]
+}
+
+/** Two records reach `jobs` together. The answer is lost, and `meanwhile` runs before the next try. */
+async function afterLostAnswer(
+  meanwhile: (admin: Admin) => Promise<unknown>,
+  work: (doubted: Doubted) => Promise<void>,
+): Promise<void> {
+  const settings = {
+    'scheduled.topic.num.partitions': '1',
+    'scheduled.topic.replication.factor': '1',
+  }
+  const run = async (stage: Stage): Promise<void> => {
+    const { cluster, sleep } = stage
+    await using client = stage.newClient()
+    const { admin } = client
+    const producer = client.producer()
+    await admin.createTopic('other')
+    await producer.send('other', { value: 'makes __scheduled', delayMs: 0 })
+    const keeper = await stage.leaderOf(client, '__scheduled', 0)
+    const target = present(
+      cluster.nodes.find((node) => node !== keeper),
+      'the other broker',
+    )
+    await admin.createTopic('jobs', { assignments: [[target.planned.id]] })
+    await producer.send('jobs', { value: 'opens the connection', delayMs: 0 })
+    const record = { value: 'x'.repeat(700), deliverAtMs: cluster.clock.wallMs() + 1000 }
+    const send = async (): Promise<string> => (await producer.send('jobs', record)).scheduleId
+    const ids = [await send(), await send()] as const
+    await sleep(500)
+    cluster.network.links.cut(target.host, keeper.host)
+    await sleep(1000)
+    expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 3 }])
+    await meanwhile(admin)
+    // A try waits 10 s for its answer.
+    await sleep(11_000)
+    cluster.network.links.healAll()
+    await sleep(2000)
+    await work({ ...stage, admin, ids })
+  }
+  await onCluster(2, run, { isSplit: true, settings, wallSkewMsMax: 0 })
+}
+
+async function takeOnlyOne(admin: Admin): Promise<void> {
+  await admin.alterConfig(jobs, { 'max.message.bytes': '1024' })
+}
+
+// Found by the scenario `later`, seed 179827177583454.
+test('a record that may have arrived is neither cancelled nor hurried: only calls for dead letters change it', async () => {
+  await afterLostAnswer(takeOnlyOne, async ({ admin, ids: [first, second], sleep }) => {
+    await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
+    expect(await admin.scheduled.deliverNow(second)).toBe(false)
+    await sleep(500)
+    expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 3 }])
+    expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
+    expect(await admin.deadLetters.delete('jobs', { ids: [first] })).toBe(1)
+    expect(await admin.deadLetters.retry('jobs')).toMatchObject({ count: 1 })
+    await sleep(500)
+    expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 4 }])
+  })
+})
+
+test('a record may have arrived though its topic was deleted since, and still when it is retried and dies again', async () => {
+  await afterLostAnswer(
+    async (admin) => admin.deleteTopic('jobs'),
+    async ({ admin, ids: [first], cluster, sleep, newClient, leaderOf }) => {
+      expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
+      await using client = newClient()
+      const keeper = await leaderOf(client, '__scheduled', 0)
+      const config = { 'max.message.bytes': '1024' }
+      const target = present(
+        cluster.nodes.find((node) => node !== keeper),
+        'the other broker',
+      )
+      await admin.createTopic('jobs', { assignments: [[target.planned.id]], config })
+      await sleep(200)
+      // One record will be on its way, and the other waits behind it: that one dies without another try.
+      cluster.network.links.cut(keeper.host, target.host)
+      await admin.deadLetters.retry('jobs')
+      await sleep(200)
+      await admin.deleteTopic('jobs')
+      await sleep(2000)
+      expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
+      await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
+    },
+  )
+})
