@@ -47,4 +47,20 @@ export const streamsMutants: readonly Mutant[] = [
     find: 'const { lastMs } = store.rows',
     replacement: 'const lastMs = store.rows.newestMs',
   },
+  {
+    ...found,
+    name: 'suppress keeps a session that grew just before a crash',
+    stagedIn: 'test/unit/core/topology/task.test.ts',
+    file: 'src/core/topology/operators/suppress.ts',
+    find: 'deleteParts?.(record, streamTimeMs - options.waitMs)',
+    replacement: '',
+  },
+  {
+    ...found,
+    name: 'suppress closes windows by the time of a row that outlived a crash',
+    stagedIn: 'test/unit/core/topology/task.test.ts',
+    file: 'src/core/topology/operators/suppress.ts',
+    find: 'clock?.newestMs ?? Infinity',
+    replacement: 'Infinity',
+  },
 ]

@@ -9,6 +9,7 @@ import { type Operator } from '../operator.ts'
 import { aggregate, type Aggregation } from '../operators/aggregate.ts'
 import { aggregateSessions } from '../operators/sessions.ts'
 import { aggregateSliding } from '../operators/sliding-windows.ts'
+import { type WindowSource } from '../operators/suppress.ts'
 import { changeOutput, keepingPlan, type TablePlan } from '../operators/table.ts'
 import { aggregateWindows } from '../operators/windows.ts'
 import { type Change } from '../record.ts'
@@ -93,12 +94,14 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
     topics,
     rows: made.rows as TablePlan<KeyOf<K, O>, A>,
     closesAfterMs: window && window.graceMs + (window.type === 'session' ? window.gapMs : 0),
+    windows: made.windows,
   })
 }
 
 /** An aggregating operator with its store; the keys of its table are K or windows of K. */
 interface MadeAggregation<K, A> {
   readonly store: StoreSpec
+  readonly windows?: WindowSource
   readonly key: Serde<unknown>
   readonly rows: TablePlan<never, A>
   readonly operator: (
@@ -145,6 +148,7 @@ function inWindows<K, A>(
   const common = { store, plan: rows, value, isFinal, windowed }
   return {
     store,
+    windows: { store, isSession },
     key: windowed as Serde<unknown>,
     rows: rows,
     operator: (aggregation, input) => {

@@ -2,6 +2,7 @@
 import { type Serde } from '../../../base/serde.ts'
 import { type Graph, type GraphNode } from '../graph.ts'
 import { type Present } from '../record.ts'
+import { type WindowSource } from '../operators/suppress.ts'
 import { type TablePlan, type TableView } from '../operators/table.ts'
 import { readTopic, writeTopic } from '../operators/topics.ts'
 import { type StoreSpec } from '../stores/store.ts'
@@ -31,6 +32,8 @@ export interface TableFace<K, V> {
   readonly rows: TablePlan<K, V>
   /** How long after its end a window still takes records; absent when the keys are not windows. */
   readonly closesAfterMs: number | undefined
+  /** Absent when the keys are not windows, and after a join, whose changes have the times of two tables. */
+  readonly windows?: WindowSource | undefined
 }
 
 export interface GlobalPlan<K, V> {

@@ -121,6 +121,8 @@ export class Table<K, V> implements KTable<K, V> {
     const buffer = changeBuffer(store, key, value)
     const operator = suppress<K, V>({
       store: buffer,
+      key,
+      windows: isFinal ? this.#plan.windows : undefined,
       parent: rows,
       timeOf: isFinal
         ? (record) => (record.key as Windowed<unknown>).endMs // there are windows: see above

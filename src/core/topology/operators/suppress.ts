@@ -3,20 +3,27 @@
  * time limit: the latest change of a row is sent once stream time is that much later than the first one held
  * for the row, or earlier when too many rows wait.
  */
-import { type Serde } from '../../../base/serde.ts'
+import { copyOf } from '../../../base/copy-of.ts'
+import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
 import { textFromBytes, timeOfText, timeText } from '../stores/order-text.ts'
 import { heldData } from '../stores/held-data.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, RowCache } from '../stores/row-cache.ts'
-import { type StoreSpec } from '../stores/store.ts'
+import { type Store, type StoreSpec } from '../stores/store.ts'
 import { type OpenRows } from '../stores/time-rows.ts'
 import { recordSerde } from './record-serde.ts'
 import { changeSerde } from './table-aggregate.ts'
 import { type TablePlan } from './table.ts'
 
 type SuppressedRecord<K, V> = StreamRecord<K, Change<V>>
+
+/** The aggregation in the same task whose windows are the rows of a table. */
+export interface WindowSource {
+  readonly store: StoreSpec<Store & { readonly rows: { readonly newestMs: number } }>
+  readonly isSession: boolean
+}
 
 const placePrefix = new Uint8Array([2])
 
@@ -38,6 +45,11 @@ export class ChangeBuffer<K, V> {
   get size(): number {
     this.#size ??= [...this.#rows.range()].length // counted once, after a restart
     return this.#size
+  }
+
+  /** The waiting changes, in order. */
+  *changes(): IterableIterator<SuppressedRecord<K, V>> {
+    for (const { value } of this.#rows.range()) yield value
   }
 
   /** Holds the latest change of a row, in the place of the first one. */
@@ -93,6 +105,9 @@ export function changeBuffer<K, V>(
 
 export function suppress<K, V>(options: {
   readonly store: StoreSpec<ChangeBuffer<K, V>>
+  readonly key: Serde<K>
+  /** Present when changes wait until these windows close. */
+  readonly windows: WindowSource | undefined
   readonly parent: Pick<TablePlan<K, V>, 'sendsOld'>
   /** The time from which a change waits: its own, or the end of its window. */
   readonly timeOf: (record: SuppressedRecord<K, V>) => number
@@ -102,12 +117,19 @@ export function suppress<K, V>(options: {
 }): Operator<K, Change<V>, K, Change<V>> {
   return (context) => {
     const buffer = context.open(options.store)
+    const { windows } = options
+    const clock = windows && context.open(windows.store).rows
+    const deleteParts = windows?.isSession === true ? partDeleter(buffer, options.key) : undefined
     let streamTimeMs = -1
     const send = (record: SuppressedRecord<K, V>): void => {
       if (record.value.value !== undefined || !options.swallowsDeletions) context.forward(record)
     }
     return (record) => {
-      streamTimeMs = Math.max(streamTimeMs, record.timestampMs)
+      // A window that outlived a crash has the time of records that are still to come again. That time must not
+      // close other windows, whose records are still to come too.
+      const timeMs = Math.min(record.timestampMs, clock?.newestMs ?? Infinity)
+      streamTimeMs = Math.max(streamTimeMs, timeMs)
+      deleteParts?.(record, streamTimeMs - options.waitMs)
       buffer.hold(options.timeOf(record), record)
       const dueMs = streamTimeMs - options.waitMs
       for (let held = buffer.take(dueMs); held !== undefined; held = buffer.take(dueMs)) send(held)
@@ -116,5 +138,42 @@ export function suppress<K, V>(options: {
         if (held !== undefined) send(held)
       }
     }
+  }
+}
+
+/**
+ * Returns a function that deletes the waiting sessions that are part of the session of a change. A session that grows
+ * sends the deletions of its parts itself, but only once: when a crash keeps [0, 9] in the aggregation's store and
+ * [0, 0] in the buffer, the record at 9 comes again and deletes only [0, 9]. So the function looks only at sessions that
+ * were in the buffer when the task began, until all of them are due.
+ */
+function partDeleter<K, V>(
+  buffer: ChangeBuffer<K, V>,
+  serde: Serde<K>,
+): (record: SuppressedRecord<K, V>, dueMs: number) => void {
+  const windowOf = (key: K): Windowed<unknown> => key as Windowed<unknown> // the keys are sessions
+  const ownerOf = (key: K): string =>
+    textFromBytes(bytesOf(serde, { ...key, startMs: 0, endMs: 0 }))
+  let restored: Map<string, K[]> | undefined
+  let lastEndMs = -1
+  return (record, dueMs) => {
+    if (restored === undefined) {
+      restored = new Map()
+      for (const { key, value } of buffer.changes()) {
+        if (value.value === undefined) continue
+        const owner = ownerOf(key)
+        restored.set(owner, [...(restored.get(owner) ?? []), copyOf(key)])
+        lastEndMs = windowOf(key).endMs
+      }
+    }
+    if (restored.size === 0) return
+    const whole = windowOf(record.key)
+    // The change itself is held after this, so it replaces a deletion of its own session.
+    for (const key of restored.get(ownerOf(record.key)) ?? []) {
+      const { startMs, endMs } = windowOf(key)
+      if (startMs < whole.startMs || endMs > whole.endMs) continue
+      buffer.hold(endMs, { ...record, key, value: { ...record.value, value: undefined } })
+    }
+    if (dueMs >= lastEndMs) restored.clear()
   }
 }

@@ -204,6 +204,58 @@ test('a session that outlived a crash takes its records again, though the stream
   ])
 })
 
+// The first row is the history of seed 179827177583410 of the streams scenario.
+test.each([
+  {
+    name: 'a session that grew',
+    window: windows.session({ gapMs: 10, graceMs: 0 }),
+    repeated: ['a 9', 'a 18', 'c 100'],
+    finals: ['a 0 18'],
+  },
+  {
+    name: 'a session that grew after a record of a longer one',
+    window: windows.session({ gapMs: 10, graceMs: 0 }),
+    repeated: ['b 1', 'a 9', 'b 10', 'b 19', 'c 100'],
+    finals: ['a 0 9', 'b 1 19'],
+  },
+  {
+    name: 'a window that took a record after one of a later window',
+    window: windows.tumbling({ sizeMs: 10, graceMs: 5 }),
+    repeated: ['b 11', 'a 9', 'b 19', 'c 100'],
+    finals: ['a 0 10', 'b 10 20'],
+  },
+])('whichever rows of two stores outlive a crash, suppress sends one result for $name', (row) => {
+  const builder = new StreamsBuilder()
+  const grouped = builder.stream(words).groupByKey()
+  const { window } = row
+  const windowed =
+    window.type === 'session' ? grouped.windowedBy(window) : grouped.windowedBy(window)
+  windowed
+    .count({ store: 'counts' })
+    .suppress({ store: 'held', until: 'window-closes' })
+    .toStream((_, { key, startMs, endMs }) => `${key} ${startMs} ${endMs}`, { key: serde.string })
+    .to(topic('out', { key: serde.string, value: serde.int64 }))
+  const topology = builder.build()
+  const run = (counts: MemoryRows, held: MemoryRows, records: readonly string[]): string[] => {
+    const { task, written } = start(topology, 0, new Map(Object.entries({ counts, held })))
+    for (const [key = '', at] of records.map((text) => text.split(' ')))
+      task.process('words', record(key, Number(at)), 0)
+    task.commit()
+    return written.map(({ key }) => serde.string.deserialize(key))
+  }
+  const counts: Row[] = []
+  const held: Row[] = []
+  run(rowsOf([], counts), rowsOf([], held), ['a 0'])
+  const committed = { counts: counts.length, held: held.length }
+  run(rowsOf(counts, counts), rowsOf(held, held), row.repeated.slice(0, -1))
+  // The last row of `counts` is its stream time, which is never there without all rows of both stores.
+  for (let countsKept = committed.counts; countsKept < counts.length; countsKept++)
+    for (let heldKept = committed.held; heldKept <= held.length; heldKept++) {
+      const kept = [rowsOf(counts.slice(0, countsKept)), rowsOf(held.slice(0, heldKept))] as const
+      expect(run(...kept, row.repeated), `${countsKept} and ${heldKept} rows`).toEqual(row.finals)
+    }
+})
+
 function countedSessions(): Topology {
   const builder = new StreamsBuilder()
   builder
