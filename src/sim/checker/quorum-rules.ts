@@ -33,6 +33,8 @@ export interface QuorumView {
   readonly durableOffset: number
   readonly epochs: readonly EpochEntry[]
   readonly image?: MetadataImage
+  /** It has begun a start since: its quorum fetches before the node can be looked at, so its disk may have more. */
+  readonly isOutdated?: true
 }
 
 interface Said {
@@ -171,7 +173,7 @@ export class QuorumRules {
   #checkMajority(views: readonly QuorumView[]): void {
     const { offset } = this.#committed
     const voters = this.#committed.voters.filter((names) => names.length > 0)
-    const holders = views.filter(({ durableOffset }) => durableOffset >= offset)
+    const holders = views.filter((view) => view.durableOffset >= offset || view.isOutdated === true)
     const isMajority = (names: readonly string[]): boolean =>
       holders.filter(({ node }) => names.includes(node)).length * 2 > names.length
     if (voters.length === 0 || voters.some(isMajority)) return

@@ -132,8 +132,11 @@ export class ClusterWatch {
     this.#lives.set(node.host, node.life)
     const before = this.#quorumViews.get(node.host)
     if (parts === undefined) {
-      if (before?.isLeader === true)
-        this.#quorumViews.set(node.host, { ...before, isLeader: false })
+      if (before !== undefined) {
+        const hasStarted = node.life > before.life
+        const view = { ...before, isLeader: false, ...(hasStarted && { isOutdated: hasStarted }) }
+        this.#quorumViews.set(node.host, view)
+      }
       this.#forgetLeaders(node.planned.id)
       return
     }

@@ -131,6 +131,18 @@ test('R5: what is committed is on the disks of no majority', () => {
   ).toEqual(['R5'])
 })
 
+// `mirror` 179827329793628
+test('R5: a node that starts may have fetched what is committed, and is judged when it runs', () => {
+  const leader = view('a', { isLeader: true, highWatermark: 2, ...log(2) }, [[1, 0]])
+  const starting = view('b', { ...log(1), isOutdated: true }, [[1, 0]])
+  const broken = (...later: readonly QuorumView[]): readonly string[] =>
+    rulesBroken((rules) => {
+      for (const follower of [starting, ...later]) rules.observe([leader, follower, view('c')])
+    })
+  expect(broken()).toEqual([])
+  expect(broken(view('b', { ...log(1), life: 2 }, [[1, 0]]))).toEqual(['R5'])
+})
+
 test('R6: one epoch starts at two offsets, or after two epochs', () => {
   for (const other of [
     [
