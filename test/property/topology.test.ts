@@ -11,7 +11,7 @@ import {
 } from '../../src/app/streams/index.ts'
 import { ByteMap } from '../../src/core/topology/stores/byte-map.ts'
 import { OrderedRows } from '../../src/core/topology/stores/ordered-rows.ts'
-import { MemoryRows } from '../../src/core/topology/stores/rows.ts'
+import { MemoryRows, RowRefusedError } from '../../src/core/topology/stores/rows.ts'
 import { TableStore } from '../../src/core/topology/stores/table-store.ts'
 
 const clicks = topic('clicks', { key: serde.string, value: serde.int64 })
@@ -146,6 +146,110 @@ test.each(seeds)('ordered rows equal a sorted map, also when opened anew (seed %
   expect([...ordered.range()].map(({ text, value }) => [text, value])).toEqual(sorted)
   const some = sorted.filter(([text]) => text >= '2' && text < '3')
   expect([...ordered.range('2', '3')].map(({ text, value }) => [text, value])).toEqual(some)
+})
+
+type Put = readonly [key: Uint8Array, value: Uint8Array | undefined]
+type Write = readonly [text: string, value: string | undefined]
+
+/** Restores ordered rows from a changelog, to which they then add. Their serde refuses the value `bad`. */
+function restored(changelog: Put[]) {
+  const rows = new MemoryRows()
+  const put = rows.put.bind(rows)
+  for (const row of changelog) put(...row)
+  rows.put = (...row) => {
+    put(...row)
+    changelog.push(row)
+  }
+  const serialize = (value: string) => {
+    if (value === 'bad') throw new Error('refused')
+    return serde.string.serialize(value)
+  }
+  const ordered = new OrderedRows({ rows, rowsMax: 64 }, { ...serde.string, serialize })
+  const apply = (writes: readonly Write[]): void => {
+    for (const [text, value] of writes) {
+      if (value === undefined) ordered.delete(text)
+      else ordered.set(text, value)
+    }
+    ordered.flush()
+  }
+  const lines = (entries: Iterable<{ text: string; value: string }>): string[] =>
+    Array.from(entries, ({ text, value }) => `${text}=${value.trim()}`)
+  const queried = (): string[] =>
+    lines([...rows.entries()].flatMap((row) => ordered.readRow(...row))).sort()
+  return { ordered, apply, queried, listed: () => lines(ordered.range()) }
+}
+
+/** Runs of neighbours that are set or deleted, so that pages are split, emptied and made again. */
+function writesOf(random: Random, round: number): readonly Write[] {
+  return Array.from({ length: 1 + random.below(4) }).flatMap((_, run) => {
+    const [first, isSet] = [100 + random.below(200), random.chance(0.55)]
+    return Array.from({ length: random.below(120) }, (_, at): Write => {
+      const value = `${round}.${run}`.padEnd(random.chance(0.01) ? 34_000 : 0)
+      return [String(first + at), isSet ? value : undefined]
+    })
+  })
+}
+
+test.each(seeds)('ordered rows lose nothing wherever their changelog ends (seed %i)', (seed) => {
+  const random = seededRandom(seed)
+  const linesOf = (model: ReadonlyMap<string, string | undefined>): string[] =>
+    [...model]
+      .flatMap(([text, value]) => (value === undefined ? [] : `${text}=${value.trim()}`))
+      .sort()
+  let changelog: Put[] = []
+  let model = new Map<string, string | undefined>()
+  let running = restored(changelog)
+  for (let round = 0; round < 15; round++) {
+    const writes = writesOf(random, round)
+    const next = new Map([...model, ...writes])
+    const committedCount = changelog.length
+    running.apply(writes)
+    const [before, after] = [linesOf(model), linesOf(next)]
+    const allowed = new Set([...before, ...after])
+    const staying = [...next.keys()].filter(
+      (text) => model.get(text) !== undefined && next.get(text) !== undefined,
+    )
+    for (let count = committedCount; count <= changelog.length; count++) {
+      const crashed = restored(changelog.slice(0, count))
+      const [queried, listed] = [crashed.queried(), crashed.listed()]
+      expect(queried).toEqual(listed)
+      expect(listed.filter((line) => !allowed.has(line))).toEqual([])
+      expect(staying.filter((text) => crashed.ordered.get(text) === undefined)).toEqual([])
+      const repeated = changelog.slice(0, count)
+      restored(repeated).apply(writes)
+      expect(restored(repeated).listed()).toEqual(after)
+    }
+    model = next
+    if (random.chance(0.3)) continue
+    // A processor need not do the same again: the next round begins with whatever a crash has left.
+    const count = committedCount + random.below(changelog.length - committedCount + 1)
+    changelog = [...new Map(changelog.slice(0, count).map((row) => [textOf(row[0]), row])).values()]
+    model = new Map(Array.from(restored(changelog).ordered.range(), (at) => [at.text, at.value]))
+    running = restored(changelog)
+  }
+})
+
+test('ordered rows delete an entry for good that a crash left in two rows', () => {
+  const changelog: Put[] = []
+  const { apply } = restored(changelog)
+  apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
+  apply([['0', 'good']])
+  changelog.pop() // the page from which 163 was split off
+  restored(changelog).apply([['163', undefined]])
+  expect(restored(changelog).listed().at(-1)).toBe('162=good')
+})
+
+test.each(['100', '163'])('ordered rows keep a split page whose entry %s is refused', (text) => {
+  const changelog: Put[] = []
+  const { ordered, apply, listed } = restored(changelog)
+  apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
+  const before = listed()
+  ordered.set(text, 'bad')
+  ordered.set('0', 'good')
+  expect(ordered.flush.bind(ordered)).toThrow(RowRefusedError)
+  ordered.flush()
+  expect(listed().slice(-64)).toEqual(before)
+  expect(restored(changelog).listed()).toEqual(listed())
 })
 
 test('ordered rows with long values are cut into rows that a changelog takes', () => {

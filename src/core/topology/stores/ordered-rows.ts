@@ -2,6 +2,12 @@
  * A sorted map, made of single rows, since `Rows` reads only one row at a time. Neighbours are on one page, a
  * page is one row, and the row's key is the lowest text that the page may hold. The list of pages (one for
  * every 32 to 64 entries) is read when the store opens and stays in memory.
+ *
+ * A crash may keep any prefix of the rows that `flush` writes. Each entry is then as it was before the flush or
+ * after it, by these invariants:
+ * - An entry that moves to another page is written there before it leaves its old row.
+ * - So a row may have entries at or after the key of the next row. They do not count, and the row is written
+ *   without them before that next row is deleted.
  */
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -14,10 +20,32 @@ const entriesMax = 64 // a page of small entries stays near 1 KB, all of which i
 const pageBytesMax = 65_536
 const pagePrefix = new Uint8Array([1])
 
+/** Leaves values as they are stored. */
+const asStored: Serde<Uint8Array> = {
+  serialize: (bytes) => bytes,
+  deserialize: (bytes = new Uint8Array(0)) => bytes,
+}
+
+interface Content<T> {
+  readonly texts: string[]
+  readonly values: T[]
+}
+
+/** The texts from `low` up to but without `end`; without an end, all from `low` on. */
+interface TextRange {
+  readonly low: string
+  readonly end: string | undefined
+}
+
 interface Page<T> {
   readonly low: string
+  /**
+   * The row with the page's stored entries, and the texts that count in it. Until a new page is written, this is
+   * the row of the page from which it was split.
+   */
+  row: TextRange
   /** Absent until the page is read. */
-  content: { readonly texts: string[]; readonly values: T[] } | undefined
+  content: Content<T> | undefined
   isDirty: boolean
 }
 
@@ -25,7 +53,9 @@ export class OrderedRows<T> {
   readonly #open: OpenRows
   readonly #value: Serde<T>
   readonly #pages: Page<T>[]
-  #dirty: Page<T>[] = []
+  readonly #dirty: Page<T>[] = []
+  /** The lowest texts of emptied pages whose rows are still there. */
+  #emptied: string[] = []
   #readCount = 0
 
   constructor(open: OpenRows, value: Serde<T>) {
@@ -34,7 +64,9 @@ export class OrderedRows<T> {
     const lows = [...open.rows.pageKeys()].map((key) => textFromBytes(key.subarray(1)))
     if (!lows.includes('')) lows.push('')
     lows.sort((one, other) => (one < other ? -1 : 1))
-    this.#pages = lows.map((low) => ({ low, content: undefined, isDirty: false }))
+    this.#pages = lows.map((low, at) => {
+      return { low, row: { low, end: lows[at + 1] }, content: undefined, isDirty: false }
+    })
   }
 
   get(text: string): T | undefined {
@@ -66,7 +98,11 @@ export class OrderedRows<T> {
     values.splice(at, 1)
     const page = this.#page(pageAt)
     this.#touch(page)
-    if (texts.length === 0 && page.low !== '') this.#pages.splice(pageAt, 1)
+    if (texts.length > 0 || page.low === '') return
+    this.#read(pageAt - 1) // it takes over the range, so its row must lose the entries that do not count
+    this.#pages.splice(pageAt, 1)
+    page.isDirty = false
+    if (page.row.low === page.low) this.#emptied.push(page.low)
   }
 
   /** The first entry at or after a text. */
@@ -96,17 +132,16 @@ export class OrderedRows<T> {
    * was before, and the others are still to be written.
    */
   flush(): void {
-    let at = 0
-    try {
-      // A page that is split adds the other half to the list.
-      for (; at < this.#dirty.length; at++) this.#write(this.#dirty[at] as Page<T>) // within the list
-    } catch (error) {
-      const refused = this.#dirty[at]
-      if (refused !== undefined) refused.content = undefined
-      this.#dirty = this.#dirty.slice(at + 1)
-      throw error
+    // The last page comes first: a page that was split off is stored before the one that had its entries.
+    this.#dirty.sort((one, other) => (one.low < other.low ? -1 : 1))
+    for (let page = this.#dirty.pop(); page !== undefined; page = this.#dirty.pop()) {
+      if (page.isDirty) this.#write(page)
     }
-    this.#dirty = []
+    // The first row goes first: its range falls to a page that is written, and not to another emptied one.
+    for (const low of this.#emptied.sort()) {
+      if (this.#page(this.#pageAt(low)).low !== low) this.#open.rows.put(keyOf(low), undefined)
+    }
+    this.#emptied = []
     if (this.#readCount * (entriesMax / 2) < this.#open.rowsMax) return
     for (const page of this.#pages) page.content = undefined
     this.#readCount = 0
@@ -118,24 +153,45 @@ export class OrderedRows<T> {
     value: Uint8Array,
   ): readonly { readonly text: string; readonly value: T }[] {
     if (key[0] !== pagePrefix[0]) return []
-    const { texts, values } = this.#decode(value)
+    const low = textFromBytes(key.subarray(1))
+    const { row } = this.#page(this.#pageAt(low))
+    const end = row.low === low ? row.end : undefined
+    const { texts, values } = within(decode(value, this.#value), { low, end })
     return texts.map((text, at) => ({ text, value: values[at] as T })) // as long as texts
   }
 
+  /** Writes a page, or splits it if it is too long: then both halves are the next to be written. */
   #write(page: Page<T>): void {
     page.isDirty = false
-    const { content } = page
-    const key = concatBytes([pagePrefix, bytesFromText(page.low)])
-    if (content === undefined || content.texts.length === 0) {
-      this.#open.rows.put(key, undefined)
-      return
+    const pageAt = this.#pageAt(page.low)
+    const content = this.#read(pageAt)
+    try {
+      const bytes = encode(content, this.#value)
+      if ((bytes?.length ?? 0) <= pageBytesMax || content.texts.length === 1) this.#put(page, bytes)
+      else {
+        this.#touch(page)
+        this.#split(pageAt)
+      }
+    } catch (error) {
+      this.#revert(pageAt)
+      throw error
     }
-    let bytes = this.#encode(content)
-    while (bytes.length > pageBytesMax && content.texts.length > 1) {
-      this.#split(this.#pageAt(page.low))
-      bytes = this.#encode(content)
-    }
-    this.#open.rows.put(key, bytes)
+  }
+
+  /** Gives a refused page its stored entries back, in a row of its own that has no others. */
+  #revert(pageAt: number): void {
+    const page = this.#page(pageAt)
+    page.content = undefined
+    const stored = decode(this.#open.rows.get(keyOf(page.row.low)), asStored)
+    const range = { low: page.low, end: this.#pages[pageAt + 1]?.low }
+    const own = within(within(stored, page.row), range)
+    if (page.row.low === page.low && own.texts.length === stored.texts.length) return
+    this.#put(page, encode(own, asStored))
+  }
+
+  #put(page: Page<T>, bytes: Uint8Array | undefined): void {
+    this.#open.rows.put(keyOf(page.low), bytes)
+    page.row = { low: page.low, end: undefined }
   }
 
   #split(pageAt: number): void {
@@ -144,7 +200,8 @@ export class OrderedRows<T> {
     const isLast = pageAt === this.#pages.length - 1
     const half = isLast ? texts.length - 1 : texts.length >> 1
     const content = { texts: texts.splice(half), values: values.splice(half) }
-    const page = { low: content.texts[0] ?? '', content, isDirty: false }
+    const { row } = this.#page(pageAt)
+    const page = { low: content.texts[0] ?? '', row, content, isDirty: false }
     this.#pages.splice(pageAt + 1, 0, page)
     this.#readCount++
     this.#touch(page)
@@ -172,41 +229,51 @@ export class OrderedRows<T> {
     return this.#pages[at] as Page<T> // callers stay within the list
   }
 
-  #read(at: number): { readonly texts: string[]; readonly values: T[] } {
+  #read(at: number): Content<T> {
     const page = this.#page(at)
     if (page.content !== undefined) return page.content
-    const bytes = this.#open.rows.get(concatBytes([pagePrefix, bytesFromText(page.low)]))
-    page.content = bytes === undefined ? { texts: [], values: [] } : this.#decode(bytes)
+    const stored = decode(this.#open.rows.get(keyOf(page.low)), this.#value)
+    page.content = within(stored, page.row)
+    if (page.content.texts.length < stored.texts.length) this.#touch(page)
     this.#readCount++
     return page.content
   }
+}
 
-  #encode(content: {
-    readonly texts: readonly string[]
-    readonly values: readonly T[]
-  }): Uint8Array {
-    const writer = new ByteWriter(1024)
-    try {
-      content.texts.forEach((text, at) => {
-        const bytes = this.#value.serialize(content.values[at] as T) ?? new Uint8Array(0) // as long as texts
-        writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
-      })
-    } catch (cause) {
-      throw new RowRefusedError(cause)
-    }
-    return writer.finish()
-  }
+function keyOf(low: string): Uint8Array {
+  return concatBytes([pagePrefix, bytesFromText(low)])
+}
 
-  #decode(bytes: Uint8Array): { readonly texts: string[]; readonly values: T[] } {
-    const reader = new ByteReader(bytes)
-    const texts: string[] = []
-    const values: T[] = []
-    while (reader.remaining > 0) {
-      texts.push(textFromBytes(reader.bytes(reader.varint())))
-      values.push(this.#value.deserialize(reader.bytes(reader.varint())))
-    }
-    return { texts, values }
+/** The bytes of a page's row; an empty page has no row. */
+function encode<T>({ texts, values }: Content<T>, serde: Serde<T>): Uint8Array | undefined {
+  if (texts.length === 0) return undefined
+  const writer = new ByteWriter(1024)
+  try {
+    texts.forEach((text, at) => {
+      const bytes = serde.serialize(values[at] as T) ?? new Uint8Array(0) // as long as texts
+      writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
+    })
+  } catch (cause) {
+    throw new RowRefusedError(cause)
   }
+  return writer.finish()
+}
+
+function decode<T>(bytes: Uint8Array | undefined, serde: Serde<T>): Content<T> {
+  const reader = new ByteReader(bytes ?? new Uint8Array(0))
+  const texts: string[] = []
+  const values: T[] = []
+  while (reader.remaining > 0) {
+    texts.push(textFromBytes(reader.bytes(reader.varint())))
+    values.push(serde.deserialize(reader.bytes(reader.varint())))
+  }
+  return { texts, values }
+}
+
+function within<T>({ texts, values }: Content<T>, { low, end }: TextRange): Content<T> {
+  const from = firstNotBefore(texts, low)
+  const to = end === undefined ? texts.length : firstNotBefore(texts, end)
+  return { texts: texts.slice(from, to), values: values.slice(from, to) }
 }
 
 /** Index of the first text that is not before `text`. */
