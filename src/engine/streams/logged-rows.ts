@@ -38,7 +38,7 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
       }
       rows.put(key, value)
       const hasRoom = bytes + headerBytes <= recordBytesMax
-      outputs.add({ topic, partition, key, value, headers: hasRoom ? headers : noHeaders })
+      outputs.addRow({ topic, partition, key, value, headers: hasRoom ? headers : noHeaders })
     },
     putLast: (key, value) => {
       rows.put(key, value)

@@ -1,6 +1,7 @@
 /**
- * Collects the records that tasks write, to topics and to changelogs, and sends them in the order in which
- * they were written. Tasks write without waiting; the worker waits in `send`, between two turns of a task.
+ * Collects the records that tasks write, to topics and to changelogs, and sends those of each topic in the order
+ * in which they were written. Tasks write without waiting; the worker waits in `send`, between two turns of a task.
+ * Without transactions, a row is sent to its changelog only when the results before it are acknowledged.
  */
 import { type BytesRecord } from '../../core/topology/record.ts'
 import { type Admin } from '../client/admin.ts'
@@ -8,6 +9,11 @@ import { SluiceError } from '../client/errors.ts'
 import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic, topic } from '../client/topic-handle.ts'
 import { batchBytesOf, limitsOf, type TopicLimits } from './topic-limits.ts'
+
+/** Rows wait for the commit until they take this much memory. Each time that they do, tasks wait for the brokers. */
+const rowsBytesMax = 8 * 1024 * 1024
+/** The memory of a waiting row beside its key and value, roughly. */
+const rowOverheadBytes = 256
 
 type BytesInput = ProducerRecord<Uint8Array, Uint8Array | undefined>
 
@@ -29,6 +35,8 @@ interface Letter {
 
 /** The producer that sends the records, or a transaction of it. */
 export interface OutputWriter {
+  /** True when a crash keeps all records since the last commit or none. */
+  readonly isAtomic?: boolean
   readonly sendMany: (topic: BytesTopic, records: readonly BytesInput[]) => Promise<void>
   readonly flush: () => Promise<void>
 }
@@ -38,6 +46,8 @@ export class Outputs {
   readonly #writer: OutputWriter
   #waiting = new Map<string, BytesInput[]>()
   #waitingCount = 0
+  #rows: Output[] = []
+  #rowsBytes = 0
   #last: Output[] = []
   #letters: Letter[] = []
   readonly #admin: Pick<Admin, 'describeConfig'>
@@ -77,13 +87,41 @@ export class Outputs {
     this.#letters.push(letter)
   }
 
+  /**
+   * Adds a row for a changelog. A store that has the row may never make the same results again, such as the
+   * deletion of a session that grew: so a crash must not keep the row without them.
+   */
+  addRow(row: Output): void {
+    if (this.#writer.isAtomic === true) {
+      this.add(row)
+      return
+    }
+    this.#rows.push(row)
+    this.#rowsBytes += (row.key?.length ?? 0) + (row.value?.length ?? 0) + rowOverheadBytes
+  }
+
   /** Adds a record for `flushLast`. */
   addLast(output: Output): void {
     this.#last.push(output)
   }
 
-  /** Gives all records to the producer. Waits while its memory is used up. */
+  /** Gives the results to the producer, and the rows if too many wait. Waits while its memory is used up. */
   async send(): Promise<void> {
+    await (this.#rowsBytes < rowsBytesMax ? this.#sendWaiting() : this.#sendRows())
+  }
+
+  async #sendRows(): Promise<void> {
+    const rows = this.#rows
+    this.#rows = []
+    this.#rowsBytes = 0
+    await this.#sendWaiting()
+    if (rows.length === 0) return
+    await this.#writer.flush()
+    for (const row of rows) this.add(row)
+    await this.#sendWaiting()
+  }
+
+  async #sendWaiting(): Promise<void> {
     for (let letter = this.#letters.shift(); letter; letter = this.#letters.shift())
       this.add(await this.#fitting(letter))
     const waiting = this.#waiting
@@ -97,13 +135,15 @@ export class Outputs {
   discard(): void {
     this.#waiting = new Map()
     this.#waitingCount = 0
+    this.#rows = []
+    this.#rowsBytes = 0
     this.#last = []
     this.#letters = []
   }
 
   /** Resolves when all records are acknowledged; rejects if one was lost. */
   async flush(): Promise<void> {
-    await this.send()
+    await this.#sendRows()
     await this.#writer.flush()
   }
 

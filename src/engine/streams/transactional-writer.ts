@@ -25,6 +25,7 @@ interface OpenTransaction {
 
 /** Writes the records of one process, in one transaction after the other. */
 export class TransactionalWriter {
+  readonly isAtomic = true
   readonly #producer: Producer
   #open: OpenTransaction | undefined
 

@@ -20,8 +20,8 @@ const events = topic('events', { key: serde.string, value: serde.nullable(serde.
 const inFolder = { stateDir: '/state' }
 
 /** A cluster with the topic, and functions that write to it and start applications. */
-async function stage() {
-  const cluster = await startCluster(1)
+async function stage(brokerCount = 1) {
+  const cluster = await startCluster(brokerCount)
   const client = cluster.client()
   await client.admin.createTopic('events', { partitions: 1, config: { 'retention.ms': '-1' } })
   const producer = client.producer()
@@ -129,12 +129,62 @@ test('a row that was deleted is in no query, though the database still has it', 
 test('a query writes no row, so it never meets one that cannot be written', async () => {
   await using running = await stage()
   const options = { cachedRowsMax: 2, commitIntervalMs: 60_000 }
-  await using app = await running.start(table(), options)
+  // In a transaction a row goes to its changelog as soon as it is written.
+  await using app = await running.start(table(), { ...options, guarantee: 'exactly-once' })
   await running.send(['a', '1'])
   for (const key of ['x', 'y', 'z']) await app.store('rows').get(key)
   await running.cluster.advance(500)
   const [end] = await running.client.admin.listOffsets('app-rows-changelog', { type: 'latest' })
   expect(end?.offset).toBe(0)
+})
+
+test.each([
+  { rows: 'few rows', keyBytes: 1, commitIntervalMs: 10_000 },
+  { rows: 'more rows than may wait for a commit', keyBytes: 500_000, commitIntervalMs: 600_000 },
+])('no result is lost when $rows have left the memory before a crash', async (row) => {
+  await using running = await stage(3)
+  const { cluster, client } = running
+  const out = topic('out', { key: serde.string, value: serde.nullable(serde.int64) })
+  await client.admin.createTopic('out', { partitions: 1, replicationFactor: 1 })
+  const builder = new StreamsBuilder()
+  builder
+    .stream(events)
+    .groupByKey()
+    .windowedBy(windows.session({ gapMs: 10, graceMs: 0 }))
+    .count({ store: 'rows' })
+    .toStream((_, { key, startMs, endMs }) => `${key[0]} ${startMs} ${endMs}`, {
+      key: serde.string,
+    })
+    .to(out)
+  const topology = builder.build()
+  const options = { cachedRowsMax: 2, commitIntervalMs: row.commitIntervalMs }
+  const first = await running.start(topology, options)
+  await running.send(['a', 'x', 0])
+  await first.close()
+  // The changelog takes records, and the topic of the results does not.
+  const leader = await cluster.leaderOf('out', 0)
+  await cluster.kill(leader)
+  await cluster.advance(5000)
+  const second = await running.start(topology, options)
+  const ending = second.finished.catch(() => 'failed')
+  const others = Array.from({ length: 20 }, (_, at) => `${at}`.padEnd(row.keyBytes))
+  await running.send(['a', 'x', 9], ...others.map((key) => [key, 'x', 9] as const))
+  await second.close().catch(() => undefined)
+  expect(await ending).toBe('failed')
+  await cluster.start(leader)
+  const changelogEnd = async () =>
+    (await client.admin.listOffsets('app-rows-changelog', { type: 'latest' }))[0]?.offset ?? 0
+  const endBefore = await changelogEnd()
+  const third = await running.start(topology, options)
+  await cluster.waitUntil(async () => (await changelogEnd()) > endBefore)
+  await third.close()
+  const newest = new Map<unknown, unknown>()
+  for await (const { key, value } of client.consumer({ from: 'earliest' }).subscribe(out)) {
+    newest.set(key, value ?? 'deleted')
+    if (key === '0 9 9') break
+  }
+  expect(newest.get('a 0 0')).toBe('deleted')
+  expect(newest.get('a 0 9')).toBe(2)
 })
 
 test('changes that do not fit into the memory are committed before their time', async () => {
