@@ -63,8 +63,9 @@ export class ChangeBuffer<K, V> {
     }
     const text = timeText(timeMs) + textFromBytes(bytesOf(this.#key, record.key))
     this.#places.put(record.key, text)
+    // A crash may have kept the change without its place.
+    if (this.#rows.get(text) === undefined) this.#size = size + 1
     this.#rows.set(text, record)
-    this.#size = size + 1
   }
 
   /** Takes out the first change if it waits from `timeMs` or earlier. */

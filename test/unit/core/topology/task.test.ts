@@ -256,6 +256,25 @@ test.each([
     }
 })
 
+test('wherever the changelog of suppress ends, a change that comes again takes no more room', () => {
+  const builder = new StreamsBuilder()
+  builder
+    .table(words, { store: 'words' })
+    .suppress({ store: 'held', untilMs: 1000, maxRecords: 2 })
+    .toStream()
+    .to(topic('out', { key: serde.string, value: serde.string }))
+  const run = (held: MemoryRows): readonly OutputRecord[] => {
+    const { task, written } = start(builder.build(), 0, new Map([['held', held]]))
+    for (const key of ['a', 'b']) task.process('words', record(key, 1), 0)
+    task.commit()
+    return written
+  }
+  const held: Row[] = []
+  run(rowsOf([], held))
+  for (let kept = 0; kept <= held.length; kept++)
+    expect(run(rowsOf(held.slice(0, kept))), `${kept} rows`).toEqual([])
+})
+
 function countedSessions(): Topology {
   const builder = new StreamsBuilder()
   builder
