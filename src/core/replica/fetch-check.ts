@@ -66,8 +66,10 @@ function checkPosition(
     // The records before the start are gone: only the epoch that follows tells whether the follower has
     // another history.
     const epoch = log.epochs().epochAt(start)
-    if (epoch === undefined || epoch >= (lastFetchedEpoch ?? epoch)) return { type: 'serve' }
-    return refusal('OFFSET_OUT_OF_RANGE', `the log goes on in epoch ${epoch} there`)
+    if (lastFetchedEpoch === undefined || lastFetchedEpoch === epoch) return { type: 'serve' }
+    if (epoch !== undefined && epoch < lastFetchedEpoch)
+      return refusal('OFFSET_OUT_OF_RANGE', `the log goes on in epoch ${epoch} there`)
+    return refusalOfUnproven(start, { position, fetcher }, leader) ?? { type: 'serve' }
   }
   if (lastFetchedEpoch === undefined) {
     if (fetchOffset > end) return refusal('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
@@ -79,10 +81,30 @@ function checkPosition(
   }
   const agreed = log.epochs().endOffsetFor(lastFetchedEpoch, end)
   if (agreed === undefined) {
-    return { type: 'diverging', epoch: lastFetchedEpoch, endOffset: start }
+    const diverging = { type: 'diverging', epoch: lastFetchedEpoch, endOffset: start } as const
+    return refusalOfUnproven(start, { position, fetcher }, leader) ?? diverging
   }
   if (agreed.epoch === lastFetchedEpoch && fetchOffset <= agreed.endOffset) return { type: 'serve' }
   return { type: 'diverging', ...agreed }
+}
+
+/**
+ * Has a follower begin anew whose records below the leader's start may never have been committed. They cannot be compared any
+ * more, and it would remember their producers: as leader it would take a retry of one for a duplicate.
+ */
+function refusalOfUnproven(
+  start: Offset,
+  { position, fetcher: { replicaId } }: AskingFollower,
+  leader: Leader,
+): FetchVerdict | undefined {
+  const { highWatermark, lastFetchedEpoch } = position
+  const isProven =
+    highWatermark >= start ||
+    lastFetchedEpoch === leader.registration().leaderEpoch ||
+    leader.follower(replicaId)?.durableOffset === start ||
+    leader.countsOn(replicaId)
+  if (isProven) return undefined
+  return refusal('OFFSET_OUT_OF_RANGE', `the records before ${start} cannot be compared`)
 }
 
 /** Where a follower must cut its log after a divergence: both logs agree below, as far as one step tells. */

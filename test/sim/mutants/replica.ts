@@ -87,4 +87,13 @@ export const replicaMutants: readonly Mutant[] = [
     scenario: 'cluster',
     seedCountMax: 60,
   },
+  {
+    name: 'a follower keeps uncommitted records below the start of its leader',
+    file: fetchCheck,
+    find: 'if (isProven) return undefined',
+    replacement: 'if (isProven || start > 0) return undefined',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
+  },
 ]

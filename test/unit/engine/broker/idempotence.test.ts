@@ -208,3 +208,30 @@ test('the next leader answers a copy with its offset whatever the acks', async (
     }
   })
 })
+
+// `tiered` 179827329793701
+test.each([2, 3])(
+  'a leader that comes back with %i uncommitted records forgets their producer, also when the log starts at 2 by then',
+  async (count) => {
+    await onBrokers(3, async (stage) => {
+      const id = await stage.topic('t', [1, 2, 3])
+      const { cluster } = stage
+      for (const other of [2, 3]) cluster.network.links.cut('node-1', `node-${other}`)
+      for (let sequence = 0; sequence < count; sequence++)
+        await stage.produce(1, id, { bytes: numbered(sequence), timeoutMs: 50 })
+      cluster.stop(stage.node(1), 'kill')
+      await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
+      cluster.network.links.healAll()
+      expect(await stage.produce(2, id, { values: ['a', 'b'] })).toMatchObject({ baseOffset: 0 })
+      const partition = partitionIndex(0)
+      const partitions = [{ topicId: id, partition, before: offset(2) }]
+      await stage.ask(2, 'delete-records', { partitions, waitMsMax: 5000 })
+      cluster.start(stage.node(1))
+      while ((await stage.describe('t')).isr.length < 3) await stage.sleep(10)
+      cluster.stop(stage.node(2), 'kill')
+      await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
+      await stage.sleep(1000)
+      expect(await stage.produce(1, id, { bytes: numbered(0) })).toMatchObject({ baseOffset: 2 })
+    })
+  },
+)
