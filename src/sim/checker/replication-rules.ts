@@ -244,7 +244,8 @@ export class ReplicationRules {
       const { isr, elr } = topic.partitions[partition] ?? { isr: [], elr: [] }
       return ![...isr, ...elr].some((member) => member === id)
     }
-    return false
+    // The topic is deleted. A node that starts may make an empty log for it, by an old image.
+    return true
   }
 
   #checkMembers(

@@ -210,6 +210,17 @@ test('P6: a replica that registered as unclean still counts', () => {
   ).toEqual([])
 })
 
+// `transactions` 179827329793794
+test('P7: a replica of a deleted topic need not keep its records', () => {
+  const leader = replica(1, 5, leading(5, 1, 2))
+  expect(
+    rulesBroken((rules) => {
+      rules.observe(imageOf({ isr: ids(1, 2) }), [leader, replica(2, 5)])
+      rules.observe({ ...imageOf({}), topics: emptyImage.topics }, [leader, replica(2, 0)])
+    }),
+  ).toEqual([])
+})
+
 test('P7: a high watermark beyond what a member of the maximal ISR has on disk', () => {
   expect(
     rulesBroken((rules) => {
