@@ -11,6 +11,7 @@ import { type RaftRequest } from './event.ts'
 import { type QuorumState } from './quorum-state.ts'
 import { Follower } from './roles/follower.ts'
 import { Leader } from './roles/leader.ts'
+import { Prospective } from './roles/prospective.ts'
 import { type Next, type Role } from './roles/role.ts'
 import { Unattached } from './roles/unattached.ts'
 import { isSameReplica } from './voter-set.ts'
@@ -118,6 +119,8 @@ function vote(
     state.voteFor(request.candidate)
     next = { to: 'unattached', electionAtMs: nowMs + state.electionMs() }
   }
+  if (request.isPreVote && !isUpToDate && role instanceof Prospective)
+    role.askAgain(request.candidate)
   state.answer({ api: 'vote', requestId, leader: state.leaderAnswer(), isGranted })
   return next
 }

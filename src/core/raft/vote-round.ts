@@ -87,6 +87,14 @@ export class VoteRound {
     ballot.answer = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
   }
 
+  /** Takes back the refusal of a voter, who is then asked again. */
+  reopen({ nodeId }: ReplicaKey): void {
+    const ballot = this.#ballots.find(({ voter }) => voter.nodeId === nodeId)
+    if (ballot?.answer !== 'refused') return
+    ballot.answer = 'none'
+    ballot.requestId = undefined
+  }
+
   /** Nobody answered: asked again after a pause. */
   unanswered(requestId: number, nowMs: number): void {
     const ballot = this.#ballots.find((one) => one.requestId === requestId)

@@ -131,4 +131,12 @@ export const raftMutants: readonly Mutant[] = [
     replacement: 'const isConcerned = role instanceof Follower || role instanceof Unattached',
     stagedIn: 'test/golden/raft.test.ts',
   },
+  {
+    ...found,
+    name: 'a voter that refused for the sake of its leader is not asked again when it has given that up',
+    file: `${core}/roles/prospective.ts`,
+    find: 'this.#round.reopen(voter)',
+    replacement: '',
+    stagedIn: 'test/golden/raft.test.ts',
+  },
 ]

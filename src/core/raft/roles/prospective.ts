@@ -4,6 +4,7 @@
  * one is known to be gone.
  */
 import { type NodeId } from '../../../base/id.ts'
+import { type ReplicaKey } from '../../api/quorum.ts'
 import { type RaftResponse } from '../event.ts'
 import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
 import { VoteRound } from '../vote-round.ts'
@@ -50,6 +51,14 @@ export class Prospective implements Role {
 
   grantsPreVote(): boolean {
     return true
+  }
+
+  /**
+   * A voter with an older log asks for pre-votes. It cannot win this node's, and it has given up the leader by now for whose
+   * sake it may have refused its own.
+   */
+  askAgain(voter: ReplicaKey): void {
+    this.#round.reopen(voter)
   }
 
   /** Whether it gave this leader up already: that others still follow it is no news, their votes are. */
