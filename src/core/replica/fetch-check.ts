@@ -98,9 +98,11 @@ function refusalOfUnproven(
   leader: Leader,
 ): FetchVerdict | undefined {
   const { highWatermark, lastFetchedEpoch } = position
+  const { leaderEpoch, uncleanElectionCount } = leader.registration()
   const isProven =
-    highWatermark >= start ||
-    lastFetchedEpoch === leader.registration().leaderEpoch ||
+    // An unclean election may have lost records that the follower knows as committed.
+    (highWatermark >= start && uncleanElectionCount === 0) ||
+    lastFetchedEpoch === leaderEpoch ||
     leader.follower(replicaId)?.durableOffset === start ||
     leader.countsOn(replicaId)
   if (isProven) return undefined

@@ -6,7 +6,7 @@
  * Invariant: while it is not at the log's end (`isCurrent`), nothing is appended: a leader refuses,
  * a follower fetches again.
  */
-import { type Offset } from '../../base/id.ts'
+import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
 import { decodeProducers, encodeProducers } from '../../core/replica/producer-snapshot.ts'
 import {
@@ -65,12 +65,16 @@ export class PartitionProducers {
     return this.isCurrent() ? this.#state?.describe(this.#clock.nowMs()) : undefined
   }
 
-  /** Up to where every transaction is decided; what is not known yet counts as undecided. */
+  /**
+   * Up to where every transaction is decided; what is not known yet counts as undecided. A transaction that began in deleted
+   * records holds readers back at the log's start: they could not read from an offset below it.
+   */
   lastStableOffset(highWatermark: Offset): Offset {
     const state = this.#state
     if (state === undefined) return this.#log.startOffset()
     const stable = state.transactions.lastStableOffset(highWatermark)
-    return stable < state.endOffset() ? stable : state.endOffset()
+    const start = Math.min(this.#log.startOffset(), highWatermark)
+    return offset(Math.max(start, Math.min(stable, state.endOffset())))
   }
 
   /** Aborted transactions with records in a stretch of the log. */
@@ -163,7 +167,9 @@ export class PartitionProducers {
     const endOffset = this.#log.endOffset()
     const state = this.#state
     if (state?.endOffset() !== endOffset || epoch === undefined) return
-    if (this.#savedEnd === endOffset) return
+    // The log loses a snapshot with a cut, and takes none while its directory is full.
+    const isKept = this.#log.producersSnapshot()?.endOffset === endOffset
+    if (isKept && this.#savedEnd === endOffset) return
     this.#savedEnd = endOffset
     state.transactions.startMoved(this.#log.startOffset())
     this.#unsavedBytes = 0
@@ -202,14 +208,21 @@ export class PartitionProducers {
   /** Replays the next batches. False when the log has none there, since it was cut or its start moved. */
   async #replaySome(state: ProducerState): Promise<boolean> {
     const from = state.endOffset()
+    const known = this.#log.damagedRanges()
     try {
       const { slices } = await this.#log.read({ from, bytesMax: readBytesMax })
       for (const slice of slices) state.replayRun(slice, this.#clock.nowMs())
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      // Consumers are refused the damaged range. Producers may go on, though what it held of them is lost.
-      if (cause.code === 'corrupt') state.skipTo(this.#log.endOffset())
-      else if (cause.code !== 'not-found') throw cause
+      if (cause.code === 'not-found') return false
+      if (cause.code !== 'corrupt') throw cause
+      const damaged = this.#log.damagedRanges()
+      // The read has found damage, perhaps further on: the next one ends before it.
+      if (damaged !== known) return true
+      // Consumers are refused the damaged range, but read what follows: its transactions must be known. Producers
+      // may go on, though what the range held of them is lost.
+      const range = damaged.find(({ first, next }) => first <= from && from < next)
+      state.skipTo(offset(Math.min(range?.next ?? Infinity, this.#log.endOffset())))
     }
     return state.endOffset() > from
   }

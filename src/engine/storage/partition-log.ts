@@ -22,6 +22,7 @@ import {
   type SegmentView,
   type TimeQuery,
 } from './log-query.ts'
+import { type DamagedRange } from './log/log-state.ts'
 import { batchAtTime, greatestTimestampMs } from './log/log-times.ts'
 import { type OpenLog } from './log/open-log.ts'
 import { clean } from './upkeep/cleaner.ts'
@@ -89,6 +90,11 @@ export class PartitionLog {
   /** Where known damage starts: from here on nothing can be vouched for until it is cut off. */
   damagedFrom(): Offset | undefined {
     return this.#log.state.damagedFrom()
+  }
+
+  /** The ranges that are known to be damaged, in order; another array whenever they change. */
+  damagedRanges(): readonly DamagedRange[] {
+    return this.#log.state.damaged
   }
 
   /** Which leader epoch starts at which offset, appends in flight included. Callers must not change it. */

@@ -96,4 +96,13 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
   },
+  {
+    name: 'a high watermark from before an unclean election proves old records',
+    file: fetchCheck,
+    find: ' && uncleanElectionCount === 0',
+    replacement: ' && uncleanElectionCount >= 0',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
+  },
 ]

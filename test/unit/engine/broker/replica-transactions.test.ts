@@ -1,0 +1,83 @@
+/** What a replica knows of transactions after records were deleted, or lost by an unclean election. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { epoch, offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
+import { stampBatch } from '../../../../src/core/record/batch-header.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
+import { onBrokers, type BrokerStage } from './stage.ts'
+
+/** Appends a step of a producer's transaction to topic `t`, without a coordinator, and one plain record behind it. */
+async function write(
+  stage: BrokerStage,
+  leaderId: number,
+  step: 'record' | 'abort',
+): Promise<void> {
+  const hosted = present(stage.replica(leaderId, 't'), 'a replica')
+  const { leaderEpoch } = present(hosted.state.leader(), 'a leader').registration()
+  const bytes =
+    step === 'abort'
+      ? encodeMarker({ producerId: 7, producerEpoch: 0, isCommit: false, coordinatorEpoch: 0 }, 1)
+      : encodeBatch({
+          records: [{ timestampMs: 1 }],
+          baseOffset: offset(0),
+          leaderEpoch: epoch(0),
+          isTransactional: true,
+          producer: { id: 7, epoch: 0, baseSequence: 0 },
+        })
+  stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
+  await hosted.lead(bytes, stage.nowMs())
+  expect(await stage.produce(leaderId, hosted.topicId)).not.toHaveProperty('error')
+}
+
+async function deleteBefore(
+  stage: BrokerStage,
+  leaderId: number,
+  topicId: TopicId,
+  before: number,
+): Promise<void> {
+  const partitions = [{ topicId, partition: partitionIndex(0), before: offset(before) }]
+  await stage.ask(leaderId, 'delete-records', { partitions, waitMsMax: 100 })
+  expect(stage.replica(leaderId, 't')?.log.startOffset()).toBe(before)
+}
+
+test('readers of committed records are told no end below the start, where an open transaction began', async () => {
+  await onBrokers(1, async (stage) => {
+    const topicId = await stage.topic('t', [1])
+    await write(stage, 1, 'record')
+    await deleteBefore(stage, 1, topicId, 1)
+    const question = { type: 'latest' } as const
+    const partitions = [{ topicId, partition: partitionIndex(0), question }]
+    expect(
+      await stage.ask(1, 'list-offsets', { partitions, isolation: 'committed' }),
+    ).toMatchObject({
+      value: { partitions: [{ offset: 1 }] },
+    })
+  })
+})
+
+test('a follower forgets an open transaction that an unclean election lost, also below the start of its leader', async () => {
+  await onBrokers(3, async (stage) => {
+    const { cluster } = stage
+    const id = await stage.topic('t', [1, 2], {
+      'unclean.leader.election.enable': 'true',
+      'min.insync.replicas': '1',
+    })
+    cluster.stop(stage.node(2), 'kill')
+    while ((await stage.describe('t')).isr.length > 1) await stage.sleep(10)
+    await write(stage, 1, 'record')
+    // Broker 1 is not restarted: it keeps its high watermark of the lost history.
+    for (const other of ['node-2', 'node-3']) {
+      cluster.network.links.cut('node-1', other)
+      cluster.network.links.cut(other, 'node-1')
+    }
+    cluster.start(stage.node(2))
+    await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
+    await stage.until(() => stage.isRunning(stage.node(2)))
+    await write(stage, 2, 'abort')
+    await deleteBefore(stage, 2, id, 2)
+    cluster.network.links.healAll()
+    await stage.until(() => stage.replica(2, 't')?.state.registration()?.isr.length === 2)
+    expect(stage.replica(1, 't')?.producers.openTransactions()).toEqual([])
+  })
+})
