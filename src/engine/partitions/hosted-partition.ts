@@ -12,6 +12,7 @@
  */
 import {
   offset,
+  type DirectoryId,
   type Epoch,
   type Offset,
   type PartitionIndex,
@@ -74,6 +75,8 @@ export class HostedPartition {
   knowsPresent = false
   /** Its compaction, while one is under way: a move waits for it, since it may drop tombstones that the copy needs. */
   compaction: Promise<unknown> | undefined
+  /** The directory whose copy of the log is in step: since it began, the log was not cut and has kept its tombstones for it. */
+  copyInStep: DirectoryId | undefined
   /**
    * How far the machine that keeps its state here has replayed the log: compaction leaves the tombstones
    * after that.
@@ -349,6 +352,7 @@ export class HostedPartition {
         await how(this.log)
       } finally {
         this.#lowestCut = Math.min(this.#lowestCut, this.log.endOffset())
+        this.copyInStep = undefined
         this.producers.invalidate()
       }
       await this.producers.load()

@@ -5,6 +5,7 @@
  * `engine/storage/log-directories.ts`.
  */
 import { assert } from '../../base/assert.ts'
+import { isCompacted } from '../../core/config/topic-settings.ts'
 import { planTruncation } from '../../core/replica/fetch-check.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
@@ -75,7 +76,15 @@ async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
  * Cuts the copy, or starts it anew, until all its records are the log's: since the copy was made, the log may
  * have been cut, or its start moved.
  */
-async function align({ log }: HostedPartition, copy: PartitionLog): Promise<void> {
+async function align(hosted: HostedPartition, copy: PartitionLog): Promise<void> {
+  const { log } = hosted
+  const { directoryId } = copy.home()
+  if (hosted.copyInStep !== directoryId) {
+    // Epochs do not show what compaction has dropped: the copy may hold a value whose tombstone the log has no more.
+    const isCleaned = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
+    if (isCleaned && copy.endOffset() > copy.startOffset()) await copy.restartAt(log.startOffset())
+    hosted.copyInStep = directoryId
+  }
   for (;;) {
     const last = copy.epochs().lastEpoch()
     const agreed = last === undefined ? undefined : log.epochs().endOffsetFor(last, log.endOffset())

@@ -41,6 +41,7 @@ export class LogMoves {
   /** Moves a log, soon; to the directory where it is: gives up its move. */
   request(hosted: HostedPartition, to: DirectoryId): void {
     const isThere = hosted.log.home().directoryId === to && !hosted.isHeld()
+    if (this.#wanted.get(hosted.key) !== to) hosted.copyInStep = undefined
     if (isThere) this.#wanted.delete(hosted.key)
     else this.#wanted.set(hosted.key, to)
     this.#met.add(hosted.key)

@@ -86,4 +86,22 @@ export const logLifeMutants: readonly Mutant[] = [
     find: 'if (directories.unopened.length === 0) return false',
     replacement: 'if (directories.find(id.topicId, id.partition) === undefined) return false',
   },
+  {
+    name: 'a move goes on with a copy that has missed tombstones',
+    file: 'src/engine/partitions/log-move.ts',
+    find: 'isCleaned && copy.endOffset()',
+    replacement: '!isCleaned && copy.endOffset()',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+  },
+  {
+    name: 'a move goes on with its copy of a compacted log that was fetched anew',
+    file: 'src/engine/partitions/hosted-partition.ts',
+    find: 'this.copyInStep = undefined',
+    replacement: '',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
+  },
 ]

@@ -255,47 +255,68 @@ test('a node outlives the deletion of a topic whose log moves', async () => {
   )
 })
 
-test('a key that was deleted while its log moved stays deleted', async () => {
-  const config = {
-    'cleanup.policy': 'compact',
-    'message.timestamp.type': 'LogAppendTime',
-    'segment.bytes': '16384',
-    'min.cleanable.dirty.ratio': '0',
-    'delete.retention.ms': '1000',
-  }
-  await onBrokers(
-    1,
-    async (stage) => {
-      const id = await stage.topic('t', [1], config)
-      const put = async (key: string, value?: string): Promise<void> => {
-        await stage.produce(1, id, { bytes: keyedBatch(0, [[key, value]]) })
-      }
-      await put('secret', 'old')
-      for (let count = 0; count < 40; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
-      const path = otherThan(homeOf(stage, 1, 't'))
-      expect(await move(stage, 1, 't', path)).toBe('taken on')
-      await stage.sleep(200)
-      await put('secret')
-      for (let round = 0; round < 6; round++) {
-        for (let count = 0; count < 8; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
-        await stage.sleep(1500) // enough for compaction to take the value, and then the tombstone
-      }
-      await stage.until(() => homeOf(stage, 1, 't') === path)
-      const log = stage.replica(1, 't')?.log
-      const slices: Uint8Array[] = []
-      let at = log?.startOffset() ?? offset(0)
-      while (log !== undefined && at < log.endOffset()) {
-        const read = await log.read({ from: at, bytesMax: 1_000_000 })
-        slices.push(...read.slices)
-        at = read.nextOffset
-      }
-      expect(valuesByKey(keyedRecordsOf(slices)).get('secret')).toBeUndefined()
-    },
-    {
-      'log.dirs': '/data,/more',
-      'log.tail.cache.bytes': '0',
-      'log.cleaner.backoff.ms': '200',
-      'replica.alter.log.dirs.io.max.bytes.per.second': '1024',
-    },
-  )
-})
+test.each([
+  ['is open', false],
+  ['does not open meanwhile', true],
+])(
+  'a key that was deleted while its log moved stays deleted, if the new directory %s',
+  async (_, isAway) => {
+    const config = {
+      'cleanup.policy': 'compact',
+      'message.timestamp.type': 'LogAppendTime',
+      'segment.bytes': '16384',
+      'min.cleanable.dirty.ratio': '0',
+      'delete.retention.ms': '1000',
+    }
+    await onBrokers(
+      1,
+      async (stage) => {
+        const id = await stage.topic('t', [1], config)
+        const put = async (key: string, value?: string): Promise<void> => {
+          await stage.produce(1, id, { bytes: keyedBatch(0, [[key, value]]) })
+        }
+        await put('secret', 'old')
+        for (let count = 0; count < 40; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
+        const path = otherThan(homeOf(stage, 1, 't'))
+        expect(await move(stage, 1, 't', path)).toBe('taken on')
+        await stage.sleep(200)
+        const node = stage.node(1)
+        const { faults } = node.machine.disk
+        const restart = async (): Promise<void> => {
+          stage.cluster.stop(node, 'kill')
+          stage.cluster.start(node)
+          await stage.until(() => stage.isRunning(node))
+          await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
+        }
+        if (isAway) {
+          const pathPrefix = `${path}/journal`
+          faults.inject({ on: 'read', code: 'io', afterCount: 0, isLasting: true, pathPrefix })
+          await restart()
+        }
+        await put('secret')
+        for (let round = 0; round < 6; round++) {
+          for (let count = 0; count < 8; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
+          await stage.sleep(1500) // enough for compaction to take the value, and then the tombstone
+        }
+        faults.clear()
+        if (isAway) await restart()
+        await stage.until(() => homeOf(stage, 1, 't') === path)
+        const log = stage.replica(1, 't')?.log
+        const slices: Uint8Array[] = []
+        let at = log?.startOffset() ?? offset(0)
+        while (log !== undefined && at < log.endOffset()) {
+          const read = await log.read({ from: at, bytesMax: 1_000_000 })
+          slices.push(...read.slices)
+          at = read.nextOffset
+        }
+        expect(valuesByKey(keyedRecordsOf(slices)).get('secret')).toBeUndefined()
+      },
+      {
+        'log.dirs': '/data,/more',
+        'log.tail.cache.bytes': '0',
+        'log.cleaner.backoff.ms': '200',
+        'replica.alter.log.dirs.io.max.bytes.per.second': '1024',
+      },
+    )
+  },
+)

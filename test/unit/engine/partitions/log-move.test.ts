@@ -1,21 +1,30 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { clusterId, nodeId } from '../../../../src/base/id.ts'
+import { concatBytes } from '../../../../src/base/bytes.ts'
+import { clusterId, nodeId, offset } from '../../../../src/base/id.ts'
 import { topicConfig } from '../../../../src/core/config/effective-config.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'
 import { moveLog } from '../../../../src/engine/partitions/log-move.ts'
 import { LogDirectories } from '../../../../src/engine/storage/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
+import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import {
   appendTo,
+  makeBatch,
   makeLog,
+  readAll,
   smallStorage,
   StorageWorld,
 } from '../../../../src/sim/storage/storage-world.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
 
-test('the log of a partition that leaves the broker while it is copied is not handed over', async () => {
+/** Moves a log of one record from `/a` to `/b`; `meanwhile` runs once, when the record is copied. */
+async function moveWith(
+  policy: 'delete' | 'compact',
+  meanwhile: (hosted: HostedPartition, directories: LogDirectories) => Promise<void>,
+  check: (isMoved: boolean, log: PartitionLog) => Promise<void> | void,
+): Promise<void> {
   const world = new StorageWorld({ seed: 1, host: openSimHost() })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
@@ -27,22 +36,52 @@ test('the log of a partition that leaves the broker while it is copied is not ha
     const [from, to] = directories.all().map((each) => present(each, 'a directory'))
     const log = await makeLog(present(from, '/a'), 0)
     await appendTo(log, 'a record')
-    const config = topicConfig({ configs: new Map() }, { nodeId: 1, settings: settingsWith() }, 't')
+    const viewer = { nodeId: 1, settings: settingsWith() }
+    const config = { ...topicConfig({ configs: new Map() }, viewer, 't'), 'cleanup.policy': policy }
     const { clock } = ports
     const hosted = new HostedPartition({ localId: nodeId(1), topicName: 't', log, config, clock })
+    let isFirst = true
     const isMoved = await moveLog({
       directories,
       hosted,
       to: present(to, '/b'),
       bytesPerSecondMax: () => 1_000_000,
       admit: async () => {
-        hosted.drop()
-        await from?.dropLog(log.topicId, log.partition)
+        if (isFirst) await meanwhile(hosted, directories)
+        isFirst = false
       },
       isWanted: () => !hosted.isDropped(),
       released: () => undefined,
     })
-    expect(isMoved).toBe(false)
+    await check(isMoved, log)
     await directories.close()
   })
+}
+
+test('the log of a partition that leaves the broker while it is copied is not handed over', async () => {
+  await moveWith(
+    'delete',
+    async (hosted, directories) => {
+      hosted.drop()
+      await directories.dropLog(hosted.topicId, hosted.partition)
+    },
+    (isMoved) => {
+      expect(isMoved).toBe(false)
+    },
+  )
+})
+
+test('the copy of a compacted log that is fetched anew keeps no record which the leader has dropped', async () => {
+  const left = makeBatch({ base: 2, tag: 'after the value and its tombstone' })
+  await moveWith(
+    'compact',
+    async (hosted) => {
+      await hosted.cut(async (log) => log.restartAt(offset(0)))
+      await hosted.follow(left.slice())
+    },
+    async (_, log) => {
+      expect(log.home().path).toBe('/b')
+      expect(concatBytes(await readAll(log))).toEqual(left)
+    },
+  )
 })
