@@ -160,7 +160,7 @@ function logsOf(
   })
 }
 
-/** The batches of a log from its start up to an offset. */
+/** The batches of a log from its start up to an offset. If the start moves meanwhile, some below the new one may be missing. */
 export async function contentOf(
   log: PartitionLog,
   upTo: number,
@@ -169,10 +169,20 @@ export async function contentOf(
   const slices: Uint8Array[] = []
   let from = log.startOffset()
   while (from < upTo) {
-    const read = await log.read({ from, upTo: offset(upTo), bytesMax: readBytesMax, provesBodies })
-    if (read.nextOffset <= from) break
-    slices.push(...read.slices)
-    from = read.nextOffset
+    try {
+      const read = await log.read({
+        from,
+        upTo: offset(upTo),
+        bytesMax: readBytesMax,
+        provesBodies,
+      })
+      if (read.nextOffset <= from) break
+      slices.push(...read.slices)
+      from = read.nextOffset
+    } catch (cause) {
+      if (log.startOffset() <= from) throw cause
+      from = log.startOffset()
+    }
   }
   const bytes = new Uint8Array(slices.reduce((sum, slice) => sum + slice.length, 0))
   let at = 0
