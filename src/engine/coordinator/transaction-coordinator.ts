@@ -21,6 +21,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { transactionCodec } from '../../core/coordinator/transaction/transaction-codec.ts'
 import {
+  isEnding,
   mergeTopics,
   type TransactionRecord,
 } from '../../core/coordinator/transaction/transaction.ts'
@@ -98,6 +99,11 @@ const lookMs = 1000
 const askTimeoutMs = 10_000
 /** So long the next request for a transactional id may take along that its last transaction is complete. */
 const noteAfterMs = 100
+/**
+ * For so long after it decided an end, a coordinator lets the next transaction begin without asking its followers
+ * whether it still leads. Its successor waits as long before it asks the partitions whether that has happened.
+ */
+const leaseMs = 250
 /** Stands for a new producer id where none is needed: that is only when the epochs of the present one are used up. */
 const noProducerId = { ok: true, value: -1 } as const
 
@@ -296,7 +302,7 @@ export class TransactionCoordinator {
     if (late.ok) ages.open.sweep()
     if (expired.ok) ages.idle.sweep()
     const ending = await seat.ask((machine) => decided([], machine.ending()), deadline)
-    for (const each of ending.ok ? ending.value : []) this.#end(seat, each, false)
+    for (const each of ending.ok ? ending.value : []) this.#end(seat, each)
   }
 
   #aborted(transactionalId: string, why: string): void {
@@ -304,13 +310,13 @@ export class TransactionCoordinator {
     this.#aborts.add(transactionalId, { atMs, what: 'the transaction was aborted', why })
   }
 
-  /** `isOwn`: the end was decided under this seat. */
-  #end(seat: TransactionSeat, ending: EndingTransaction, isOwn: boolean): void {
+  /** `atMs`: when the end was decided, if that was under this seat. */
+  #end(seat: TransactionSeat, ending: EndingTransaction, atMs?: number): void {
     const key = `${ending.transactionalId}/${ending.producerId}/${ending.producerEpoch}`
     if (this.#completing.has(key)) return
     this.#completing.add(key)
     this.#options.background.spawn('end-transaction', async () => {
-      await this.#complete(seat, ending, isOwn).finally(() => this.#completing.delete(key))
+      await this.#complete(seat, ending, atMs).finally(() => this.#completing.delete(key))
     })
   }
 
@@ -318,15 +324,15 @@ export class TransactionCoordinator {
    * Writes a marker into each partition and has it noted in the log that the transaction is complete. If the
    * leadership ends meanwhile, the next coordinator begins again.
    *
-   * An earlier coordinator may have let the next transaction begin. Once a record of this one is committed, no
-   * other lets any begin, and the partitions are asked by sending them the same marker again.
+   * An earlier coordinator may have let the next transaction begin. Once a record of this one is committed and
+   * `leaseMs` has passed, no other lets any begin, and the partitions are asked by sending them the same marker again.
    */
-  async #complete(seat: TransactionSeat, ending: EndingTransaction, isOwn: boolean): Promise<void> {
+  async #complete(seat: TransactionSeat, ending: EndingTransaction, atMs?: number): Promise<void> {
     const { ports, markers } = this.#options
     const by = { coordinatorEpoch: seat.epoch, signal: seat.signal }
     if ((await markers.write(ending, by)) === 'stopped') return
-    if (isOwn) {
-      await this.#noteLater(seat, ending)
+    if (atMs !== undefined) {
+      await this.#noteLater(seat, ending, atMs)
       return
     }
     const nowMs = ports.clock.wallMs()
@@ -335,6 +341,7 @@ export class TransactionCoordinator {
       this.#soon(),
     )
     this.#ends.get(ending.transactionalId)?.ring()
+    await sleep(ports.clock, leaseMs, seat.signal)
     if (noted.ok && (await markers.write(ending, by)) === 'written')
       await seat.ask((machine) => machine.decideNotBegun(ending), this.#soon())
   }
@@ -345,7 +352,7 @@ export class TransactionCoordinator {
   }
 
   /** Has the log note it with the next request for the id, or a moment later. */
-  async #noteLater(seat: TransactionSeat, ending: EndingTransaction): Promise<void> {
+  async #noteLater(seat: TransactionSeat, ending: EndingTransaction, atMs: number): Promise<void> {
     const { ports } = this.#options
     const { transactionalId } = ending
     await new Promise<void>((resolve) => {
@@ -373,7 +380,7 @@ export class TransactionCoordinator {
             begun = { topics: mergeTopics(topics, request.topics) ?? topics, startedAtMs }
             return decided([], true)
           },
-          { deadlineAtMs, mayBeOld: true },
+          { deadlineAtMs, ...(ports.clock.nowMs() < atMs + leaseMs && { mayBeOld: true }) },
         )
         return outcome.ok && outcome.value
       }
@@ -398,10 +405,14 @@ export class TransactionCoordinator {
     const nowMs = this.#options.ports.clock.wallMs()
     const decideAndEnd = (machine: Transactions): Decision<TransactionRecord, T> => {
       const decision = decide(machine, nowMs)
-      if (!decision.ok || decision.records.length === 0) return decision
+      // The machine may be ahead of what is committed: the reply to another change must not send markers.
+      const isEnd = ({ value }: TransactionRecord): boolean =>
+        value !== undefined && isEnding(value)
+      if (!decision.ok || !decision.records.some(isEnd)) return decision
+      const atMs = this.#options.ports.clock.nowMs()
       const reply: typeof decision.reply = (at) => {
         const ending = machine.endingOf(transactionalId)
-        if (ending !== undefined) this.#end(seat.value, ending, true)
+        if (ending !== undefined) this.#end(seat.value, ending, atMs)
         return decision.reply(at)
       }
       return { ...decision, reply }

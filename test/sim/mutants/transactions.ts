@@ -42,7 +42,7 @@ export const transactionMutants: readonly Mutant[] = [
     ...found,
     name: 'a new coordinator does not see to the ends that were decided before it',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
-    find: 'for (const each of ending.ok ? ending.value : []) this.#end(seat, each, false)',
+    find: 'for (const each of ending.ok ? ending.value : []) this.#end(seat, each)',
     replacement: '',
   },
   {
@@ -103,5 +103,21 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'this.#parts.startAgain(this.#work.map(({ partition }) => partition))',
     replacement: '',
+  },
+  {
+    ...found,
+    name: 'the reply to any change sends the markers of an end that is not committed',
+    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    find: 'value !== undefined && isEnding(value)',
+    replacement: 'value !== undefined',
+    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+  },
+  {
+    ...found,
+    name: 'a coordinator that was replaced long ago lets the next transaction begin',
+    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    find: 'ports.clock.nowMs() < atMs + leaseMs',
+    replacement: 'ports.clock.nowMs() >= atMs',
+    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
 ]
