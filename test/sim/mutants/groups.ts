@@ -151,4 +151,13 @@ export const groupMutants: readonly Mutant[] = [
     scenario: 'groups',
     seedCountMax: 20,
   },
+  {
+    name: 'a member forgets that a commit without an answer may have happened',
+    file: 'src/engine/client/group/commits.ts',
+    find: 'if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset',
+    replacement: 'if (offset < 0) partition.unanswered = offset',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+  },
 ]

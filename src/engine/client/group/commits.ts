@@ -47,7 +47,7 @@ export class Commits {
   /** As `flush`, for one partition: false when it belongs to another member. */
   async commit(partition: GroupPartition): Promise<boolean> {
     const wanted = partition.committable()
-    if (wanted !== undefined && wanted !== partition.committed) await this.flush()
+    if (wanted !== undefined && !isAt(partition, wanted)) await this.flush()
     return wanted !== undefined && partition.phase !== 'lost'
   }
 
@@ -66,7 +66,12 @@ export class Commits {
         metadata: `first ${partition.firstPartitionCount}`,
       }))
       // An earlier try may still be on its way: it must not undo a later one. After a seek the group does go back.
-      const goesBack = due.some(({ partition, offset }) => offset < (partition.committed ?? 0))
+      const goesBack = due.some(
+        ({ partition: { committed = 0, unanswered = 0 }, offset }) =>
+          offset < Math.max(committed, unanswered),
+      )
+      for (const { partition, offset } of due)
+        if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset
       const request = {
         groupId: calls.key,
         member,
@@ -91,16 +96,23 @@ export class Commits {
   #due(): readonly DueCommit[] {
     return [...this.#parts.partitions()].flatMap((partition) => {
       const offset = partition.committable()
-      return offset === undefined || offset === partition.committed ? [] : [{ partition, offset }]
+      return offset === undefined || isAt(partition, offset) ? [] : [{ partition, offset }]
     })
   }
+}
+
+/** Whether the group is certainly at this offset. */
+function isAt({ committed, unanswered }: GroupPartition, offset: Offset): boolean {
+  return offset === committed && unanswered === undefined
 }
 
 function settle(due: readonly DueCommit[], { partitions }: CommitOffsetsResponse): void {
   for (const [index, { partition, offset }] of due.entries()) {
     const error = partitions[index]?.error
-    if (error === undefined) partition.committed = offset
-    else if (error.code === 'STALE_MEMBER_EPOCH') partition.lose()
+    if (error === undefined) {
+      partition.committed = offset
+      partition.unanswered = undefined
+    } else if (error.code === 'STALE_MEMBER_EPOCH') partition.lose()
     else throw new SluiceError(error.code, error.message)
   }
 }

@@ -40,6 +40,8 @@ export class GroupPartition {
   phase: PartitionPhase = 'starting'
   /** The offset that the group would go on at. */
   committed: Offset | undefined
+  /** The highest offset of the commits that were not answered since the last that was: the group may be there. */
+  unanswered: Offset | undefined
   /** How many partitions the topic had when the group first read it: those that came later begin at their beginning. */
   firstPartitionCount = 0
   /** The user sent the consumer there while it was being asked where the group is. */

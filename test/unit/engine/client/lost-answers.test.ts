@@ -73,3 +73,33 @@ test('a heartbeat that a newer one has overtaken gives no partition away', async
   for (const member of [first, second]) await member.close()
   await Promise.all(reading)
 })
+
+test.each([0, 2])(
+  'after a commit whose answers were all lost, a seek back to %i takes the group back',
+  async (to) => {
+    await using cluster = await startCluster(1)
+    let isDeaf = false
+    await using client = clientBehind(cluster, async (api, ask) => {
+      const outcome = await ask()
+      if (isDeaf && api === 'commit-offsets') throw new TransportFault('timeout', 'it is lost')
+      return outcome
+    })
+    await client.admin.createTopic('t', { partitions: 1 })
+    await client.producer().sendMany('t', [{ value: '0' }, { value: '1' }, { value: '2' }])
+    const options = { from: 'earliest', commitIntervalMs: 60_000, requestTimeoutMs: 2000 } as const
+    const consumer = client.consumer({ group: 'g', ...options })
+    const place = { topic: 't', partition: 0 }
+    for await (const record of consumer.subscribe('t')) {
+      if (record.offset < 2) continue
+      await cluster.waitUntil(() => consumer.committed(place) === 0)
+      isDeaf = true
+      await expect(record.commit()).rejects.toMatchObject({ code: 'COORDINATOR_NOT_AVAILABLE' })
+      break
+    }
+    isDeaf = false
+    consumer.seek(place, to)
+    await cluster.waitUntil(() => consumer.position(place) === to)
+    await consumer.commit()
+    expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(to)
+  },
+)
