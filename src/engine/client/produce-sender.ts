@@ -87,6 +87,7 @@ export class ProduceSender {
   readonly #right: RightToWrite | undefined
   #isConfirming = false
   #writing: WritingProducer | undefined
+  #hasSent = false
   readonly #requests = new InFlight<ProduceRequest>()
   readonly #missingSinceMs = new Map<string, number>()
   readonly #topicNames = new Set<string>()
@@ -127,7 +128,13 @@ export class ProduceSender {
   /** Records that come from now on belong to this transaction; all before are settled. */
   beginTransaction(writing: WritingProducer): void {
     this.#writing = writing
+    this.#hasSent = false
     this.accumulator.beginTransaction(writing)
+  }
+
+  /** Whether records were sent since the transaction began. */
+  hasSent(): boolean {
+    return this.#hasSent
   }
 
   /** Holds nothing back until as many `unpress` follow: somebody waits for memory or for the end. */
@@ -242,6 +249,7 @@ export class ProduceSender {
     for (;;) {
       const frame = this.accumulator.drain(broker, nowMs, this.#pressCount > 0)
       if (frame === undefined) return
+      this.#hasSent = true
       this.#lifecycle.spawn('deliver', async () => this.#deliver(frame))
     }
   }

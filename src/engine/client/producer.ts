@@ -104,7 +104,7 @@ export class Producer {
         newWriter: () => {
           const writer = new Producer(cluster, options, { isForTransactions: true })
           const begin = writer.#sender.beginTransaction.bind(writer.#sender)
-          return { writer, begin }
+          return { writer, begin, hasSent: () => writer.#sender.hasSent() }
         },
       })
     this.#waiting = new WaitingCalls(options)

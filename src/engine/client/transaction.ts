@@ -92,7 +92,9 @@ export class Transaction {
     options?: CallOptions,
   ): Promise<void> {
     this.#use()
-    await this.#producer.sendMany(topic, records, options)
+    const sent = this.#producer.sendMany(topic, records, options)
+    this.#sent.push(sent)
+    await sent
   }
 
   /**
@@ -124,7 +126,7 @@ export class Transaction {
     return [...this.#consumers]
   }
 
-  /** Resolves when all is written; rejects with the first failure, also of a `send` that nobody waited for. */
+  /** Resolves when all is written; rejects with the first failure, also of a call that nobody waited for. */
   async settled(options: CallOptions): Promise<void> {
     await this.#producer.flush(options)
     await Promise.all(this.#sent)
@@ -147,6 +149,8 @@ interface Writing {
   readonly writer: TransactionWriter
   /** Records written from now on belong to this transaction. */
   readonly begin: (of: WritingProducer) => void
+  /** Whether records were sent since `begin`. */
+  readonly hasSent: () => boolean
 }
 
 export interface TransactionsOptions {
@@ -218,7 +222,7 @@ export class Transactions {
     { call, deadline }: { readonly call: CallOptions; readonly deadline: Deadline },
   ): Promise<T> {
     this.#writing ??= this.#options.newWriter()
-    const { writer, begin } = this.#writing
+    const { writer, begin, hasSent } = this.#writing
     begin(writing)
     const transaction = new Transaction(writer)
     let offsets: readonly TransactionalOffsets[] | undefined
@@ -231,7 +235,8 @@ export class Transactions {
       if (transaction.isUsed) checkDeadline(this.#cluster.ports.clock, deadline, { what })
       offsets = transaction.consumers().map((consumer) => consumer.forTransaction())
       for (const each of offsets) await each.commitIn(writing, deadline)
-      isCommitAsked = transaction.isUsed
+      // The coordinator refuses to commit a transaction that no partition has heard of.
+      isCommitAsked = hasSent() || offsets.some((each) => !each.isEmpty())
       if (isCommitAsked) await this.#end(writing, { isCommit: true, deadline })
       for (const each of offsets) each.committed()
       return result

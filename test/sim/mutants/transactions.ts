@@ -120,4 +120,20 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'ports.clock.nowMs() >= atMs',
     stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
+  {
+    ...found,
+    name: 'a transaction commits though `sendMany` has refused a record',
+    file: 'src/engine/client/transaction.ts',
+    find: 'this.#sent.push(sent)\n    await sent',
+    replacement: 'await sent',
+    stagedIn: 'test/unit/engine/client/transactions.test.ts',
+  },
+  {
+    ...found,
+    name: 'a transaction that brought nothing asks for its commit',
+    file: 'src/engine/client/transaction.ts',
+    find: 'isCommitAsked = hasSent() ||',
+    replacement: 'isCommitAsked = transaction.isUsed || hasSent() ||',
+    stagedIn: 'test/unit/engine/client/transactions.test.ts',
+  },
 ]

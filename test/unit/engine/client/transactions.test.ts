@@ -61,6 +61,38 @@ test('a transaction that throws leaves nothing, and the next one goes on', async
   })
 })
 
+test('a record of `sendMany` that is not written undoes the transaction, though the work goes on', async () => {
+  await onTestCluster(1, async ({ newClient }) => {
+    await using client = newClient()
+    await client.admin.createTopic('debits', { partitions: 1 })
+    const records = [{ value: 'half' }, { value: 'other half', partition: -1 }]
+    const committing = client.producer({ transactionalId }).transaction(async (transaction) => {
+      await Promise.allSettled([transaction.sendMany('debits', records)])
+    })
+    await expect(committing).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    expect(await valuesOf(client, 'debits')).toEqual([])
+  })
+})
+
+test('a transaction whose calls bring nothing commits', async () => {
+  await onTestCluster(1, async ({ newClient }) => {
+    await using client = newClient()
+    await client.admin.createTopic('debits', { partitions: 1 })
+    const producer = client.producer({ transactionalId })
+    const consumer = client.consumer({ group: 'billing' })
+    for (const values of [[], ['one'], []]) {
+      await producer.transaction(async (transaction) => {
+        transaction.commitOffsets(consumer)
+        await transaction.sendMany(
+          'debits',
+          values.map((value) => ({ value })),
+        )
+      })
+    }
+    expect(await valuesOf(client, 'debits')).toEqual(['one'])
+  })
+})
+
 test('a leader whose log is cut while it reads shows nothing of aborted transactions', async () => {
   await onTestCluster(1, async ({ cluster, newClient }) => {
     const client = newClient()
