@@ -279,9 +279,9 @@ export class Replicas {
     }
     this.#notePlace(hosted)
     hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
+    hosted.knowsPresent = this.#isPresent(image)
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
-    hosted.knowsPresent = this.#isPresent(image)
     const replicaCount = settledReplicas(registration).length
     const changed = hosted.replay({
       registration,

@@ -156,10 +156,14 @@ export class HostedPartition {
     return logPolicy(this.#config)
   }
 
-  /** Takes the topic's new settings; true when its log is to be run by them from now on. */
+  /**
+   * Takes the topic's new settings; true when its log is to be run by them from now on. It is not run by those of an old
+   * image: with a `flush=interval` of the past, a power loss would make a log unclean that has lost nothing.
+   */
   configure(config: TopicConfig): boolean {
     const before = this.#policy
     this.#config = config
+    if (!this.knowsPresent) return false
     this.#policy = logPolicy(config)
     return !isSamePolicy(before, this.#policy)
   }

@@ -36,7 +36,8 @@ const handOverBytesMax = 4 * readBytesMax
 export async function moveLog(move: LogMove): Promise<boolean> {
   const { hosted, to } = move
   if (hosted.log.home() !== to && !(await bringOver(move))) return false
-  await hosted.log.configure(hosted.policy())
+  // Otherwise the first present image does it.
+  if (hosted.knowsPresent) await hosted.log.configure(hosted.policy())
   return true
 }
 

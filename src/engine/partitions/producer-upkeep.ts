@@ -53,7 +53,9 @@ export class ProducerUpkeep {
       const timeout = { clock: this.#parts.ports.clock, ms: snapshotEveryMs }
       await this.#parts.directoryChanged.wait({ signal, timeout })
       const look = (hosted: HostedPartition): void => {
-        if (turn % expireEvery === 0) hosted.producers.expire(this.#parts.expirationMs())
+        // An old image may name a shorter time than the one in force.
+        if (turn % expireEvery === 0 && hosted.knowsPresent)
+          hosted.producers.expire(this.#parts.expirationMs())
         // Asking forgets the ended transactions that are committed: no reader asks a follower.
         hosted.lastStableOffset()
         hosted.producers.saveIfWorth()

@@ -104,4 +104,20 @@ export const logLifeMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/old-images.test.ts',
+    name: 'a log is run by the flush mode of an old image',
+    file: 'src/engine/partitions/hosted-partition.ts',
+    find: 'if (!this.knowsPresent) return false',
+    replacement: '',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/old-images.test.ts',
+    name: 'producers expire by an old image',
+    file: 'src/engine/partitions/producer-upkeep.ts',
+    find: ' && hosted.knowsPresent',
+    replacement: '',
+  },
 ]
