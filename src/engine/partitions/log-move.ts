@@ -112,7 +112,8 @@ async function copySome(
   const [from, upTo] = [copy.endOffset(), log.durableOffset()]
   const epochMax = log.lastEpoch()
   if (from >= upTo || epochMax === undefined) return { bytes: 0, isNear: true }
-  const { slices, bytes, nextOffset } = await log.read({ from, upTo, bytesMax })
+  // Only damage that the read itself finds is quarantined, and then fetched again from the leader.
+  const { slices, bytes, nextOffset } = await log.read({ from, upTo, bytesMax, provesBodies: true })
   const startOffset = copy.startOffset()
   const lastEpoch = copy.lastEpoch()
   const planned = planFollowerAppends(slices, { startOffset, endOffset: from, epochMax, lastEpoch })

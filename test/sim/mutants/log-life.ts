@@ -120,4 +120,12 @@ export const logLifeMutants: readonly Mutant[] = [
     find: ' && hosted.knowsPresent',
     replacement: '',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/damage.test.ts',
+    name: 'a move meets damaged records again and again, and nobody learns of them',
+    file: 'src/engine/partitions/log-move.ts',
+    find: ', provesBodies: true',
+    replacement: '',
+  },
 ]

@@ -173,6 +173,22 @@ test.each([1, 2])(
   },
 )
 
+test('rot in a body is found by a move to another directory, which ends when the log is healed', async () => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      await fill(stage, await stage.topic('t', [1, 2, 3]))
+      damage(stage, 2, 'body')
+      const moves = [{ topic: 't', partition: partitionIndex(0), path: '/more' }]
+      await stage.ask(2, 'alter-replica-log-dirs', { moves })
+      await stage.sleep(12_000)
+      expect(stage.replica(2, 't')?.log.home().path).toBe('/more')
+      expect(await isReadable(stage.replica(2, 't'))).toBe(true)
+    },
+    { ...settings, 'log.dirs': '/data,/more' },
+  )
+})
+
 test('a single replica with damage leads again after a restart: all but the damage is served', async () => {
   await onBrokers(
     1,
