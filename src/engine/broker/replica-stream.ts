@@ -385,13 +385,15 @@ export class ReplicaStream {
   /**
    * Records may be missing in this log because compaction dropped them in favour of newer ones that it does
    * not have yet. After an unclean election the new leader may lack those, so the whole log is fetched again.
+   * An empty log begins anew, too, if it may remember producers of records that the election has lost.
    * True when that begins: the leader is not told of the present log, or it would count on records that are
    * about to go.
    */
   #startsAnew(hosted: HostedPartition): boolean {
     const count = hosted.state.registration()?.uncleanElectionCount ?? 0
     if (hosted.uncleanElectionsMet >= count) return false
-    if (hosted.log.endOffset() >= hosted.log.supersededBy()) {
+    const isWhole = hosted.log.endOffset() >= hosted.log.supersededBy()
+    if (isWhole && !hasUnprovenProducers(hosted, this.#parts.localId)) {
       hosted.uncleanElectionsMet = count
       return false
     }
@@ -444,6 +446,18 @@ export class ReplicaStream {
   #log(event: string, fields: Readonly<Record<string, unknown>>): void {
     this.#parts.ports.telemetry.log('debug', event, { ...this.#name, ...fields })
   }
+}
+
+/**
+ * Whether an empty log has a snapshot of producers that may be of another history. Its position names no epoch, so the
+ * leader cannot check that as it does for other logs (`fetch-check.ts`).
+ */
+function hasUnprovenProducers({ log, state }: HostedPartition, localId: NodeId): boolean {
+  const [snapshot, registration] = [log.producersSnapshot(), state.registration()]
+  if (snapshot === undefined || registration === undefined) return false
+  const { isr, elr, leaderEpoch } = registration
+  if (isr.includes(localId) || elr.includes(localId)) return false
+  return log.endOffset() === log.startOffset() && snapshot.epoch !== leaderEpoch
 }
 
 /** Cuts a log off at `from`, or wholly if the damage hides where `from` is. */

@@ -128,4 +128,12 @@ export const logLifeMutants: readonly Mutant[] = [
     find: ', provesBodies: true',
     replacement: '',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/unclean-election.test.ts',
+    name: 'an empty log keeps the producers of records that an unclean election has lost',
+    file: 'src/engine/broker/replica-stream.ts',
+    find: ' && !hasUnprovenProducers(hosted, this.#parts.localId)',
+    replacement: '',
+  },
 ]

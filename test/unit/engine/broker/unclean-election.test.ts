@@ -1,6 +1,7 @@
 /** Replicas that come back after an unclean election, with logs of another history than the new leader's. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
+import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
 import { offsetsOf, onBrokers, type BrokerStage } from './stage.ts'
 
@@ -70,6 +71,31 @@ test('a follower of another history whose end is where the leader starts', async
     for (let left = 300; left > 0 && stage.replica(2, 't')?.log.endOffset() !== 20; left--)
       await stage.sleep(10)
     expect(stage.replica(2, 't')?.log.endOffset()).toBe(20)
+  })
+})
+
+test('an empty log that begins where the leader does forgets the producers of another history', async () => {
+  await onBrokers(3, async (stage) => {
+    const id = await ledAlone(stage)
+    const writer = new BatchWriter(new Uint8Array(1000), 0, 1000)
+    writer.append(undefined, undefined, 1)
+    const length = writer.seal({ producer: { id: 5, epoch: 0, baseSequence: 0 } })
+    const send = async (): Promise<unknown> =>
+      stage.produce(1, id, { bytes: writer.bytes.slice(0, length) })
+    const partitions = [{ topicId: id, partition: partitionIndex(0), before: offset(6) }]
+    expect(await send()).toMatchObject({ baseOffset: 5 })
+    await stage.ask(1, 'delete-records', { waitMsMax: 100, partitions })
+    await stage.sleep(500)
+    stage.cluster.stop(stage.node(1), 'kill')
+    stage.cluster.start(stage.node(2))
+    await led(stage, 2)
+    expect(await stage.produce(2, id)).toMatchObject({ baseOffset: 5 })
+    await stage.ask(2, 'delete-records', { waitMsMax: 100, partitions })
+    stage.cluster.start(stage.node(1))
+    while ((await stage.describe('t')).isr.length !== 2) await stage.sleep(10)
+    stage.cluster.stop(stage.node(2), 'kill')
+    await led(stage, 1)
+    expect(await send()).toMatchObject({ baseOffset: 6 })
   })
 })
 
