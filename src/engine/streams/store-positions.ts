@@ -7,7 +7,7 @@ import { partitionIndex } from '../../base/id.ts'
 import { type KeyValueStores } from '../ports/key-value-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { storedOffset } from './disk-state.ts'
-import { type StoreProgress } from './store-copy.ts'
+import { type ChangelogEnds, type StoreProgress } from './store-copy.ts'
 import { type PlannedTask } from './task-plan.ts'
 
 /** Databases that are looked at together when the process starts. */
@@ -44,8 +44,13 @@ export class StorePositions {
 
   /** The stores of a task include its changelogs up to these offsets. */
   reached(task: number, ends: Iterable<number>): void {
-    const sum = [...ends].reduce((total, end) => total + end, 0)
-    if ((this.#tasks[task]?.changelogs.size ?? 0) > 0) this.#offsets.set(task, sum)
+    if ((this.#tasks[task]?.changelogs.size ?? 0) > 0) this.#offsets.set(task, sumOf(ends))
+  }
+
+  /** True when the changelogs of a task end elsewhere than its stores are known to reach. False without `ends`. */
+  isBehind(task: number, ends: ChangelogEnds | undefined): boolean {
+    if (ends === undefined || ends.size === 0) return false
+    return sumOf(ends.values()) !== (this.#offsets.get(task) ?? 0)
   }
 
   /** The stores of a task are gone from here. */
@@ -73,4 +78,8 @@ export class StorePositions {
       return [{ subtopologyId: String(task.part.id), partition, offset }]
     })
   }
+}
+
+function sumOf(offsets: Iterable<number>): number {
+  return [...offsets].reduce((total, offset) => total + offset, 0)
 }

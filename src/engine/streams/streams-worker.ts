@@ -316,11 +316,10 @@ export class StreamsWorker {
     for (const [index, abort] of this.#starting) {
       if (isLost || wanted?.has(index) !== true) abort.abort()
     }
-    if (leaving.length > 0) {
-      if (!isLost) await this.#commit({ isWhole: true })
-      else await this.#transactions?.abort()
-      for (const index of leaving) await this.#endTask(index)
-    }
+    // A transaction may be open though no task is left: the loss cut short the commit before the last one ended.
+    if (isLost) await this.#transactions?.abort()
+    else if (leaving.length > 0) await this.#commit({ isWhole: true })
+    for (const index of leaving) await this.#endTask(index)
     if (isLost) {
       this.#outputs.discard()
       if (!this.#isLost()) this.#plain?.resume()
@@ -399,15 +398,17 @@ export class StreamsWorker {
     for (const [, task] of working) task.commit()
     await this.#outputs.flush()
     await this.#outputs.flushLast()
-    const ends = how.isWhole
-      ? working.map(async ([, task]) => task.ends(this.#lifecycle.signal))
-      : []
+    const { signal } = this.#lifecycle
+    const ends = how.isWhole ? working.map(async ([, task]) => task.ends(signal)) : []
     const known = await Promise.all(ends)
     if (this.#isLost()) return
-    await (this.#transactions?.commit(this.#group) ?? this.#group.commit())
+    const isHeard = await this.#group.commit(this.#transactions)
+    // The ends may include rows of a new owner, unless the group still had this process after they were asked for.
+    const isGrown = working.some(([index], at) => this.#positions.isBehind(index, known[at]))
+    const isOwn = isHeard || !isGrown || this.#stores === undefined || (await this.#group.confirm())
     if (this.#isLost()) return
     for (const [at, [index, task]] of working.entries()) {
-      const reached = known[at]
+      const reached = isOwn ? known[at] : undefined
       await task.save(reached)
       if (reached !== undefined) this.#positions.reached(index, reached.values())
     }
@@ -416,9 +417,7 @@ export class StreamsWorker {
     if (nowMs < this.#forgetAtMs) return
     this.#forgetAtMs = nowMs + forgetIntervalMs
     const by = { admin: this.#parts.client.admin, telemetry: this.#cluster.ports.telemetry }
-    this.#lifecycle.spawn('forget-records', async (signal) =>
-      forgetRecords(this.tasks(), by, signal),
-    )
+    this.#lifecycle.spawn('forget-records', async () => forgetRecords(this.tasks(), by, signal))
   }
 
   #isLost(): boolean {

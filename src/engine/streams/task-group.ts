@@ -28,12 +28,15 @@ import {
   type TaskShare,
 } from './streams-talk.ts'
 import { type PlannedTask, type TaskTopic } from './task-plan.ts'
+import { type TransactionalWriter } from './transactional-writer.ts'
 
 /** How long the group waits for a member that has to give up a task. */
 const rebalanceTimeoutMs = 60_000
 /** How long a commit may take before the application gives up: as long as sending a record may. */
 const commitTimeoutMs = 120_000
 const leaveTimeoutMs = 10_000
+/** The tasks wait so long for `confirm`; then their stores go without a new checkpoint. */
+const confirmTimeoutMs = 1000
 
 /** The functions that a `TaskGroup` calls when the group changes. */
 export interface TaskGroupHost {
@@ -255,23 +258,41 @@ export class TaskGroup implements TaskHolder {
   }
 
   /**
-   * Commits the positions of all partitions. Resolves when they are committed, or when the partitions belong
-   * to other processes.
+   * Commits the positions of all partitions, with the open transaction if there are `transactions`. Resolves with
+   * true when the group has taken offsets; with false when none were new, or the partitions belong to other processes.
    */
-  async commit(): Promise<void> {
-    await this.#commits.flush()
+  async commit(transactions: TransactionalWriter | undefined): Promise<boolean> {
+    const hasOffsets = !this.forTransaction().isEmpty()
+    await (transactions?.commit(this) ?? this.#commits.flush())
+    return hasOffsets && !this.#isRobbed()
+  }
+
+  /** Sends a heartbeat at once. True when the group answers it in time; `lossCount` tells if it had given this process up. */
+  async confirm(): Promise<boolean> {
+    const late = new AbortController()
+    const timer = this.#cluster.ports.clock.after(confirmTimeoutMs, () => {
+      late.abort()
+    })
+    this.#membership.reportAll() // the answer to a full report does not wait for news
+    await this.#membership.confirm(late.signal)
+    timer.cancel()
+    return !late.signal.aborted
   }
 
   /** The positions of all partitions for a transaction, which commits them together with the written records. */
   forTransaction(): TransactionalOffsets {
     // Records of a task that was lost meanwhile must not be committed without their offsets.
-    const isRobbed = [...this.#parts.partitions()].some(({ phase }) => phase === 'lost')
+    const isRobbed = this.#isRobbed()
     // If the transaction fails, all tasks begin anew, so no reader has to be moved.
     return new TransactionalOffsets({
       ...this.#parts,
       isRobbed,
       startAgain: () => undefined,
     })
+  }
+
+  #isRobbed(): boolean {
+    return [...this.#parts.partitions()].some(({ phase }) => phase === 'lost')
   }
 
   owned(): ReadonlySet<number> {

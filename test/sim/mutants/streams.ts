@@ -112,6 +112,22 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'an idle process that was given up puts the rows of the new owner behind its checkpoint',
+    stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
+    file: worker,
+    find: 'isOwn ? known[at] : undefined',
+    replacement: 'known[at]',
+  },
+  {
+    ...found,
+    name: 'a process that was given up leaves its transaction open when no task is left',
+    stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
+    file: worker,
+    find: 'if (isLost) await this.#transactions?.abort()',
+    replacement: 'if (isLost) await (leaving.length > 0 && this.#transactions?.abort())',
+  },
+  {
+    ...found,
     name: 'suppress counts a change twice that a crash kept without its place',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',

@@ -9,7 +9,7 @@ import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { clientBehind, startCluster } from '../client/start-cluster.ts'
-import { follow, newTopics, wordCount, write } from './word-count.ts'
+import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
 
 test('the tasks of a process that dies go on within about a second where others keep copies of their stores', async () => {
   await using cluster = await startCluster(1)
@@ -258,6 +258,87 @@ test('a process that ends by an error sends nothing more once the group has give
   expect(await ending).toContain('two')
   expect(sentCount).toBe(0)
   await line.close()
+})
+
+test.each(['at-least-once', 'exactly-once'] as const)(
+  'an idle process that the group has given up does not take the rows of others for its own: %s',
+  async (guarantee) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    await client.admin.createTopic('sales', { partitions: 1 })
+    let phase: 'before' | 'standing still' | 'half back' | 'back' = 'before'
+    const changed = new Bell()
+    const line = clientBehind(cluster, async (api, ask) => {
+      if (api === 'streams-group-heartbeat')
+        await changed.until(() => phase === 'before' || phase === 'back')
+      if (api === 'list-offsets') await changed.until(() => phase !== 'standing still')
+      return ask()
+    })
+    const { topology, byMinute } = countedByMinute()
+    const options = { applicationId: 'shop', guarantee }
+    const app = new StreamsApp(line, topology, { ...options, stateDir: '/state' })
+    await app.start()
+    await cluster.advance(2000)
+    phase = 'standing still'
+    const other = new StreamsApp(client, topology, options)
+    await other.start()
+    await cluster.advance(55_000)
+    await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
+    await cluster.waitUntil(() => other.metrics().some(({ recordCount }) => recordCount === 1))
+    await other.close()
+    for (phase of ['half back', 'back'] as const) {
+      changed.ring()
+      await cluster.advance(2000)
+    }
+    expect(await app.store(byMinute).get('oslo', 60_000)).toBe(1)
+    await app.close()
+    await line.close()
+  },
+)
+
+test('a process that is given up while it hands over its last task commits none of its results later', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('sales', { partitions: 1 })
+  await client.admin.createTopic('counts', { partitions: 1 })
+  let phase: 'before' | 'told to go' | 'handing over' | 'given up' | 'back' = 'before'
+  const changed = new Bell()
+  const line = clientBehind(cluster, async (api, ask) => {
+    if (api === 'list-offsets' && phase === 'told to go') {
+      phase = 'handing over'
+      await changed.until(() => phase === 'back')
+    }
+    if (api !== 'streams-group-heartbeat') return ask()
+    if (phase === 'handing over') {
+      phase = 'given up'
+      return refuse('UNKNOWN_MEMBER_ID', 'the session has ended')
+    }
+    if (phase === 'given up') phase = 'back'
+    changed.ring()
+    const answer = await ask()
+    if (phase !== 'told to go' || !answer.ok) return answer
+    const assignment = { active: [], standby: [], warmup: [] }
+    return { ok: true, value: { ...(answer.value as object), assignment } }
+  })
+  const builder = new StreamsBuilder()
+  builder.stream(sales).groupByKey().count({ store: 'rows' }).toStream().to(counts)
+  const options = { guarantee: 'exactly-once', commitIntervalMs: 20_000 } as const
+  const app = new StreamsApp(line, builder.build(), { applicationId: 'shop', ...options })
+  await app.start()
+  await client.producer().send(sales, { key: 'oslo', value: 1 })
+  await cluster.waitUntil(() => app.metrics().some(({ recordCount }) => recordCount === 1))
+  phase = 'told to go'
+  await cluster.waitUntil(() => phase === 'back')
+  await cluster.advance(25_000)
+  await app.close()
+  await line.close()
+  await client.producer().send(counts, { key: 'end', value: 0 })
+  const results: unknown[] = []
+  for await (const { key, value } of client.consumer({ from: 'earliest' }).subscribe(counts)) {
+    if (key === 'end') break
+    results.push(value)
+  }
+  expect(results).toEqual([1])
 })
 
 function countedByMinute() {
