@@ -115,7 +115,9 @@ function agreedPart(found: Manifest, { localStart, epochStart, epochs }: Claimin
     return next > epochStart || epochs.epochAt(last) !== stored.epochAt(last)
   })
   const first = found.objects[index]
-  const start = offset(Math.min(found.start, epochStart))
+  // A deletion in the manifest cannot have meant records of later epochs, whose leaders may never have reached the store.
+  const later = epochs.entries().find(({ epoch }) => epoch > found.leaderEpoch)
+  const start = offset(Math.min(found.start, later?.startOffset ?? epochStart))
   if (first === undefined) return start === found.start ? found : { ...found, start }
   const kept = found.objects.slice(0, index)
   // The brokers no longer have the first records of this object, so it stays for their sake.

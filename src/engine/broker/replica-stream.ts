@@ -449,15 +449,15 @@ export class ReplicaStream {
 }
 
 /**
- * Whether an empty log has a snapshot of producers that may be of another history. Its position names no epoch, so the
+ * Whether an empty log remembers producers that may be of another history. Its position names no epoch, so the
  * leader cannot check that as it does for other logs (`fetch-check.ts`).
  */
 function hasUnprovenProducers({ log, state }: HostedPartition, localId: NodeId): boolean {
-  const [snapshot, registration] = [log.producersSnapshot(), state.registration()]
-  if (snapshot === undefined || registration === undefined) return false
+  const registration = state.registration()
+  if (log.endOffset() === 0 || registration === undefined) return false
   const { isr, elr, leaderEpoch } = registration
   if (isr.includes(localId) || elr.includes(localId)) return false
-  return log.endOffset() === log.startOffset() && snapshot.epoch !== leaderEpoch
+  return log.endOffset() === log.startOffset() && log.producersSnapshot()?.epoch !== leaderEpoch
 }
 
 /** Cuts a log off at `from`, or wholly if the damage hides where `from` is. */

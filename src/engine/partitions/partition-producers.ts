@@ -125,6 +125,11 @@ export class PartitionProducers {
     this.#state = undefined
   }
 
+  /** How often the log was cut or begun anew. */
+  cutCount(): number {
+    return this.#generation
+  }
+
   /** Brings the state to the log's end. Rejects with `StorageFault` when the log cannot be read. */
   async load(): Promise<void> {
     this.#loading ??= this.#load().finally(() => {

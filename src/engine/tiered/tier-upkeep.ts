@@ -53,6 +53,8 @@ export class TierUpkeep {
   #foundNothing: Leader | undefined
   /** The local start for which this follower has read the manifest. */
   #lookedAt = -1
+  /** How often the log had been cut when this follower began to read the manifest last. */
+  #lookedCutCount = 0
   /** The object whose index was found damaged last. */
   #damagedName: string | undefined
 
@@ -98,10 +100,17 @@ export class TierUpkeep {
     const copy = keeper.copy()
     // A log that has all its records needs nothing from the store.
     const isBehind = localStart > (copy === undefined ? 0 : endOf(copy))
-    if (isBehind && this.#lookedAt !== localStart) await keeper.look()
+    const cutCount = partition.producers.cutCount()
+    // A copy from before a cut may list a history that an unclean election has lost, with its producers.
+    const isDoubted = cutCount !== this.#lookedCutCount && partition.producers.mayLackSome()
+    if (isDoubted || (isBehind && this.#lookedAt !== localStart)) {
+      await keeper.look()
+      this.#lookedCutCount = cutCount
+    }
     this.#lookedAt = localStart
     const manifest = keeper.copy()
-    if (manifest !== undefined) await this.#learnProducers(manifest)
+    if (manifest !== undefined && partition.producers.cutCount() === this.#lookedCutCount)
+      await this.#learnProducers(manifest)
   }
 
   async #empty(leader: Leader): Promise<boolean> {
@@ -214,7 +223,9 @@ export class TierUpkeep {
     if (!producers.mayLackSome()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
     if (object === undefined || object.next < log.startOffset()) return
+    const cutCount = producers.cutCount()
     const earlier = await errands.run(async () => this.#producersAfter(object))
+    if (producers.cutCount() !== cutCount) return
     const last = offset(object.next - 1)
     const isOfThisLog =
       object.next === log.startOffset() ||

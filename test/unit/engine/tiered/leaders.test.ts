@@ -23,6 +23,14 @@ function unnamed(stage: TieredStage): readonly string[] {
   return stage.keys('.records').filter((key) => !named.has(key.split('/').at(-1) ?? ''))
 }
 
+function producersOf(stage: TieredStage, id: number): readonly unknown[] | undefined {
+  return stage
+    .replica(id)
+    ?.producers.describe()
+    ?.map(({ producerId, lastSequence }) => ({ producerId, lastSequence }))
+    .toSorted((one, other) => one.producerId - other.producerId)
+}
+
 test('a new leader writes its epoch into the manifest before anything else, and the late write of the old one leaves no litter', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
@@ -169,19 +177,13 @@ test('a replica that is added copies only what is local, and knows the producers
     await stage.leftBrokers([1], 30)
     await stage.alter({ 'local.retention.bytes': '-1' })
     await stage.send(30, 32)
-    const producersOf = (id: number) =>
-      stage
-        .replica(id)
-        ?.producers.describe()
-        ?.map(({ producerId, lastSequence }) => ({ producerId, lastSequence }))
-        .toSorted((one, other) => one.producerId - other.producerId)
-    const before = producersOf(1)
+    const before = producersOf(stage, 1)
     expect(before).toHaveLength(2)
     await stage.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
     await stage.on.until(() => stage.replica(2)?.state.leader() !== undefined)
     expect(stage.replica(2)?.log.startOffset()).toBe(30)
     expect(await stage.values()).toEqual(numbers(0, 32))
-    expect(producersOf(2)).toEqual(before)
+    expect(producersOf(stage, 2)).toEqual(before)
   })
 })
 
@@ -244,6 +246,56 @@ test('a leader that lacks records after an unclean election has one history, and
     { 'remote.log.keep.after.delete.ms': '10000' },
   )
 })
+
+/** Afterwards broker 2 is dead and has offsets 0 to 4, and broker 1 has gone on alone up to 10. */
+async function leaveBehind(stage: TieredStage): Promise<void> {
+  await stage.create([1, 2], {
+    'unclean.leader.election.enable': 'true',
+    'min.insync.replicas': '1',
+  })
+  await stage.send(0, 5)
+  await stage.leftBrokers([1, 2], 5)
+  stage.on.cluster.stop(stage.node(2), 'kill')
+  await stage.send(5, 10)
+  await stage.leftBrokers([1], 10)
+}
+
+test('a deletion in a history that was lost takes no records of the next, though its first leader never reached the store', async () => {
+  await onTiers(3, async (stage) => {
+    await leaveBehind(stage)
+    await stage.admin.deleteRecords('t', [{ partition: 0, before: 8 }])
+    stage.store.faults = () => 'refused'
+    stage.on.cluster.start(stage.node(2))
+    await stage.failOver(1, 2)
+    await stage.send(105, 110)
+    stage.on.cluster.stop(stage.node(2), 'kill')
+    stage.store.faults = () => undefined
+    stage.on.cluster.start(stage.node(2))
+    await stage.leftBrokers([2], 10)
+    expect(await stage.values()).toEqual(numbers(105, 110))
+  })
+})
+
+test.each([10, 12])(
+  'a replica whose lost history ended at %i begins anew with the producers of the history that counts',
+  async (end) => {
+    await onTiers(3, async (stage) => {
+      await leaveBehind(stage)
+      await stage.send(10, end)
+      await stage.leftBrokers([1], end)
+      const process = stage.node(1).machine.process()
+      stage.on.cluster.start(stage.node(2))
+      process?.pause()
+      await stage.on.until(() => stage.replica(2)?.state.leader() !== undefined)
+      await stage.send(105, 110)
+      await stage.leftBrokers([2], 10)
+      process?.resume()
+      await stage.on.until(() => stage.replica(2)?.state.registration()?.isr.length === 2)
+      await stage.on.sleep(1000)
+      expect(producersOf(stage, 1)).toEqual(producersOf(stage, 2))
+    })
+  },
+)
 
 test('a manifest stays small however many objects there are, and a new leader finds them all', async () => {
   await onTiers(
