@@ -15,7 +15,7 @@ import { type AbortedRange, type OpenTransaction } from '../replica/transactions
 /** The last that is known of a partition before a gap. */
 export interface BeforeGap {
   readonly open: readonly OpenTransaction[]
-  /** From the index of the last object that had a sound block. */
+  /** From the indexes of the last object that had a sound block, and of those in which the open transactions begin. */
   readonly aborted: readonly AbortedRange[]
   /** The time for the markers. */
   readonly timestampMs: number

@@ -138,8 +138,9 @@ export class Backups {
     for await (const piece of this.#pieces(stored, objects)) {
       const { next } = piece
       const open = piece.type === 'lost' ? producers.transactions.open() : []
-      const bytes =
-        piece.type === 'lost' ? fillGap({ from: at, to: next }, { ...known, open }) : piece.bytes
+      const aborted = [...known.aborted, ...(await this.#abortsOf(stored, manifest, open))]
+      const before = { ...known, open, aborted }
+      const bytes = piece.type === 'lost' ? fillGap({ from: at, to: next }, before) : piece.bytes
       if (piece.type === 'sound') known = piece
       producers.replayRun(bytes, 0)
       // Both make it forget the transactions that have ended.
@@ -205,6 +206,24 @@ export class Backups {
         }
       }
     }
+  }
+
+  /**
+   * The aborted ranges of the objects in which these transactions begin. Later objects may lack them: a replica that began at the local
+   * start knows nothing of the records before it.
+   */
+  async #abortsOf(
+    stored: StoredPartition,
+    manifest: Manifest,
+    open: BeforeGap['open'],
+  ): Promise<BeforeGap['aborted']> {
+    const objects = open.flatMap(
+      ({ first }) => manifest.objects[objectIndexAt(manifest, first)] ?? [],
+    )
+    const indexes = await mapBounded(togetherMax, [...new Set(objects)], async (object) =>
+      this.#orDamage(async () => stored.index(object)),
+    )
+    return indexes.flatMap((index) => (typeof index === 'string' ? [] : index.aborted))
   }
 
   async #producersAfter(

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
+import { offset } from '../../../../src/base/id.ts'
 import { type Damage } from '../../../../src/engine/backup/backups.ts'
 import {
   type RestoredTopic,
@@ -295,6 +296,41 @@ test.each([
     )
   },
 )
+
+test('an aborted transaction stays so without its marker, though a replica that never had its records uploaded the rest', async () => {
+  await onTiers(
+    2,
+    async (stage) => {
+      await stage.create([1], { 'remote.log.copy.disable': 'true' })
+      const aborting = stage.client
+        .producer({ transactionalId: 'till' })
+        .transaction(async (open) => {
+          await open.send('t', { value: 'aborted'.padEnd(1100) })
+          for (const value of numbers(1, 3))
+            await stage.client.producer().send('t', { value: value.padEnd(1100) })
+          throw new Error('abort')
+        })
+      await expect(aborting).rejects.toThrow('abort')
+      stage.store.faults = ({ operation, from }) =>
+        operation === 'put' && from === 'node-1' && stage.keys('.records').length > 0
+          ? 'refused'
+          : undefined
+      await stage.alter({ 'remote.log.copy.disable': 'false' })
+      await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 1)
+      // As local retention does where a segment ends.
+      await stage.replica(1)?.startAt(offset(1))
+      await stage.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
+      await stage.leftBrokers([2], 4)
+      const from = await stage.found()
+      expect(damage(stage, 3, () => undefined).from).toBe(3)
+      const options = { name: 'again', timeoutMs: 30_000 }
+      await expect(restoreTopic(stage.client, from, options)).rejects.toThrow('offsets 3 to 3 ')
+      await restoreTopic(stage.client, from, { ...options, onSkipped: () => undefined })
+      expect(await stage.values('committed', 'again')).toEqual(numbers(1, 3))
+    },
+    { 'remote.log.object.bytes': '1024' },
+  )
+})
 
 test('a damaged manifest costs its partition, and damaged positions their groups; files of others are passed by', async () => {
   await onTiers(1, async (stage) => {
