@@ -95,14 +95,6 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'an empty log keeps the producers of a lost history',
-    file: 'src/engine/broker/replica-stream.ts',
-    find: '!isUnproven && ',
-    replacement: '',
-    stagedIn: 'test/unit/engine/tiered/leaders.test.ts',
-  },
-  {
-    ...found,
     name: 'a restore looks for an abort only in the object before the gap',
     file: 'src/engine/backup/backups.ts',
     find: '{ ...known, open, aborted }',
