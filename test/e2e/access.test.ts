@@ -254,6 +254,8 @@ test('the start of a run names every right that it lacks, with a command that gr
   expect(await codeOf(working)).toBe('done')
 })
 
+const settling = ['read', 'write', 'create'].map((right) => `${right} --topic lost.settled`)
+
 /** A command line or a call of the SDK, and the rights that it is to name. */
 // prettier-ignore
 const beginnings: readonly (readonly [string | ((client: Client) => Promise<unknown>), ...string[]])[] = [
@@ -266,6 +268,11 @@ const beginnings: readonly (readonly [string | ((client: Client) => Promise<unkn
   ['queue list closed',                    'read --topic closed'],
   ['queue retry closed --all',             'read --topic closed'],
   ['queue delete closed --all --yes',      'read --topic closed'],
+  ['queue list lost',                      'read --topic lost.settled'],
+  ['queue retry lost --all',               'write --topic closed', 'write --topic vault', ...settling],
+  ['queue delete lost --all --yes',        ...settling],
+  [async (client) => client.admin.deadLetters.retry('lost', { reason: 'vault' }),   'write --topic vault', ...settling],
+  [async (client) => client.admin.deadLetters.delete('closed'),                     'read --topic closed'],
   [async (client) => client.producer().send('closed', { value: 'no' }),             'write --topic closed'],
   [async (client) => client.producer({ transactionalId: 't' }).transaction(async (tx) => tx.send('closed', { value: 'no' })), 'write --transactional-id t'],
   [async (client) => client.consumer().subscribe(['closed', 'vault']).next(),       'read --topic closed', 'read --topic vault'],
@@ -276,9 +283,15 @@ const beginnings: readonly (readonly [string | ((client: Client) => Promise<unkn
 test('a first refusal names all rights that the work takes, and no weaker ones', async () => {
   const login = { username: 'dee', password: 'own' }
   await admin.admin.users.set(login.username, login.password)
+  await admin.admin.createTopic('lost', { partitions: 1 })
+  await admin.admin.acls.add([
+    { principal: 'User:dee', operation: 'read', resourceType: 'topic', name: 'lost' },
+  ])
   for (const name of ['closed', 'vault']) {
     await admin.admin.createTopic(name, { partitions: 1 })
     await admin.producer().send(name, { value: 'secret' })
+    const headers = { 'dead-letter-reason': `${name} failed`, 'dead-letter-topic': name }
+    await admin.producer().send('lost', { value: 'letter', headers })
   }
   const env = { SLUICE_BOOTSTRAP: running.bootstrap, SLUICE_USER: 'dee', SLUICE_PASSWORD: 'own' }
   const refusalOf = async (work: (typeof beginnings)[number][0]): Promise<string> => {

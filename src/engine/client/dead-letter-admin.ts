@@ -8,7 +8,8 @@ import { producerDefaults } from '../../core/config/client-defaults.ts'
 import { existingTopic } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { LetterTopic, type TopicLetter } from './letter-topic.ts'
+import { type LetterAction, LetterTopic, type TopicLetter } from './letter-topic.ts'
+import { isRefusedRight, withAllRights } from './missing-rights.ts'
 import { Producer } from './producer.ts'
 import { type CallOptions } from './records.ts'
 import { type ScheduledCalls } from './scheduled-admin.ts'
@@ -101,13 +102,16 @@ export class DeadLetterAdmin {
     const counts = new Map<string, number>()
     const letters: DeadLetter[] = []
     let count = 0
-    for await (const piece of this.#pieces(nameOf(topic), options)) {
-      for (const { letter } of piece) {
-        const isKnown = counts.has(letter.reason) || counts.size < reasonCountMax
-        const reason = isKnown ? letter.reason : '(other reasons)'
-        counts.set(reason, (counts.get(reason) ?? 0) + 1)
-        if (count++ < countMax) letters.push(letter)
-      }
+    const note = ({ letter }: Found): void => {
+      const isKnown = counts.has(letter.reason) || counts.size < reasonCountMax
+      const reason = isKnown ? letter.reason : '(other reasons)'
+      counts.set(reason, (counts.get(reason) ?? 0) + 1)
+      if (count++ < countMax) letters.push(letter)
+    }
+    try {
+      for await (const piece of this.#pieces(nameOf(topic), options)) piece.forEach(note)
+    } catch (cause) {
+      throw await this.#withAllRights(cause, nameOf(topic), 'list', options)
     }
     const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
     return { count, reasons: reasons.sort((left, right) => right.count - left.count), letters }
@@ -156,9 +160,27 @@ export class DeadLetterAdmin {
         count += letters.length
       }
       return { count, incompleteCount }
+    } catch (cause) {
+      throw await this.#withAllRights(cause, name, action, options)
     } finally {
       await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
     }
+  }
+
+  /** After a refused right, reads the letters again: only they say which other topics the call needs. */
+  async #withAllRights(
+    cause: unknown,
+    name: string,
+    action: LetterAction,
+    options: DeadLetterChoice & CallOptions,
+  ): Promise<unknown> {
+    if (!isRefusedRight(cause)) return cause
+    const isChosen = chooser(options)
+    const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const used = await LetterTopic.open(parts, name)
+      .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of))))
+      .catch(() => undefined) // the letters cannot be read, so only their own topic is known
+    return withAllRights(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
 
   /** Settles the letters that were written, also when others were not. */

@@ -12,6 +12,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { type ConsumedRecord } from './consumed-record.ts'
 import { Consumer } from './consumer.ts'
 import { errorOfRefusal, SluiceError } from './errors.ts'
+import { isRefusedRight, type UsedResources } from './missing-rights.ts'
 import { type Producer } from './producer.ts'
 import { before, type Deadline } from './waiting.ts'
 
@@ -33,6 +34,8 @@ interface Settled {
 }
 
 type Range = [from: number, to: number]
+
+export type LetterAction = 'list' | 'retry' | 'cancel'
 
 export interface LetterTopicParts {
   readonly cluster: ClusterView
@@ -61,12 +64,41 @@ export class LetterTopic {
   }
 
   /** The letters that are not settled. A topic whose first record is no letter has none, and is read no further. */
-  async *letters(): AsyncGenerator<TopicLetter> {
+  letters(): AsyncGenerator<TopicLetter> {
+    return this.#lettersWithout(async () => this.#settled())
+  }
+
+  /** The topics that `action` uses for the chosen letters. Where `TOPIC.settled` may not be read, no letter counts as settled. */
+  async usedBy(
+    action: LetterAction,
+    isChosen: (letter: TopicLetter) => boolean,
+  ): Promise<UsedResources> {
+    const topics = [this.#topic.name]
+    const origins = new Set<string>()
+    const letters = this.#lettersWithout(async () => {
+      topics.push(this.#settledName)
+      return this.#settled().catch((cause: unknown) => {
+        if (!isRefusedRight(cause)) throw cause
+        return new Map<number, Range[]>()
+      })
+    })
+    for await (const letter of letters) {
+      if (action === 'list') break
+      if (isChosen(letter)) origins.add(letter.facts.get('topic') ?? '')
+    }
+    if (origins.size === 0) return { topics }
+    const settled = { name: this.#settledName, mayBeNew: !this.#hasSettled }
+    return { sinks: action === 'retry' ? [...origins] : [], settled }
+  }
+
+  async *#lettersWithout(
+    readSettled: () => Promise<Map<number, Range[]>>,
+  ): AsyncGenerator<TopicLetter> {
     let settled: Map<number, Range[]> | undefined
     for await (const record of this.#read(this.#topic.name)) {
       const letter = letterOf(record)
       if (letter === undefined && settled === undefined) return
-      settled ??= await this.#settled()
+      settled ??= await readSettled()
       // Each partition comes in the order of its offsets, and its ranges lie in the opposite one.
       const ranges = settled.get(record.partition) ?? []
       while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()

@@ -23,6 +23,8 @@ export interface UsedResources {
   readonly sinks?: readonly string[]
   /** A queue writes it and reads it. */
   readonly retryTopic?: string
+  /** The `TOPIC.settled` of dead letters that are retried or deleted: read, written, and made if it is new. */
+  readonly settled?: { readonly name: string; readonly mayBeNew: boolean }
 }
 
 /** Rejects with the code of the first missing right; the message has a line for each of them. */
@@ -42,8 +44,12 @@ export async function withAllRights<E>(
   used: UsedResources,
   signal?: AbortSignal,
 ): Promise<E | SluiceError> {
-  if (!(cause instanceof SluiceError && cause.code.endsWith('_AUTHORIZATION_FAILED'))) return cause
+  if (!isRefusedRight(cause)) return cause
   return (await missingRights(cluster, used, signal)) ?? cause
+}
+
+export function isRefusedRight(cause: unknown): boolean {
+  return cause instanceof SluiceError && cause.code.endsWith('_AUTHORIZATION_FAILED')
 }
 
 /** The error that `requireRights` throws; undefined when no right is missing, or the cluster does not say. */
@@ -75,6 +81,7 @@ function rightsFor({
   deadLetter,
   sinks = [],
   retryTopic,
+  settled,
 }: UsedResources): CheckRightsRequest['rights'] {
   return [
     ...topics.map((name) => ({ operation: 'read', resourceType: 'topic', name }) as const),
@@ -83,6 +90,11 @@ function rightsFor({
       ? []
       : (['read', 'write'] as const).map(
           (operation) => ({ operation, resourceType: 'topic', name: retryTopic }) as const,
+        )),
+    ...(settled === undefined
+      ? []
+      : (['read', 'write', ...(settled.mayBeNew ? (['create'] as const) : [])] as const).map(
+          (operation) => ({ operation, resourceType: 'topic', name: settled.name }) as const,
         )),
     ...(group === undefined
       ? []
