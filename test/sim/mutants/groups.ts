@@ -127,8 +127,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 29,
-    seedCountMax: 5,
+    stagedIn: 'test/unit/engine/client/commits.test.ts',
     name: 'the SDK commits what was handed over, done or not',
     file: 'src/engine/client/group/group-partition.ts',
     find: 'return this.unfinished ?? this.reader.position',

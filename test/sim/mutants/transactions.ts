@@ -65,6 +65,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: machine,
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'ageOf(id, known.startedAtMs) >= known.timeoutMs * 1000',
+    stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
     ...found,
