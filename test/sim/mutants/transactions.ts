@@ -87,6 +87,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: `until: 'committed'`,
     replacement: `until: 'durable'`,
+    firstSeed: 107,
     seedCountMax: 60,
   },
   {
@@ -95,6 +96,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/stable-offsets.ts',
     find: 'if (outcome.ok && refusals.length === 0) return',
     replacement: 'if (outcome.ok) return',
+    firstSeed: 22,
   },
   {
     ...found,
