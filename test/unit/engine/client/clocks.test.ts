@@ -1,6 +1,10 @@
 /** Waits on a cluster whose clocks jump: each lasts as long as it says, and nothing that should stay goes early. */
 import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { type Apis } from '../../../../src/core/api/apis.ts'
+import { type AnsweredBy } from '../../../../src/core/api/operations.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
+import { CoordinatorCalls } from '../../../../src/engine/client/coordinator-calls.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
 import { onCluster, type Stage } from './cluster.ts'
 
@@ -15,12 +19,56 @@ interface Wait {
   readonly begin: (client: ClusterClient, stage: Stage) => Promise<() => Promise<boolean>>
   /** Settings of the node, beside those that all have. */
   readonly more?: Readonly<Record<string, string>>
+  /** Default 1. */
+  readonly nodeCount?: number
 }
 
 const settings = {
   'offsets.retention.minutes': '1',
   'offsets.retention.check.interval.ms': '1000',
   'log.retention.check.interval.ms': '1000',
+}
+
+const member = { groupId: 'g', memberId: 'ann', memberEpoch: 0, rebalanceTimeoutMs: minuteMs }
+
+/** For each kind of group, a member joins the group `g` and is never heard of again. */
+const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>>> = {
+  consumer: async (client) =>
+    askGroup(client, 'consumer-group-heartbeat', { ...member, topicNames: ['orders'] }),
+  share: async (client) =>
+    askGroup(client, 'share-group-heartbeat', { ...member, topicNames: ['orders'] }),
+  streams: async (client) =>
+    askGroup(client, 'streams-group-heartbeat', {
+      ...member,
+      owned: { active: [], standby: [], warmup: [] },
+      topology: {
+        epoch: 0,
+        subtopologies: [
+          {
+            id: '0',
+            sourceTopics: ['orders'],
+            sourcePatterns: [],
+            repartitionSinkTopics: [],
+            repartitionSourceTopics: [],
+            changelogTopics: [],
+            copartitionGroups: [],
+          },
+        ],
+      },
+    }),
+  classic: async (client) => {
+    const { memberId, generation } = await askGroup(client, 'join-group', {
+      groupId: 'g',
+      memberId: '',
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: minuteMs,
+      protocolType: 'connect',
+      protocols: [{ name: 'any', metadata: new Uint8Array() }],
+      isMemberIdRequired: false,
+      canSkipAssignment: false,
+    })
+    return askGroup(client, 'sync-group', { groupId: 'g', memberId, generation, assignments: [] })
+  },
 }
 
 const waits: readonly Wait[] = [
@@ -124,7 +172,93 @@ const waits: readonly Wait[] = [
       return async () => Promise.resolve(hasUploads(stage))
     },
   },
+  ...Object.entries(joins).map(([kind, join]): Wait => ({
+    name: `the session of a silent member of a ${kind} group`,
+    ms: 10_000,
+    more: {
+      'group.consumer.session.timeout.ms': '10000',
+      'group.share.session.timeout.ms': '10000',
+    },
+    begin: async (client) => {
+      await client.admin.createTopic('orders', { partitions: 1 })
+      await join(client)
+      return async () => (await client.admin.groups.list()).some(({ state }) => state !== 'Empty')
+    },
+  })),
+  {
+    name: 'the session of a broker that has lost its power',
+    ms: 10_000,
+    nodeCount: 3,
+    more: { 'broker.session.timeout.ms': '10000', 'broker.heartbeat.interval.ms': '500' },
+    begin: async (client, { cluster }) => {
+      // A new controller would begin all sessions anew, so the controller stays.
+      const { leaderId } = await client.admin.describeQuorum()
+      const lost = present(
+        cluster.nodes.find(({ planned }) => planned.id !== leaderId),
+        'a follower',
+      )
+      const controller = present(
+        cluster.nodes.find(({ planned }) => planned.id === leaderId),
+        'a controller',
+      )
+      cluster.stop(lost, 'power-loss')
+      const { metadata } = present(cluster.partsOf(controller), 'a running node')
+      return async () =>
+        Promise.resolve(metadata.current().brokers.get(lost.planned.id)?.isFenced === false)
+    },
+  },
+  {
+    name: 'the memory of a producer that writes nothing',
+    // Partitions look for idle producers every 10 s from the start of the node: the look at 20 s finds this one.
+    ms: 19_000,
+    more: { 'producer.id.expiration.ms': '19000' },
+    begin: async (client, stage) => {
+      await client.admin.createTopic('orders', { partitions: 1 })
+      await client.producer().send('orders', { value: 'only' })
+      const parts = stage.cluster.partsOf(await stage.leaderOf(client, 'orders', 0))
+      const hosted = [...(parts?.hosted() ?? [])].find(({ topicName }) => topicName === 'orders')
+      return async () => Promise.resolve(hosted?.producers.describe()?.length === 1)
+    },
+  },
+  ...['leader', 'follower'].map((end): Wait => ({
+    name: `a move that is throttled at the ${end}`,
+    ms: 10_000,
+    nodeCount: 2,
+    begin: async (client) => {
+      await client.admin.createTopic('orders', { assignments: [[1]] })
+      const producer = client.producer()
+      // A fetch holds one of the two. The first goes at once, and the second when the rate has paid for the first.
+      for (const letter of 'ab') await producer.send('orders', { value: letter.repeat(600_000) })
+      const rate = { [`${end}.replication.throttled.rate`]: '60000' }
+      for (const name of ['1', '2']) await client.admin.alterConfig({ type: 'broker', name }, rate)
+      await client.admin.reassignments.start([{ topic: 'orders', partition: 0, replicas: [2] }])
+      return async () => (await client.admin.reassignments.list()).length > 0
+    },
+  })),
+  {
+    name: 'the interval between snapshots of the metadata',
+    ms: 20_000,
+    more: { 'metadata.log.max.snapshot.interval.ms': '20000' },
+    begin: async (client, { cluster }) => {
+      await client.admin.createTopic('orders', { partitions: 1 })
+      return async () =>
+        Promise.resolve(cluster.telemetry.lines().every(({ event }) => event !== 'snapshot-taken'))
+    },
+  },
 ]
+
+/** Asks the coordinator of the group `g`, and fails when it refuses. */
+async function askGroup<A extends AnsweredBy<'group-coordinator'>>(
+  client: ClusterClient,
+  api: A,
+  request: Apis[A]['request'],
+): Promise<Apis[A]['response']> {
+  const cluster = client.connection()
+  const calls = new CoordinatorCalls(cluster, { type: 'group', key: 'g' })
+  const outcome = await calls.ask(api, request, { atMs: cluster.ports.clock.nowMs() + minuteMs })
+  if (!outcome.ok) throw new Error(outcome.message)
+  return outcome.value
+}
 
 /** Puts a record into the object store that is to stay for 20 s. */
 async function upload(client: ClusterClient, stage: Stage): Promise<void> {
@@ -157,10 +291,10 @@ function setClocks({ cluster }: Stage, aheadMs: number): void {
   for (const { machine } of cluster.nodes) machine.wallSkewMs = aheadMs
 }
 
-for (const { name, ms, begin, more } of waits) {
+for (const { name, ms, begin, more, nodeCount = 1 } of waits) {
   test(`${name}: ends in time though all clocks were an hour ahead when it began`, async () => {
     await onCluster(
-      1,
+      nodeCount,
       async (stage) => {
         setClocks(stage, hourMs)
         await using client = stage.newClient()
@@ -177,7 +311,7 @@ for (const { name, ms, begin, more } of waits) {
 
   test(`${name}: does not end early though all clocks are an hour ahead for a while`, async () => {
     await onCluster(
-      1,
+      nodeCount,
       async (stage) => {
         setClocks(stage, 0)
         await using client = stage.newClient()
