@@ -1,5 +1,7 @@
 /** Time is the time of the event, and what is left out says so. */
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
@@ -128,6 +130,123 @@ test.each(['before the start', 'one by one'])(
     await Promise.all(all)
   },
 )
+
+const sources = ['clicks', 'buys', 'users', 'shops'] as const
+type Source = (typeof sources)[number]
+
+interface Event extends Visit {
+  readonly source: Source
+  readonly key: string
+}
+
+/** All records of each stream, and the last row of each table by key and window. */
+interface Results {
+  readonly records: string[]
+  readonly rows: Record<string, unknown>
+}
+
+/** Joins of each kind, a merge and a cogroup, on the topics of one run. */
+function joinsOf(run: string, { records, rows }: Results): StreamsBuilder {
+  const builder = new StreamsBuilder()
+  const streamOf = (source: Source) => builder.stream(visits(`${run}-${source}`), byEvent)
+  const tableOf = (source: Source) => builder.table(visits(`${run}-${source}`), byEvent)
+  const [clicks, buys] = [streamOf('clicks'), streamOf('buys')]
+  const [users, shops] = [tableOf('users'), tableOf('shops')]
+  const both = (one: Visit | undefined, other: Visit | undefined): string =>
+    `${one?.at ?? 'none'} ${other?.at ?? 'none'}`
+  const within = (store: string) => ({ store, withinMs: 2 * hourMs, graceMs: 0 })
+  const streams = {
+    pairs: buys.join(clicks, both, within('pairs')),
+    outerPairs: buys.outerJoin(clicks, both, within('outer-pairs')),
+    lookedUp: buys.leftJoin(users, both),
+  }
+  for (const [name, stream] of Object.entries(streams))
+    stream.process(() => ({ key, value, timestampMs }) => {
+      records.push(JSON.stringify([name, key, value, timestampMs]))
+    })
+  const foreignKey = ({ at }: Visit): string => (at % (2 * hourMs) === 0 ? 'ann' : 'bob')
+  const tables = {
+    inner: users.join(shops, both),
+    outer: users.outerJoin(shops, both),
+    foreign: users.leftJoin(shops, both, { store: 'foreign', value: serde.string, foreignKey }),
+  }
+  for (const [name, table] of Object.entries(tables))
+    table.toStream().process(() => ({ key, value, timestampMs }) => {
+      // The time of a row joined by foreign key depends on the side that came last: the guide's one exception.
+      rows[`${name} ${String(key)}`] = name === 'foreign' ? value : { value, timestampMs }
+    })
+  const hours = windows.tumbling({ sizeMs: 3 * hourMs, graceMs: 0 })
+  const add = (count: number): number => count + 1
+  const counts = {
+    merged: buys.merge(clicks).groupByKey().windowedBy(hours).count({ store: 'merged' }),
+    cogrouped: buys
+      .groupByKey()
+      .cogroup(add)
+      .cogroup(clicks.groupByKey(), add)
+      .windowedBy(hours)
+      .aggregate(() => 0, { store: 'cogrouped', value: serde.int64 }),
+  }
+  for (const [name, table] of Object.entries(counts))
+    table.toStream().process(() => ({ key, value, timestampMs }) => {
+      rows[`${name} ${JSON.stringify(key)}`] = { value, timestampMs }
+    })
+  return builder
+}
+
+/** Loads the events in the given order into topics of their own, and then runs an application over them. */
+async function resultsOf(
+  cluster: TestCluster,
+  run: string,
+  events: readonly Event[],
+): Promise<Results> {
+  await using client = cluster.client()
+  for (const source of sources)
+    await client.admin.createTopic(`${run}-${source}`, { partitions: 1 })
+  const producer = client.producer()
+  for (const { source, key, at } of events)
+    await producer.send(visits(`${run}-${source}`), { key, value: { at } })
+  const results: Results = { records: [], rows: {} }
+  const app = new StreamsApp(client, joinsOf(run, results).build(), { applicationId: run })
+  await app.start()
+  await cluster.advance(1000)
+  expect(app.metrics()).toMatchObject([{ lag: 0, failedCount: 0 }])
+  await app.close()
+  return { ...results, records: results.records.toSorted() }
+}
+
+/** Events in the order of their times, which differ: a tie between two topics has no right order. */
+const histories = fc
+  .array(
+    fc.record({
+      source: fc.constantFrom(...sources),
+      key: fc.constantFrom('ann', 'bob'),
+      turn: fc.nat(1000),
+    }),
+    { minLength: 12, maxLength: 24 },
+  )
+  .map((events) => events.map((event, index) => ({ ...event, at: (index + 1) * hourMs })))
+
+test('the same random events give the same results, loaded in any order of topics', async () => {
+  await using cluster = await startCluster(1)
+  let runCount = 0
+  const topicOrders = fc.shuffledSubarray([...sources], { minLength: sources.length })
+  const property = fc.asyncProperty(histories, topicOrders, async (events, topicOrder) => {
+    const of = (wanted: Source): Event[] => events.filter(({ source }) => source === wanted)
+    // The topics take turns at random, and each keeps the order of its own events.
+    const waiting = new Map(sources.map((source) => [source, of(source)]))
+    const mixed = events
+      .toSorted((one, other) => one.turn - other.turn)
+      .flatMap(({ source }) => waiting.get(source)?.shift() ?? [])
+    const [byTime, ...others] = await Promise.all(
+      [events, topicOrder.flatMap(of), mixed].map(async (order) =>
+        resultsOf(cluster, `run${++runCount}`, order),
+      ),
+    )
+    expect(byTime?.rows).not.toEqual({})
+    expect(others).toEqual([byTime, byTime])
+  })
+  await fc.assert(property, { numRuns: 3, seed: 1, endOnFailure: true })
+})
 
 test('a cause to leave records out is told with the first, the tenth and the hundredth', () => {
   const told: unknown[] = []
