@@ -1,6 +1,7 @@
 /** Waits on a cluster whose clocks jump: each lasts as long as it says, and nothing that should stay goes early. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
+import { nodeId } from '../../../../src/base/id.ts'
 import { type Apis } from '../../../../src/core/api/apis.ts'
 import { type AnsweredBy } from '../../../../src/core/api/operations.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
@@ -204,7 +205,7 @@ const waits: readonly Wait[] = [
       cluster.stop(lost, 'power-loss')
       const { metadata } = present(cluster.partsOf(controller), 'a running node')
       return async () =>
-        Promise.resolve(metadata.current().brokers.get(lost.planned.id)?.isFenced === false)
+        Promise.resolve(metadata.current().brokers.get(nodeId(lost.planned.id))?.isFenced === false)
     },
   },
   {

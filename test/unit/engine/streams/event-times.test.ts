@@ -173,7 +173,7 @@ function joinsOf(run: string, { records, rows }: Results): StreamsBuilder {
   for (const [name, table] of Object.entries(tables))
     table.toStream().process(() => ({ key, value, timestampMs }) => {
       // The time of a row joined by foreign key depends on the side that came last: the guide's one exception.
-      rows[`${name} ${String(key)}`] = name === 'foreign' ? value : { value, timestampMs }
+      rows[`${name} ${key}`] = name === 'foreign' ? value : { value, timestampMs }
     })
   const hours = windows.tumbling({ sizeMs: 3 * hourMs, graceMs: 0 })
   const add = (count: number): number => count + 1
