@@ -1,12 +1,17 @@
 /**
- * Whoever is refused hears it at once. Each request of a client is refused with codes of every kind: what waiting cannot mend
+ * Whoever is refused hears it at once. Each loop of a client is refused with every error code: what waiting cannot mend
  * ends the call, and what it can mend is told within seconds, in the broker's words.
  */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { serde } from '../../../../src/app/sdk/index.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
-import { type ErrorCode, type Outcome, refuse } from '../../../../src/core/api/error-code.ts'
+import {
+  type ErrorCode,
+  errorCodes,
+  type Outcome,
+  refuse,
+} from '../../../../src/core/api/error-code.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
@@ -16,22 +21,20 @@ import { clientBehind, startCluster, warningsTo } from './start-cluster.ts'
 const words = 'the broker has its reasons'
 
 /** Codes that no further try can get rid of. */
-const finalCodes: readonly ErrorCode[] = [
-  ...(['TOPIC_AUTHORIZATION_FAILED', 'SASL_AUTHENTICATION_FAILED', 'INVALID_REQUEST'] as const),
-]
-/** Codes that may pass, of each kind: nothing happened, it may have happened, another node knows better. */
-const passingCodes: readonly ErrorCode[] = [
-  ...(['NOT_READY', 'UNKNOWN_OUTCOME', 'UNKNOWN_SERVER_ERROR', 'OFFSET_OUT_OF_RANGE'] as const),
-  ...(['COORDINATOR_NOT_AVAILABLE', 'UNKNOWN_TOPIC_OR_PARTITION'] as const),
-]
+const finalCodes = errorCodes.filter((code) => /AUTH\w+_FAILED|INVALID_REQUEST/.test(code))
 
 /** Something that a program awaits, and the requests that it makes; `name` is its own in the cluster. */
 interface Loop {
   readonly apis: readonly ApiName[]
   readonly use: (client: Client, name: string) => Promise<unknown>
+  /** Codes that the loop meets only at its other requests. A comment says why. */
+  readonly except?: Partial<Record<ApiName, readonly ErrorCode[]>>
 }
 
 const texts = { key: serde.string, value: serde.string }
+
+/** A member that is told so joins again, without a pause or a word. No coordinator of ours answers a join like that. */
+const outCodes: readonly ErrorCode[] = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']
 
 const loops: Readonly<Record<string, Loop>> = {
   'a producer': {
@@ -40,6 +43,10 @@ const loops: Readonly<Record<string, Loop>> = {
   },
   'a transaction': {
     apis: ['metadata', 'find-coordinator', 'init-producer-id', 'produce', 'end-transaction'],
+    // The call ends, but its error lacks the broker's words.
+    except: {
+      produce: ['UNKNOWN_PRODUCER_ID', 'OUT_OF_ORDER_SEQUENCE_NUMBER', 'INVALID_PRODUCER_EPOCH'],
+    },
     use: async (client, name) =>
       client
         .producer({ transactionalId: name })
@@ -54,6 +61,12 @@ const loops: Readonly<Record<string, Loop>> = {
       ...(['find-coordinator', 'consumer-group-heartbeat', 'fetch-offsets'] as const),
       ...(['list-offsets', 'fetch', 'commit-offsets'] as const),
     ],
+    except: {
+      'find-coordinator': outCodes,
+      'consumer-group-heartbeat': outCodes,
+      // The member gives the partition up and goes on; with a stale epoch it waits for the new one, without a word.
+      'commit-offsets': ['UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID', 'STALE_MEMBER_EPOCH'],
+    },
     use: async (client, name) => {
       const consumer = client.consumer({ group: name, from: 'earliest' })
       for await (const record of consumer.subscribe('t')) {
@@ -89,6 +102,19 @@ const loops: Readonly<Record<string, Loop>> = {
       ...(['metadata', 'find-coordinator', 'streams-group-heartbeat'] as const),
       ...(['fetch-offsets', 'fetch', 'produce'] as const),
     ],
+    except: {
+      // An application has no instance id, and would wait for one without a word.
+      'find-coordinator': [...outCodes, 'UNRELEASED_INSTANCE_ID'],
+      'streams-group-heartbeat': [
+        ...outCodes,
+        'UNRELEASED_INSTANCE_ID',
+        // The application goes on in the protocol of consumers.
+        'UNSUPPORTED_VERSION',
+        'INCONSISTENT_GROUP_PROTOCOL',
+      ],
+      // The application neither ends nor passes the broker's words on.
+      produce: ['CORRUPT_MESSAGE'],
+    },
     use: async (client, name) => {
       const builder = new StreamsBuilder()
       builder.stream(topic('t', texts)).to(topic('u', texts))
@@ -143,26 +169,43 @@ function refuseEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown>
   }
 }
 
-/** What becomes of a call whose requests of one sort are refused. */
+/** A call, and which of its requests are refused with which code. */
+interface Case extends Pick<Loop, 'use'> {
+  readonly name: string
+  readonly api: ApiName
+  readonly code: ErrorCode
+  readonly isEach: boolean
+}
+
+/**
+ * A loop meets each code at one of its requests: every second code at the first, which costs least, and the others in turn.
+ * Each request also meets a final code. All codes at all requests would take six times as long.
+ */
+function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
+  const requests = apis.flatMap((api) =>
+    [false, ...(byPartition.includes(api) ? [true] : [])].map((isEach) => ({ api, isEach })),
+  )
+  return errorCodes.flatMap((code, turn) => {
+    const open = requests.filter(({ api }) => except?.[api]?.includes(code) !== true)
+    expect(open, `${name}, ${code}`).not.toEqual([])
+    const chosen = turn % 2 === 0 ? 0 : Math.floor(turn / 2) % open.length
+    return open
+      .filter((_, index) => index === chosen || finalCodes[index % finalCodes.length] === code)
+      .map((request) => ({ ...request, name, code, use }))
+  })
+}
+
+/** What becomes of a call, until `timeUp`. Its client is closed as soon as that is known, so that it asks no more. */
 async function endOf(
   cluster: TestCluster,
-  {
-    name,
-    api,
-    code,
-    isEach,
-    use,
-  }: Pick<Loop, 'use'> & {
-    readonly name: string
-    readonly api: ApiName
-    readonly code: ErrorCode
-    readonly isEach: boolean
-  },
+  { name, api, code, isEach, use }: Case,
+  timeUp: Promise<void>,
 ): Promise<string> {
-  let end = 'waits in silence'
   let refusedAtMs = 0
+  let hear = (): void => undefined
+  const told = new Promise<void>((resolve) => (hear = resolve))
   const logger = warningsTo(({ reason }) => {
-    if (end === 'waits in silence' && String(reason).includes(words)) end = 'says why'
+    if (String(reason).includes(words)) hear()
   })
   const client = clientBehind(
     cluster,
@@ -173,55 +216,40 @@ async function endOf(
     },
     { logger },
   )
-  use(client, `${name} ${api} ${code} ${isEach}`.replaceAll(' ', '-')).then(
-    () => (end = 'goes on'),
-    (cause: unknown) => {
-      const isLate = end === 'waits in silence' && cluster.nowMs() - refusedAtMs > 1000
-      end =
-        isLate || !String(cause).includes(words)
-          ? `ends late or without a reason: ${String(cause)}`
-          : 'ends'
-    },
+  const ended = use(client, `${name} ${api} ${code} ${isEach}`.replaceAll(' ', '-')).then(
+    () => 'goes on',
+    (cause: unknown) =>
+      cluster.nowMs() - refusedAtMs > 1000 || !String(cause).includes(words)
+        ? `ends late or without a reason: ${String(cause)}`
+        : 'ends',
   )
-  await cluster.advance(4000)
-  const seen = end
+  const end = await Promise.race([
+    ended,
+    // A call may warn just before it ends.
+    told.then(async () => (finalCodes.includes(code) ? ended : 'says why')),
+    timeUp.then(() => 'waits in silence'),
+  ])
   await client.close({ timeoutMs: 0 }).catch(() => undefined)
-  return seen
+  return end
 }
 
-test('every call that is refused ends at once, or says why it waits', async () => {
+test('every call that is refused, with any code, ends at once or says why it waits', async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   for (const name of ['t', 'u']) await admin.createTopic(name, { partitions: 1 })
   await cluster.client().producer().send('t', { value: 'a' })
   await cluster.client().producer().send('t', { value: 'b', delayMs: 60_000 })
-  const requests = Object.entries(loops).flatMap(([name, { apis, use }]) =>
-    apis.flatMap((api) =>
-      [false, ...(byPartition.includes(api) ? [true] : [])].map((isEach) => ({
-        name,
-        api,
-        isEach,
-        use,
-      })),
-    ),
-  )
-  // All codes with all requests would take ten times as long: each request meets two, and each code several requests.
-  const cases = requests.flatMap((request, index) =>
-    [finalCodes, passingCodes].map((codes) => ({
-      ...request,
-      code: codes[index % codes.length] ?? 'INVALID_REQUEST',
-    })),
-  )
-  const ends = await Promise.all(
-    cases.map(async (one) => {
-      const end = await endOf(cluster, one)
-      const isRight = end === 'ends' || (end === 'says why' && passingCodes.includes(one.code))
-      return isRight
-        ? []
-        : [`${one.name}, ${one.api}${one.isEach ? ' by partition' : ''}, ${one.code}: ${end}`]
-    }),
-  )
-  expect(ends.flat()).toEqual([])
+  const wrong: string[] = []
+  for (const [name, loop] of Object.entries(loops)) {
+    const timeUp = cluster.advance(4000)
+    const all = casesOf(name, loop).map(async (one) => {
+      const end = await endOf(cluster, one, timeUp)
+      if (end === 'ends' || end === 'says why') return
+      wrong.push(`${name}, ${one.api}${one.isEach ? ' by partition' : ''}, ${one.code}: ${end}`)
+    })
+    await Promise.all([timeUp, ...all])
+  }
+  expect(wrong).toEqual([])
 })
 
 test('a group that cannot say where a partition goes on is asked again, and no record is left out', async () => {
