@@ -68,6 +68,11 @@ export class CoordinatorCalls {
     return this.#of.key
   }
 
+  /** The caller asks again after a refusal, as it has since `sinceMs`: that is said after a while. */
+  asksAgain(what: string, { code, message }: Refusal, sinceMs: number): void {
+    this.#cluster.waits.failed({ what, why: new SluiceError(code, message), sinceMs })
+  }
+
   /** Whether a try of the last call was never answered: it may have happened, however the call ended. */
   mayHaveHappened(): boolean {
     return this.#mayHaveHappened

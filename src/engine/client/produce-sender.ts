@@ -88,6 +88,8 @@ export class ProduceSender {
   #isConfirming = false
   #writing: WritingProducer | undefined
   #hasSent = false
+  /** Why records of the transaction were refused last. */
+  #refusal: string | undefined
   readonly #requests = new InFlight<ProduceRequest>()
   readonly #missingSinceMs = new Map<string, number>()
   readonly #topicNames = new Set<string>()
@@ -129,6 +131,7 @@ export class ProduceSender {
   beginTransaction(writing: WritingProducer): void {
     this.#writing = writing
     this.#hasSent = false
+    this.#refusal = undefined
     this.accumulator.beginTransaction(writing)
   }
 
@@ -233,7 +236,8 @@ export class ProduceSender {
 
   /** A record of the transaction is lost, or its end came first: nothing more is written in it. */
   #failTransaction(): void {
-    const message = 'a record of the transaction was not written, so it cannot be committed'
+    const why = this.#refusal === undefined ? '' : `: ${this.#refusal}`
+    const message = `a record of the transaction was not written, so it cannot be committed${why}`
     this.#failAll(new SluiceError('TRANSACTION_ABORTABLE', message))
   }
 
@@ -331,6 +335,7 @@ export class ProduceSender {
     const { clock, entropy } = this.#cluster.ports
     const nowMs = clock.nowMs()
     const first = present(run.batches[0], 'a run with a batch')
+    this.#refusal = failure.message
     const isProven = failure.code !== 'CORRUPT_MESSAGE' || run.queue.failureCount >= corruptTriesMax
     const isOfRecord = mayBeOfRecord(run.queue, failure) && isProven
     if (isOfRecord && !this.#isStopped) {
@@ -389,6 +394,7 @@ export class ProduceSender {
       partition: queue.partition,
       count: lostCount,
       code: error.code,
+      reason: error.message,
     })
   }
 

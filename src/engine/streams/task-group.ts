@@ -96,7 +96,7 @@ export class TaskGroup implements TaskHolder {
     this.#calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
     const consumer = { topicNames: [tasksTopic.fullName], assignor: undefined, rebalanceTimeoutMs }
     this.#membership = new Membership(
-      cluster.ports,
+      cluster,
       [
         new StreamsTalk(this.#calls, this, { ...options, rebalanceTimeoutMs }),
         new ConsumerTalk(this.#calls, this.#partitionHost(), consumer),

@@ -88,6 +88,7 @@ export class Commits {
       if (outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_INSTANCE_ID') {
         for (const { partition } of due) partition.lose()
       } else if (!isBehind) throw new SluiceError(outcome.code, outcome.message)
+      if (isBehind) calls.asksAgain(`committing for group ${calls.key}`, outcome, atMs - timeoutMs)
       membership.reportSoon()
       await membership.changed.wait({ timeout: { clock: ports.clock, ms: epochPatienceMs } })
     }

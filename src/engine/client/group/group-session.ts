@@ -244,7 +244,7 @@ export class GroupSession implements MemberHost {
       // The coordinator waits a little longer than handlers are given, for the last commit.
       rebalanceTimeoutMs: rebalanceTimeoutMs + 2 * stopGraceMs + 10_000,
     })
-    const membership = new Membership(this.#cluster.ports, [talk], {
+    const membership = new Membership(this.#cluster, [talk], {
       groupId,
       instanceId: instanceId === '' ? undefined : instanceId,
       kept: ({ message }) => {

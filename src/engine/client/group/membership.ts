@@ -15,7 +15,7 @@ import { isRetriable, type Outcome, type Refusal } from '../../../core/api/error
 import { type GroupMemberClaim } from '../../../core/api/group-offsets.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
 import { Bell } from '../../runtime/bell.ts'
-import { type ClientPorts } from '../cluster-view.ts'
+import { type ClientPorts, type ClusterView } from '../cluster-view.ts'
 import { type Asking } from '../coordinator-calls.ts'
 import { SluiceError } from '../errors.ts'
 
@@ -64,12 +64,15 @@ const newsWaitMs = 4000
 const heartbeatPatienceMs = 30_000
 /** Pause before a static member asks again for a place that another one still has. */
 const takenPlaceMs = 1000
+/** Pause after a join that was answered as if its member were out already. */
+const refusedJoinMs = 100
 
 /** One member. */
 export class Membership {
   /** Rung after each answer, and when there is something to report before the next heartbeat is due. */
   readonly changed = new Bell()
   readonly #ports: ClientPorts
+  readonly #waits: ClusterView['waits']
   readonly #talks: readonly MemberTalk[]
   /** The id by which the group knows this member. */
   readonly id: string
@@ -77,6 +80,8 @@ export class Membership {
   #talkIndex = 0
   /** Protocols that the group has refused since it last took one. */
   #refusedCount = 0
+  /** Since when its joins are refused. */
+  #refusedSinceMs: number | undefined
   #epoch = joiningEpoch
   /** The partitions of the last report that was answered; undefined: the next report has to be complete. */
   #answered: string | undefined
@@ -96,11 +101,12 @@ export class Membership {
 
   /** A member that speaks several protocols tries them in this order. */
   constructor(
-    ports: ClientPorts,
+    { ports, waits }: Pick<ClusterView, 'ports' | 'waits'>,
     talks: readonly [MemberTalk, ...MemberTalk[]],
     options: MemberOptions,
   ) {
     this.#ports = ports
+    this.#waits = waits
     this.#talks = talks
     this.#options = options
     this.id = ports.entropy.uuid()
@@ -230,6 +236,7 @@ export class Membership {
       this.#sureUntilMs = sentAtMs + sessionTimeoutMs
       this.#isCutOff = false
       this.#refusedCount = 0
+      this.#refusedSinceMs = undefined
       this.#answeredReport = number
       this.#epoch = memberEpoch
       // After a full report the answer is complete as well.
@@ -251,7 +258,8 @@ export class Membership {
     const { code, message } = why
     if (isRetriable(code)) return 0
     if (code === 'UNRELEASED_INSTANCE_ID') {
-      this.#options.kept?.(why)
+      if (this.#options.kept === undefined) this.#joinRefused(why)
+      else this.#options.kept(why)
       return takenPlaceMs
     }
     const isOut = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
@@ -260,10 +268,19 @@ export class Membership {
     // The first protocol is tried again after the others: the group may have changed its own meanwhile.
     const isLeft = isForeign && this.#refusedCount <= 2 * (this.#talks.length - 1)
     if (!isOut && !isLeft) throw new SluiceError(code, message)
+    const pauseMs = isOut && this.#epoch === joiningEpoch ? this.#joinRefused(why) : 0
     if (isOut || this.#epoch !== joiningEpoch) this.#talk().lost(why)
     this.#sureUntilMs = Infinity // nothing is left that others could have
     this.#epoch = joiningEpoch
     if (isForeign) this.#talkIndex = (this.#talkIndex + 1) % this.#talks.length
-    return 0
+    return pauseMs
+  }
+
+  /** Says after a while why the group does not take the member; gives the pause until it asks again. */
+  #joinRefused({ code, message }: Refusal): number {
+    const sinceMs = (this.#refusedSinceMs ??= this.#ports.clock.nowMs())
+    const what = `joining group ${this.#options.groupId}`
+    this.#waits.failed({ what, why: new SluiceError(code, message), sinceMs })
+    return refusedJoinMs
   }
 }

@@ -29,7 +29,7 @@ test('whoever waits for an answer of the group keeps the program alive, and only
     },
   }
   const member = new Membership(
-    { ...ports, clock } as unknown as ConstructorParameters<typeof Membership>[0],
+    { ports: { ...ports, clock } } as unknown as ConstructorParameters<typeof Membership>[0],
     [talk],
     { groupId: 'g', instanceId: undefined },
   )

@@ -33,8 +33,23 @@ interface Loop {
 
 const texts = { key: serde.string, value: serde.string }
 
-/** A member that is told so joins again, without a pause or a word. No coordinator of ours answers a join like that. */
-const outCodes: readonly ErrorCode[] = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']
+const joinCodes: readonly ErrorCode[] = [
+  'UNKNOWN_MEMBER_ID',
+  'FENCED_MEMBER_EPOCH',
+  'UNRELEASED_INSTANCE_ID',
+]
+/** Codes that a loop treats in a way of their own at one request: they are always met there. */
+const special: Partial<Record<ApiName, readonly ErrorCode[]>> = {
+  produce: [
+    'UNKNOWN_PRODUCER_ID',
+    'OUT_OF_ORDER_SEQUENCE_NUMBER',
+    'INVALID_PRODUCER_EPOCH',
+    'CORRUPT_MESSAGE',
+  ],
+  'consumer-group-heartbeat': joinCodes,
+  'streams-group-heartbeat': joinCodes,
+  'commit-offsets': ['STALE_MEMBER_EPOCH'],
+}
 
 const loops: Readonly<Record<string, Loop>> = {
   'a producer': {
@@ -43,10 +58,6 @@ const loops: Readonly<Record<string, Loop>> = {
   },
   'a transaction': {
     apis: ['metadata', 'find-coordinator', 'init-producer-id', 'produce', 'end-transaction'],
-    // The call ends, but its error lacks the broker's words.
-    except: {
-      produce: ['UNKNOWN_PRODUCER_ID', 'OUT_OF_ORDER_SEQUENCE_NUMBER', 'INVALID_PRODUCER_EPOCH'],
-    },
     use: async (client, name) =>
       client
         .producer({ transactionalId: name })
@@ -62,10 +73,8 @@ const loops: Readonly<Record<string, Loop>> = {
       ...(['list-offsets', 'fetch', 'commit-offsets'] as const),
     ],
     except: {
-      'find-coordinator': outCodes,
-      'consumer-group-heartbeat': outCodes,
-      // The member gives the partition up and goes on; with a stale epoch it waits for the new one, without a word.
-      'commit-offsets': ['UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID', 'STALE_MEMBER_EPOCH'],
+      // The member gives the partition up and goes on.
+      'commit-offsets': ['UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID'],
     },
     use: async (client, name) => {
       const consumer = client.consumer({ group: name, from: 'earliest' })
@@ -103,17 +112,11 @@ const loops: Readonly<Record<string, Loop>> = {
       ...(['fetch-offsets', 'fetch', 'produce'] as const),
     ],
     except: {
-      // An application has no instance id, and would wait for one without a word.
-      'find-coordinator': [...outCodes, 'UNRELEASED_INSTANCE_ID'],
       'streams-group-heartbeat': [
-        ...outCodes,
-        'UNRELEASED_INSTANCE_ID',
         // The application goes on in the protocol of consumers.
         'UNSUPPORTED_VERSION',
         'INCONSISTENT_GROUP_PROTOCOL',
       ],
-      // The application neither ends nor passes the broker's words on.
-      produce: ['CORRUPT_MESSAGE'],
     },
     use: async (client, name) => {
       const builder = new StreamsBuilder()
@@ -186,11 +189,19 @@ function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
     [false, ...(byPartition.includes(api) ? [true] : [])].map((isEach) => ({ api, isEach })),
   )
   return errorCodes.flatMap((code, turn) => {
-    const open = requests.filter(({ api }) => except?.[api]?.includes(code) !== true)
+    const open = requests
+      .filter(({ api }) => except?.[api]?.includes(code) !== true)
+      // For a single partition that means that it is another member's.
+      .filter(({ isEach }) => !isEach || code !== 'STALE_MEMBER_EPOCH')
     expect(open, `${name}, ${code}`).not.toEqual([])
     const chosen = turn % 2 === 0 ? 0 : Math.floor(turn / 2) % open.length
     return open
-      .filter((_, index) => index === chosen || finalCodes[index % finalCodes.length] === code)
+      .filter(
+        ({ api }, index) =>
+          index === chosen ||
+          finalCodes[index % finalCodes.length] === code ||
+          special[api]?.includes(code) === true,
+      )
       .map((request) => ({ ...request, name, code, use }))
   })
 }
