@@ -9,3 +9,8 @@ test('groups whose members come and go, on a cluster that fails, read everything
   expect(verdict.counts['commits']).toBeGreaterThan(40)
   expect(verdict.counts['member kill']).toBeGreaterThan(3)
 })
+
+test('an older join counts for nothing while the newer one waits for its commit', async () => {
+  const { violations } = await runGroupsSeed({ seed: 179827842279230, host: openSimHost() })
+  expect(violations).toEqual([])
+})

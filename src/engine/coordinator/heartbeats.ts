@@ -166,9 +166,8 @@ export class Heartbeats {
         return decide(view, again)
       }
       const outcome = await this.#parts.change(groupId, decideHeard, context.deadlineAtMs)
-      if (!outcome.ok) return outcome
-      this.#parts.follow(groupId, outcome.value.memberId)
-      sessions.count(groupId, outcome.value.memberId, reportNumber) // a join has its session only now
+      if (outcome.ok) this.#parts.follow(groupId, outcome.value.memberId)
+      sessions.answered(groupId, again?.memberId ?? report.memberId)
       return outcome
     }
     const outcome = await ask()

@@ -43,6 +43,8 @@ export class Sessions {
   readonly #sessions = new Map<string, MemberSession>()
   /** Members that were silent for a session, and still are. */
   readonly #silent = new Set<string>()
+  /** The newest number of each member whose join waits for its commit, and has no session yet. */
+  readonly #joining = new Map<string, number>()
 
   constructor(options: {
     readonly clock: Clock
@@ -69,10 +71,22 @@ export class Sessions {
     memberId: string,
     reportNumber: number | undefined,
   ): 'newest' | 'overtaken' {
-    const session = this.#sessions.get(keyOf(groupId, memberId))
-    if (session === undefined || reportNumber === undefined) return 'newest'
-    session.reportNumber = Math.max(session.reportNumber, reportNumber)
-    return session.reportNumber === reportNumber ? 'newest' : 'overtaken'
+    if (reportNumber === undefined) return 'newest'
+    const key = keyOf(groupId, memberId)
+    const session = this.#sessions.get(key)
+    const newest = Math.max(session?.reportNumber ?? 0, this.#joining.get(key) ?? 0, reportNumber)
+    if (session === undefined) this.#joining.set(key, newest)
+    else session.reportNumber = newest
+    return newest === reportNumber ? 'newest' : 'overtaken'
+  }
+
+  /** A heartbeat has its answer. If it was a join that was taken, its member's session has its number from now on. */
+  answered(groupId: string, memberId: string): void {
+    const key = keyOf(groupId, memberId)
+    const session = this.#sessions.get(key)
+    if (session !== undefined)
+      session.reportNumber = Math.max(session.reportNumber, this.#joining.get(key) ?? 0)
+    this.#joining.delete(key)
   }
 
   /** True from when a session ended until its member is heard of. */

@@ -145,7 +145,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     name: 'a heartbeat counts although a newer one has overtaken it',
     file: 'src/engine/coordinator/sessions.ts',
-    find: 'session.reportNumber === reportNumber',
+    find: 'newest === reportNumber',
     replacement: 'true',
     scenario: 'groups',
     seedCountMax: 20,
