@@ -59,7 +59,7 @@ export const groupPlan: MachinePlan<Groups, GroupRecord> = {
 
 /** How long ListGroups waits for partitions whose groups are still being loaded, in ms. */
 export const loadMsMax = 1000
-/** So many partitions are asked side by side, since each read waits for a round trip to the followers. */
+/** The coordinator asks at most this many of its partitions at once; each read waits for a round trip to the followers. */
 const seatsAtOnceMax = 64
 
 /** Operations that a group's coordinator answers. */

@@ -31,7 +31,7 @@ interface MemberSession {
   owedUntilMs: number
   /** The connection over which the member reported last, if that is followed. */
   connection: AbortSignal | undefined
-  /** Of its newest heartbeat; 0 for a member that does not count them. */
+  /** The number of the member's newest heartbeat; 0 if the member does not number its heartbeats. */
   reportNumber: number
   wake: WheelEntry
 }

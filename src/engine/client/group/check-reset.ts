@@ -11,7 +11,7 @@ import { type PassedOver } from '../passed-over.ts'
 const limits = ['topic', 'partitions', 'dryRun']
 const known = [...limits, 'signal', 'timeoutMs']
 const hints = { topics: 'did you mean topic?' }
-/** Of several, the first one counts. */
+/** The fields that name where a group goes on. If a target has several, a reset takes the first in this list. */
 const places = ['timestampMs', 'offset', 'shift']
 
 /** Throws `INVALID_ARGUMENT` for what a reset would misread. */

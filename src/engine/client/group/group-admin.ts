@@ -91,7 +91,7 @@ export type GroupOffsetTarget =
 export interface ResetOffsetsOptions extends CallOptions {
   /** Default: every topic that the group has committed offsets of. */
   readonly topic?: NamedTopic
-  /** Of `topic`, which has to be given with them. Default: all. */
+  /** The partitions of `topic` to reset; they need `topic`. Default: all. */
   readonly partitions?: readonly number[]
   /** Only says what would be done. */
   readonly dryRun?: boolean
