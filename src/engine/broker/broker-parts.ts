@@ -289,6 +289,8 @@ function makeFollowing(
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
   announcer.addLeaders(links)
+  const tiers = storeCheck && makeTiers({ ...ground, storage }, storeCheck)
+  const replicas = new Replicas({ ...ground, isr, links, upkeep, tiers })
   const moves = new LogMoves({
     clock: ports.clock,
     telemetry: ports.telemetry,
@@ -300,13 +302,13 @@ function makeFollowing(
         viewer,
         'replica.alter.log.dirs.io.max.bytes.per.second',
       ),
+    placed: async (hosted, signal) => replicas.placed(hosted, signal),
     moved: (hosted) => {
       links.refresh(hosted)
       directories.stateChanged.ring()
     },
   })
-  const tiers = storeCheck && makeTiers({ ...ground, storage }, storeCheck)
-  return { links, moves, tiers, replicas: new Replicas({ ...ground, isr, links, upkeep, tiers }) }
+  return { links, moves, tiers, replicas }
 }
 
 function helloOf(

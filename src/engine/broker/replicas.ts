@@ -144,6 +144,15 @@ export class Replicas {
     }))
   }
 
+  /** Waits until a present image names the directory that the log is in; false when the partition goes or `signal` aborts first. */
+  async placed(hosted: HostedPartition, signal: AbortSignal): Promise<boolean> {
+    const isPlaced = (): boolean =>
+      this.#isPresent(this.#image) &&
+      this.#directoryOf(this.#image, hosted) === hosted.log.home().directoryId
+    const isOver = await this.applied.until(() => hosted.isDropped() || isPlaced(), { signal })
+    return isOver && !hosted.isDropped()
+  }
+
   /** True when the metadata holds this broker's replica in the ISR, or wants no replica here any more. */
   isVouchedFor(place: PartitionId): boolean {
     const registration = this.#image.topics.get(place.topicId)?.partitions[place.partition]

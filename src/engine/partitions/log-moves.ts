@@ -1,6 +1,7 @@
 /**
  * The moves between log directories that this broker was asked for, or finds half-done when it
- * starts: one at a time, throttled, tried again when a directory failed to take it.
+ * starts: one at a time, throttled, tried again when a directory failed to take it. A move ends when the
+ * controller has the new directory: only then does the old log go.
  */
 import { type DirectoryId } from '../../base/id.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -19,6 +20,8 @@ export interface LogMovesParts {
   readonly find: (key: string) => HostedPartition | undefined
   /** Bytes a second to copy at most; below 0: no limit. */
   readonly bytesPerSecondMax: () => number
+  /** Waits until the controller has the directory that the log is in; false when the partition goes or `signal` aborts first. */
+  readonly placed: (hosted: HostedPartition, signal: AbortSignal) => Promise<boolean>
   /** A log lives in another directory now, or was held for a moment. */
   readonly moved: (hosted: HostedPartition) => void
 }
@@ -34,6 +37,8 @@ export class LogMoves {
 
   constructor(parts: LogMovesParts) {
     this.#parts = parts
+    for (const log of parts.directories.handedOver())
+      this.#wanted.set(partitionKey(log), log.home().directoryId)
     for (const { to, ...id } of parts.directories.arriving())
       this.#wanted.set(partitionKey(id), to.directoryId)
   }
@@ -68,12 +73,14 @@ export class LogMoves {
 
   /** False when it has to be tried again later. */
   async #tryOne(key: string, id: DirectoryId, signal: AbortSignal): Promise<boolean> {
-    const { clock, directories, telemetry, find, moved, bytesPerSecondMax } = this.#parts
+    const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#parts
     const hosted = find(key)
     const to = directories.withId(id)
     if (hosted === undefined && this.#met.delete(key)) return this.#wanted.delete(key)
     if (hosted === undefined || to === undefined) return false
     this.#met.add(key)
+    // A move back would put its copy in the place of the old log.
+    if (!(await placed(hosted, signal))) return true
     const isWanted = (): boolean =>
       !signal.aborted && !hosted.isDropped() && this.#wanted.get(key) === id
     const fields = { topic: hosted.topicName, partition: hosted.partition, to: to.path }
@@ -95,7 +102,7 @@ export class LogMoves {
       // It may be wanted elsewhere by now.
       if (this.#wanted.get(key) === id) this.#wanted.delete(key)
       telemetry.log('info', 'log-moved', fields)
-      await directories.dropLeft(hosted.log)
+      if (await placed(hosted, signal)) await directories.dropLeft(hosted.log)
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause

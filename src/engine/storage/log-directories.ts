@@ -4,12 +4,14 @@
  * else. Which directory a replica lives in is the controller's decision; this set finds it again.
  *
  * A log moves to another directory as a copy with a greater number. Steps, each durable before the
- * next: the copy is whole; the log is `leaving`; the copy is `current`; the log is dropped. Found at
- * an open:
+ * next: the copy is whole; the log is `leaving`; the copy is `current`; the controller has the new
+ * directory; the log is dropped. Found at an open:
  *
  *   leaving, copy still future     it was not handed over: the log is current again
- *   leaving or current, and a current copy with a greater number     it was: the log is dropped
- *   leaving, no copy     it may have been, into a directory that is not open: nothing vouches for the log
+ *   leaving, and a current copy with a greater number     it was: the log is not served, and stays until `dropLeft`
+ *   current, and a current copy with a greater number     it was: the log is dropped
+ *   leaving, no copy, and a directory is not open     it may have been: the log is not served, and a later open decides
+ *   leaving, no copy     it may have been, into a directory that was taken out: nothing vouches for the log
  *   two current ones, and the lower number, or an equal one, has the newer records     the partition left this
  *     broker and came back, while a directory that was not open kept the log from before: the newer records count,
  *     and nothing vouches for them
@@ -126,7 +128,7 @@ export class LogDirectories {
     }
     for (const { path, fault } of unopened)
       ports.telemetry.log('error', 'directory-not-opened', { path, cause: fault })
-    await settleMoves(opened)
+    await settleMoves(opened, unopened.length === 0)
     return new LogDirectories(opened, unopened, stateChanged)
   }
 
@@ -212,6 +214,14 @@ export class LogDirectories {
     )
   }
 
+  /** The logs that were handed over, and for which `dropLeft` is still due. */
+  handedOver(): readonly PartitionLog[] {
+    return this.#opened
+      .flatMap((directory) => directory.copies())
+      .filter(({ state }) => state.row.role === 'leaving')
+      .flatMap(({ state }) => this.find(state.topicId, state.partition) ?? [])
+  }
+
   /** Creates the copy of `log` in directory `to`, or goes on with the copy that an earlier try left there. */
   async receive(log: PartitionLog, to: LogDirectory): Promise<PartitionLog> {
     const { topicId, partition } = log
@@ -242,7 +252,10 @@ export class LogDirectories {
     from.forgetLog(log)
   }
 
-  /** Drops what is left of a log in the directories that it moved out of. */
+  /**
+   * Drops what is left of a log in the directories that it moved out of. To be called when the controller has the new
+   * directory: until then nothing else tells a start without that directory that the replica had records.
+   */
   async dropLeft(log: PartitionLog): Promise<void> {
     const home = this.withId(log.home().directoryId)
     const { copy = 0 } = home?.copyOf(log)?.state.row ?? {}
@@ -295,27 +308,35 @@ interface CopyHere {
  * Finishes or undoes every move between directories that a stop interrupted, by the rules above. A disk that fails
  * now must not keep the other directories from opening: the next start finds the unfinished move again.
  */
-async function settleMoves(opened: readonly LogDirectory[]): Promise<void> {
+async function settleMoves(opened: readonly LogDirectory[], areAllOpen: boolean): Promise<void> {
   const byName = new Map<string, CopyHere[]>()
   for (const directory of opened)
     for (const log of directory.copies()) {
       const name = nameOf(log.state)
       byName.set(name, [...(byName.get(name) ?? []), { directory, log }])
     }
-  for (const copies of byName.values()) await settleMove(copies)
+  for (const copies of byName.values()) await settleMove(copies, areAllOpen)
 }
 
-async function settleMove(copies: readonly CopyHere[]): Promise<void> {
+async function settleMove(copies: readonly CopyHere[], areAllOpen: boolean): Promise<void> {
   const served = copies.filter(({ log }) => log.state.row.role !== 'future').toSorted(byNumber)
   const [first, ...others] = served
   if (first === undefined) return
   const rivals = others.filter((other) => isRival(other, first))
   const winner = [first, ...rivals].toSorted(byRecords)[0] ?? first
   const losers = served.filter((each) => each !== winner)
-  for (const { directory, log } of losers) directory.forgetLog(log.state)
+  const isHandedOver = ({ state: { row } }: OpenLog): boolean =>
+    row.role === 'leaving' && row.copy < winner.log.state.row.copy
+  for (const { directory, log } of losers)
+    if (isHandedOver(log)) directory.passOver(log.state)
+    else directory.forgetLog(log.state)
   const { directory, log } = winner
   const isLeaving = log.state.row.role === 'leaving'
   const isHere = copies.length > served.length
+  if (isLeaving && !isHere && !areAllOpen) {
+    directory.passOver(log.state)
+    return
+  }
   const isSettled = await isWritten(async () => {
     if (rivals.length > 0) await directory.distrust(log, 'interval')
     else if (isLeaving && !isHere) await directory.distrust(log, 'corrupt')
@@ -324,7 +345,8 @@ async function settleMove(copies: readonly CopyHere[]): Promise<void> {
   // The others prove that something is left to settle, so they go last.
   if (!isSettled) return
   for (const { directory: other, log: loser } of losers)
-    await isWritten(async () => other.dropLog(loser.state.topicId, loser.state.partition))
+    if (!isHandedOver(loser))
+      await isWritten(async () => other.dropLog(loser.state.topicId, loser.state.partition))
 }
 
 /** Whether a log may be a later one than `first`, although its number is not greater. */

@@ -220,6 +220,13 @@ export class LogDirectory {
     this.#logs.delete(nameOf(log))
   }
 
+  /** As `forgetLog`, at the open. The log leaves the report, too: what is wrong with it says nothing about the one that took its place. */
+  passOver(log: Pick<PartitionLog, 'topicId' | 'partition'>): void {
+    this.forgetLog(log)
+    const uncleanLogs = this.report.uncleanLogs.filter((each) => nameOf(each) !== nameOf(log))
+    this.report = { ...this.report, uncleanLogs }
+  }
+
   /** Makes a log unclean, since a newer one of its partition may be, or may have been, in another directory. */
   async distrust({ state }: OpenLog, reason: UncleanReason): Promise<void> {
     const { topicId, partition, end, epochs } = state

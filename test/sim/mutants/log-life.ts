@@ -87,6 +87,22 @@ export const logLifeMutants: readonly Mutant[] = [
     replacement: 'if (directories.find(id.topicId, id.partition) === undefined) return false',
   },
   {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+    name: 'the old log of a move goes before the controller has the new directory',
+    file: 'src/engine/partitions/log-moves.ts',
+    find: 'if (await placed(hosted, signal)) await',
+    replacement: 'await',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+    name: 'a start drops the old log of a move that the controller has not heard of',
+    file: 'src/engine/storage/log-directories.ts',
+    find: 'if (!isHandedOver(loser))',
+    replacement: '',
+  },
+  {
     name: 'a move goes on with a copy that has missed tombstones',
     file: 'src/engine/partitions/log-move.ts',
     find: 'isCleaned && copy.endOffset()',

@@ -211,6 +211,51 @@ test.each([
   },
 )
 
+test.each([
+  ['at once', false],
+  ['after a start with both', true],
+])(
+  'a replica does not lead if the directory of a move that the controller has not heard of is taken out %s',
+  async (_, isRestarted) => {
+    await onBrokers(
+      3,
+      async (stage) => {
+        const { cluster } = stage
+        const [node, other] = [stage.node(3), stage.node(2)]
+        const topic = await stage.topic('t', [3, 2], { 'min.insync.replicas': '2' })
+        await stage.produce(3, topic)
+        cluster.stop(other, 'kill')
+        await stage.until(() => stage.replica(3, 't')?.state.registration()?.elr.length === 1)
+        for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
+        const from = homeOf(stage, 3, 't') ?? ''
+        expect(await move(stage, 3, 't', otherThan(from))).toBe('taken on')
+        await stage.until(() => homeOf(stage, 3, 't') !== from)
+        await stage.sleep(500)
+        if (isRestarted) {
+          // The way back has to wait: its copy would take the place of the old log.
+          expect(await move(stage, 3, 't', from)).toBe('taken on')
+          await stage.sleep(500)
+          expect(homeOf(stage, 3, 't')).toBe(otherThan(from))
+          cluster.stop(node, 'kill')
+          cluster.start(node)
+          await stage.sleep(1500)
+        }
+        cluster.stop(node, 'power-loss')
+        cluster.network.links.healAll()
+        Object.assign(node, { settings: { ...node.settings, 'log.dirs': [from] } })
+        cluster.start(node)
+        await stage.until(() => stage.isRunning(node))
+        await stage.sleep(500)
+        expect((await stage.describe('t')).leader).toBeUndefined()
+        cluster.start(other)
+        await stage.until(() => stage.replica(2, 't')?.state.registration()?.isr.length === 2)
+        for (const id of [2, 3]) expect(await readAll(stage, id, 't')).toBe(1)
+      },
+      settings,
+    )
+  },
+)
+
 test('a move that cannot end does not hold up the next one', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
   await onBrokers(

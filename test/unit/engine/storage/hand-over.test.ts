@@ -91,14 +91,18 @@ async function startsWithout(
     const after = await openBoth(world)
     const home = isHandedOver ? '/b' : '/a'
     const found = after.find(topicOf(0), partition)
-    const isOpen = after.unopened.every((each) => each.path !== home)
+    // Only `/b` can tell whether the log was handed over.
+    const isOpen = after.unopened.every((each) => each.path !== home && each.path !== '/b')
     if (isOpen) expect([found?.home().path, found?.endOffset()]).toEqual([home, 1])
+    else expect(found).toBeUndefined()
     expect(after.logs().length).toBeLessThan(2)
     await after.close()
     world.kill()
     world.machine.disk.faults.clear()
     const again = await openBoth(world)
     expect(again.logs().map((each): string => each.home().path)).toEqual([home])
+    const uncleanLogs = again.reports().flatMap((report) => report.uncleanLogs)
+    if (path !== home) expect(uncleanLogs).toEqual([])
   })
 }
 
