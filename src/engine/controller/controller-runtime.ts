@@ -81,6 +81,7 @@ export class ControllerRuntime {
       return refuse('THROTTLED', 'The request waited longer than its time-out; nothing was done.')
     }
     hear(active, request, this.#nowMs())
+    remember(active, request)
     const outcome = await active.term.handle(api, request)
     if (outcome.ok) note(active, request, outcome.value, this.#nowMs())
     if (outcome.ok && 'isCaughtUp' in outcome.value && 'waitMsMax' in request) {
@@ -166,6 +167,7 @@ export class ControllerRuntime {
       facts: {
         clusterId,
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
+        wasRegistered: (id, incarnationId) => heartbeats.wasRegistered(id, incarnationId),
         appliedOffsetOf: (id) => heartbeats.appliedOffsetOf(id),
         isSettled: (id) => heartbeats.isSettled(id, clock.nowMs(), settledAfterMs),
         newTopicId: () => topicId(entropy.uuid()),
@@ -266,6 +268,12 @@ function hear(active: ActiveTerm, request: Apis[ControllerApi]['request'], nowMs
   if (broker?.epoch !== request.brokerEpoch) return
   const applied = 'metadataOffset' in request ? request.metadataOffset : undefined
   active.heartbeats.hear(broker, nowMs, applied)
+}
+
+function remember(active: ActiveTerm, request: Apis[ControllerApi]['request']): void {
+  if (!('incarnationId' in request)) return
+  const broker = active.term.controller.image().brokers.get(request.brokerId)
+  if (broker !== undefined) active.heartbeats.remember(broker)
 }
 
 function note(

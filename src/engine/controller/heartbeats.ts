@@ -2,7 +2,7 @@
  * Knows when each broker was last heard of, in one term of the active controller. A new controller grants
  * every broker in service a fresh session, because it cannot know what the one before it heard.
  */
-import { type BrokerEpoch, type NodeId, type Offset } from '../../base/id.ts'
+import { type BrokerEpoch, type IncarnationId, type NodeId, type Offset } from '../../base/id.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Bell } from '../runtime/bell.ts'
 
@@ -20,11 +20,15 @@ export interface BrokerSession {
   activeSinceMs: number | undefined
 }
 
+const processCountMax = 8
+
 export class Heartbeats {
   /** Rings when a session ends, so that held heartbeats of it are answered. */
   readonly ended = new Bell()
   readonly #sessionMs: number
   readonly #sessions = new Map<NodeId, BrokerSession>()
+  /** The last processes of each broker that were seen registered, oldest first. */
+  readonly #processes = new Map<NodeId, readonly IncarnationId[]>()
 
   constructor(options: { readonly sessionMs: number }) {
     this.#sessionMs = options.sessionMs
@@ -55,6 +59,18 @@ export class Heartbeats {
       session.heldCount -= 1
       session.presentAtMs = Math.max(session.presentAtMs, releasedAtMs)
     }
+  }
+
+  /** Notes the process of a registration that another one may be about to replace. */
+  remember({ id, incarnationId }: BrokerRegistration): void {
+    if (this.wasRegistered(id, incarnationId)) return
+    const known = this.#processes.get(id) ?? []
+    this.#processes.set(id, [...known, incarnationId].slice(-processCountMax))
+  }
+
+  /** True for a process that `remember` has noted. */
+  wasRegistered(id: NodeId, incarnationId: IncarnationId): boolean {
+    return this.#processes.get(id)?.includes(incarnationId) === true
   }
 
   /** Ends a session: the broker was fenced for silence or has left. */

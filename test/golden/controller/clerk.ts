@@ -71,6 +71,7 @@ export class Clerk {
       facts: {
         clusterId: clusterId(idOf('cluster')),
         isAlive: (id) => this.alive.has(id),
+        wasRegistered: () => false,
         appliedOffsetOf: () => this.image().offset,
         isSettled: (id) => !this.unsettled.has(id),
         newTopicId: () => topicId(idOf(`topic${++this.#topicCount}`)),

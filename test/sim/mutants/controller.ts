@@ -4,6 +4,15 @@ import { type Mutant } from './mutant.ts'
 /** One edit each. */
 export const controllerMutants: readonly Mutant[] = [
   {
+    name: 'a late registration of an earlier process replaces the one in service',
+    file: 'src/core/controller/cluster/register.ts',
+    find: 'before?.isFenced === false &&',
+    replacement: 'before?.isFenced === true &&',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/late-registration.test.ts',
+  },
+  {
     name: 'a fenced broker stays in the ISR and goes on leading',
     file: 'src/core/controller/replication/eligibility.ts',
     find: 'return broker !== undefined && !broker.isFenced && !broker.inControlledShutdown',

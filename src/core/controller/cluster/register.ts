@@ -31,7 +31,7 @@ import { type SoftFacts } from '../soft-facts.ts'
 export function decideRegister(
   view: ClusterView,
   request: RegisterBrokerRequest,
-  facts: Pick<SoftFacts, 'isAlive'> & { readonly clusterId: ClusterId },
+  facts: Pick<SoftFacts, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
 ): Decision<RegisterBrokerResponse> {
   const before = view.image.brokers.get(request.brokerId)
   if (before?.incarnationId === request.incarnationId) {
@@ -67,7 +67,7 @@ export function decideRegister(
 function refusalOf(
   view: ClusterView,
   request: RegisterBrokerRequest,
-  facts: Pick<SoftFacts, 'isAlive'> & { readonly clusterId: ClusterId },
+  facts: Pick<SoftFacts, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
 ): Refusal | undefined {
   const who = `Broker ${request.brokerId}`
   if (request.clusterId !== facts.clusterId) {
@@ -88,6 +88,10 @@ function refusalOf(
     )
   }
   const before = view.image.brokers.get(request.brokerId)
+  // A late request would report logs as unclean that are whole by now. While the present registration is fenced, that
+  // one may be the late one, and the process that it has replaced must get back in.
+  if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
+    return refuse('STALE_BROKER_EPOCH', `${who} is in service with a later process than this one.`)
   if (before !== undefined && facts.isAlive(before.id) && !isSameDisk(before, request)) {
     return refuse(
       'DUPLICATE_BROKER_REGISTRATION',

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { type Hello } from '../../../../src/core/api/hello.ts'
+import { type RegisterBrokerRequest } from '../../../../src/core/api/register-broker.ts'
+import { type ServedRequest } from '../../../../src/sim/sim-connection.ts'
+import { onBrokers } from './stage.ts'
+
+type Registration = Omit<ServedRequest, 'request'> & { readonly request: RegisterBrokerRequest }
+
+function isRegistration(served: ServedRequest): served is Registration {
+  return served.api === 'register-broker'
+}
+
+test('a late registration of an earlier process takes no trust from the logs of the one in service', async () => {
+  await onBrokers(3, async (stage) => {
+    const { cluster } = stage
+    const quorum = await stage.ask(1, 'describe-quorum', {})
+    const controllerId = present(quorum.ok ? quorum.value.leaderId : undefined, 'a controller')
+    const id = controllerId === 3 ? 2 : 3
+    const node = stage.node(id)
+    const topic = await stage.topic('t', [id], { flush: 'interval' })
+    await stage.produce(id, topic)
+    const restart = async (): Promise<void> => {
+      cluster.start(node)
+      await stage.until(() => stage.isRunning(node))
+      await stage.until(() => stage.replica(id, 't')?.state.leader() !== undefined)
+      await stage.sleep(200)
+    }
+    cluster.stop(node, 'power-loss')
+    await restart()
+    const { request } = present(stage.served.findLast(isRegistration), 'a registration')
+    expect(request.directories[0]?.uncleanLogs).toHaveLength(1)
+    cluster.stop(node, 'kill')
+    await restart()
+    const { clusterId, brokerId, incarnationId } = request
+    const broker = { brokerId, incarnationId, directoryIds: [] }
+    const common = { protocolMin: 1, protocolMax: 1, clientId: 'late', features: [] }
+    const hello: Hello = { ...common, clusterId, broker }
+    const to = { host: stage.node(controllerId).host, port: 7093, hello, role: 'broker' } as const
+    const channel = cluster.clientPorts().transport.connect(to)
+    const outcome = await channel.request('register-broker', request, { timeoutMs: 1000 })
+    await stage.sleep(1500)
+    expect(await stage.produce(id, topic)).not.toHaveProperty('error')
+    expect(outcome).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
+  })
+})
