@@ -12,7 +12,13 @@ import { settledReplicas } from '../../core/metadata/image/move.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
 import { beginAnewName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
-import { endOf, type Manifest, planClaim, type TopicFacts } from '../../core/tiered/manifest.ts'
+import {
+  endOf,
+  type Manifest,
+  planClaim,
+  type TopicFacts,
+  withStart,
+} from '../../core/tiered/manifest.ts'
 import { asksForStore } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -36,6 +42,8 @@ export class ManifestKeeper {
   #written: (StoredManifest & { readonly leader: Leader }) | undefined
   /** True from `turnedOn` until this replica has seen a manifest. */
   #isNewToStore = false
+  /** The last deletion that went past the manifest. It counts for its leader alone: after an unclean election other records may have these offsets. */
+  #deleted: { readonly leader: Leader; readonly start: Offset } | undefined
 
   constructor(parts: TierParts, hosted: HostedPartition, stored: StoredPartition) {
     this.#parts = parts
@@ -48,6 +56,12 @@ export class ManifestKeeper {
     this.#isNewToStore = true
   }
 
+  /** A leader has deleted the records below `start` while the topic did not use the store. Its next change takes them out of the manifest. */
+  deleted(leader: Leader, start: Offset): void {
+    if (this.#deleted?.leader !== leader || start > this.#deleted.start)
+      this.#deleted = { leader, start }
+  }
+
   /** The newest manifest that this replica has seen; others may have changed it since. */
   copy(): Manifest | undefined {
     return this.#copy?.manifest
@@ -56,7 +70,8 @@ export class ManifestKeeper {
   /** The manifest, if this replica leads and has seen it since it does. */
   current(): Manifest | undefined {
     const leader = this.#hosted.state.leader()
-    return leader !== undefined && this.#copy?.leader === leader ? this.#copy.manifest : undefined
+    if (leader === undefined || this.#copy?.leader !== leader) return undefined
+    return this.#withoutDeleted(leader, this.#copy.manifest)
   }
 
   /** Reads the manifest without a claim; undefined when there is none. */
@@ -81,7 +96,7 @@ export class ManifestKeeper {
     return this.#changes.run(async () => {
       onTurn?.()
       const { manifest, version } = await this.#claimed(leader)
-      const planned = plan(manifest)
+      const planned = plan(this.#withoutDeleted(leader, manifest))
       return planned === manifest
         ? manifest
         : (await this.#write(leader, planned, version)).manifest
@@ -111,6 +126,10 @@ export class ManifestKeeper {
   /** Throws `DeposedError` unless this leader still leads. */
   assertLeads(leader: Leader): void {
     if (this.#hosted.state.leader() !== leader || !this.#parts.isServing()) throw new DeposedError()
+  }
+
+  #withoutDeleted(leader: Leader, manifest: Manifest): Manifest {
+    return this.#deleted?.leader === leader ? withStart(manifest, this.#deleted.start) : manifest
   }
 
   async #claimed(leader: Leader): Promise<StoredManifest> {

@@ -84,6 +84,12 @@ export class PartitionTier implements OldRecords {
     this.#keeper.turnedOn()
   }
 
+  /** See `ManifestKeeper.deleted`. */
+  deleted(leader: Leader, start: Offset): void {
+    this.#keeper.deleted(leader, start)
+    this.#upkeep.sweeper.suspect()
+  }
+
   /** True while records below the local start are read from the bucket. */
   isInUse(): boolean {
     return this.#policy !== undefined && this.#policy.mode !== 'emptying'

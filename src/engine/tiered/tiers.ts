@@ -2,9 +2,11 @@
  * The object store of one broker: finds the tier of each replica whose topic uses it, runs their background work, and says how the store
  * does. A broker without `remote.log.storage.url` has none of this.
  */
+import { type Offset } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type ObjectStoreState } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type Leader } from '../../core/replica/leader.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'
 import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -83,6 +85,11 @@ export class Tiers {
   of(hosted: HostedPartition): PartitionTier | undefined {
     const { tier } = this.#knownOf(hosted)
     return tier?.isInUse() === true ? tier : undefined
+  }
+
+  /** A leader has deleted records while its topic did not use the store. The bucket may have them from before, and the topic may come back. */
+  deleted(hosted: HostedPartition, leader: Leader, start: Offset): void {
+    this.#knownOf(hosted).tier?.deleted(leader, start)
   }
 
   /** Starts the background work. */

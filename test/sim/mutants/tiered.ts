@@ -95,6 +95,14 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'records that were deleted while the store was turned off come back with it',
+    file: 'src/engine/tiered/manifest-keeper.ts',
+    find: 'plan(this.#withoutDeleted(leader, manifest))',
+    replacement: 'plan(manifest)',
+    stagedIn: 'test/unit/engine/tiered/topics.test.ts',
+  },
+  {
+    ...found,
     name: 'a restore looks for an abort only in the object before the gap',
     file: 'src/engine/backup/backups.ts',
     find: '{ ...known, open, aborted }',

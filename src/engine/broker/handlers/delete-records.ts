@@ -63,9 +63,9 @@ export async function moveStart(
   { start, until }: { readonly start: Offset; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
   const old = hosted.old()
+  const leader = hosted.state.leader()
   if (old !== undefined) {
     // The manifest comes first: a log that starts beyond its end would count as a loss.
-    const leader = hosted.state.leader()
     const why = await old.deleteBefore(start, until.deadlineAtMs)
     if (why !== undefined) return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${why}`)
     if (hosted.state.leader() !== leader)
@@ -85,6 +85,7 @@ export async function moveStart(
     parts.announcer.moved(hosted)
     parts.announcer.flush()
   }
+  if (old === undefined && leader !== undefined) parts.tiers?.deleted(hosted, leader, start)
   return takenInSync(parts, hosted, { start, until })
 }
 

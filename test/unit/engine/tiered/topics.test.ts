@@ -94,6 +94,25 @@ test('a topic with records begins to use the store, stops uploads, leaves it, an
   })
 })
 
+test('records that were deleted while the store was turned off and away stay deleted when it is turned on again', async () => {
+  await onTiers(1, async (stage) => {
+    await stage.create([1], { 'local.retention.bytes': '-2' })
+    await stage.send(0, 10)
+    await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)
+    stage.store.faults = () => 'refused'
+    await stage.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    await stage.on.until(() => stage.replica(1)?.old() === undefined)
+    await stage.admin.deleteRecords('t', [{ partition: 0, before: 6 }])
+    await stage.alter({ 'remote.storage.enable': 'true' })
+    await stage.on.until(() => stage.replica(1)?.old() !== undefined)
+    const firstWhileAway = stage.replica(1)?.firstOffset()
+    stage.store.faults = () => undefined
+    await stage.on.sleep(1000)
+    expect(await stage.values()).toEqual(numbers(6, 10))
+    expect([firstWhileAway, stage.manifest()?.start]).toEqual([6, 6])
+  })
+})
+
 test('the objects of a deleted topic stay for their time and then go, also when all nodes restart meanwhile; those of other topics stay', async () => {
   await onTiers(
     1,
