@@ -262,9 +262,19 @@ export class TaskGroup implements TaskHolder {
    * true when the group has taken offsets; with false when none were new, or the partitions belong to other processes.
    */
   async commit(transactions: TransactionalWriter | undefined): Promise<boolean> {
+    if (transactions?.isOpen === true && this.forTransaction().isEmpty()) this.#repeatOffset()
     const hasOffsets = !this.forTransaction().isEmpty()
     await (transactions?.commit(this) ?? this.#commits.flush())
     return hasOffsets && !this.#isRobbed()
+  }
+
+  /**
+   * Makes the transaction commit one offset again that has not moved. The group refuses a process that it has given
+   * up only when that sends offsets, and processors that are called by the clock write without reading.
+   */
+  #repeatOffset(): void {
+    const known = [...this.#parts.partitions()].find((each) => each.committable() !== undefined)
+    if (known !== undefined) known.committed = undefined
   }
 
   /** Sends a heartbeat at once. True when the group answers it in time; `lossCount` tells if it had given this process up. */

@@ -33,6 +33,11 @@ export class TransactionalWriter {
     this.#producer = producer
   }
 
+  /** True when records were written since the last commit. */
+  get isOpen(): boolean {
+    return this.#open !== undefined
+  }
+
   /** As `Producer.sendMany`, in the open transaction or, if there is none, in a new one. */
   async sendMany(
     topic: BytesTopic,

@@ -128,6 +128,14 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'a transaction that has read nothing commits without the group',
+    stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
+    file: 'src/engine/streams/task-group.ts',
+    find: 'if (known !== undefined) known.committed = undefined',
+    replacement: '',
+  },
+  {
+    ...found,
     name: 'suppress counts a change twice that a crash kept without its place',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',

@@ -341,6 +341,47 @@ test('a process that is given up while it hands over its last task commits none 
   expect(results).toEqual([1])
 })
 
+test('a process that the group has given up commits nothing that its processors wrote by the clock', async () => {
+  await using cluster = await startCluster(1, {
+    settings: { 'group.consumer.session.timeout.ms': 6000 },
+  })
+  await using client = cluster.client()
+  for (const name of ['sales', 'counts']) await client.admin.createTopic(name, { partitions: 1 })
+  const ticking = (key: string) => {
+    const builder = new StreamsBuilder()
+    const ticks = builder.stream(sales).process<string, number>((context) => {
+      context.schedule({ everyMs: 500, time: 'wall-clock' }, (value) => {
+        context.forward({ key, value })
+      })
+      return () => undefined
+    })
+    ticks.to(counts)
+    return builder.build()
+  }
+  let isCutOff = false
+  const changed = new Bell()
+  const line = clientBehind(cluster, async (api, ask) => {
+    if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
+    return ask()
+  })
+  const newest = follow(client)
+  const options = { applicationId: 'shop', guarantee: 'exactly-once' } as const
+  const app = new StreamsApp(line, ticking('old'), options)
+  await app.start()
+  await cluster.advance(3000)
+  expect(newest.has('old')).toBe(true)
+  isCutOff = true
+  const other = new StreamsApp(client, ticking('new'), options)
+  await other.start()
+  await cluster.waitUntil(() => newest.has('new'))
+  newest.clear()
+  await cluster.advance(3000)
+  expect([...newest.keys()]).toEqual(['new'])
+  isCutOff = false
+  changed.ring()
+  for (const each of [app, other, line]) await each.close()
+})
+
 function countedByMinute() {
   const builder = new StreamsBuilder()
   const minute = windows.tumbling({ sizeMs: 60_000, graceMs: 0 })
