@@ -50,7 +50,7 @@ interface Checkpoint {
  * Tombstones stay in a compacted changelog for a day: rows with an older checkpoint may have missed some. A checkpoint
  * may also lie ahead of a clock that was set back; its age is unknown then, and half a day leaves room for that.
  */
-const checkpointAgeMsMax = 43_200_000
+export const checkpointAgeMsMax = 43_200_000
 /** Rows that one commit writes for a checkpoint: a million are written within the 30 commits until the next. */
 const commitRowCount = 32_768
 /** From this part of its memory on, a task writes two rows for each one that comes into memory: so few are left when it is full. */
@@ -149,6 +149,7 @@ class DiskState implements TaskState {
   }
 
   async save(ends?: ReadonlyMap<StoreSpec, number>): Promise<void> {
+    const savedAtMs = this.#context.clock.wallMs() // the process may stand still before it writes
     await this.#alone(async () => {
       const turns = new Turns(this.#context.clock)
       for (const rows of this.#all.values()) {
@@ -156,7 +157,7 @@ class DiskState implements TaskState {
         for (const part of await turns.walk(rows.commit()))
           this.#unwritten.push({ type: 'rows', rows, ...part })
       }
-      if (ends !== undefined) this.#addCheckpoint(ends)
+      if (ends !== undefined) this.#addCheckpoint(ends, savedAtMs)
       await this.#writeDue()
       this.#cachedCount = this.#sum((rows) => rows.cachedCount)
     })
@@ -191,11 +192,11 @@ class DiskState implements TaskState {
     await this.#database.close()
   }
 
-  #addCheckpoint(ends: ReadonlyMap<StoreSpec, number>): void {
-    const { changelogs, clock } = this.#context
+  #addCheckpoint(ends: ReadonlyMap<StoreSpec, number>, savedAtMs: number): void {
+    const { changelogs } = this.#context
     const operations = Array.from(ends, ([store, offset]) => {
       const topicId = changelogs.get(store)?.topicId
-      const checkpoint = { topicId, offset, savedAtMs: clock.wallMs(), holds: store.holds }
+      const checkpoint = { topicId, offset, savedAtMs, holds: store.holds }
       const value = utf8(JSON.stringify(checkpoint))
       return { type: 'put' as const, key: checkpointKey(store), value }
     })

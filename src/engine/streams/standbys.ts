@@ -68,8 +68,14 @@ export class Standbys {
     this.#kept.set(task, standby)
     this.#lifecycle.spawn('standby', async () => {
       try {
-        standby.copy = await this.#open(task, abort.signal)
-        await standby.copy.follow(abort.signal)
+        do {
+          const copy = await this.#open(task, abort.signal)
+          standby.copy = copy
+          await copy.follow(abort.signal)
+          if (!copy.isOutdated) return
+          standby.copy = undefined
+          await copy.close()
+        } while (!abort.signal.aborted)
       } catch (cause) {
         if (abort.signal.aborted) return
         await standby.copy?.close()

@@ -9,7 +9,7 @@ import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { oldBucketDropper } from '../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../client/waiting.ts'
 import { Turns } from '../runtime/turns.ts'
-import { openDiskState } from './disk-state.ts'
+import { checkpointAgeMsMax, openDiskState } from './disk-state.ts'
 import { checkHeld, holderOf } from './logged-rows.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type FailedRecord, type TaskHost } from './task-host.ts'
@@ -36,12 +36,16 @@ export class StoreCopy {
   readonly #checked = new Set<StoreSpec>()
   readonly #inputs: ReadonlyMap<StoreSpec, PartitionInput>
   readonly #droppers: readonly (() => void)[]
+  /** The time of day of the last look at the changelogs. Each answer to a fetch causes one, even an empty answer. */
+  #lookedAtMs: number
+  #isOutdated = false
 
   private constructor(planned: PlannedTask, host: TaskHost, state: TaskState) {
     this.planned = planned
     this.#host = host
     this.#state = state
     this.#turns = new Turns(host.clock)
+    this.#lookedAtMs = host.wallMs()
     this.#droppers = [...planned.changelogs.keys()].flatMap((store) =>
       store.bucketLifeMs === undefined
         ? []
@@ -74,16 +78,32 @@ export class StoreCopy {
     }
   }
 
-  /** Keeps the stores up to date until `signal` aborts. */
+  /**
+   * True once the copy has stood still for so long that the changelogs may have dropped tombstones which it has not
+   * read. It saves nothing from then on, so its checkpoint is too old as well, and the next copy begins empty.
+   */
+  get isOutdated(): boolean {
+    return this.#isOutdated
+  }
+
+  /** Keeps the stores up to date until `signal` aborts, or the copy is outdated. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#take()
+      if (this.#isOutdated) return
       if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
     }
   }
 
   /** Takes what the changelogs hold by now, and gives the stores: the copy is over. */
   async finish(signal: AbortSignal): Promise<TaskState> {
+    if (await this.#catchUp(signal)) return this.#state
+    await this.close()
+    return (await StoreCopy.open(this.planned, this.#host, signal)).finish(signal)
+  }
+
+  /** Makes the stores ready for their task. False when the copy is outdated. */
+  async #catchUp(signal: AbortSignal): Promise<boolean> {
     try {
       const ends = await changelogEnds(this.planned, this.#host, signal)
       const isBehind = (): boolean =>
@@ -93,6 +113,7 @@ export class StoreCopy {
         })
       for (;;) {
         await this.#take()
+        if (this.#isOutdated) return false
         if (!isBehind()) break
         if (signal.aborted) throw cancelled('reading a changelog', 'refused')
         if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
@@ -102,7 +123,7 @@ export class StoreCopy {
       const { schemas } = this.#host.plan
       if (schemas !== undefined) await schemas.learnOwn(signal)
       await this.#state.prepare()
-      return this.#state
+      return true
     } catch (cause) {
       await this.close()
       throw cause
@@ -153,7 +174,11 @@ export class StoreCopy {
         if (this.#turns.isPauseDueAfterStep()) await this.#turns.pause()
       }
     }
-    if (!isChanged) return
+    // After the rows were put, since the process may have stood still between any two of them.
+    const wallMs = this.#host.wallMs()
+    this.#isOutdated ||= wallMs - this.#lookedAtMs >= checkpointAgeMsMax
+    this.#lookedAtMs = wallMs
+    if (!isChanged || this.#isOutdated) return
     for (const dropOldBuckets of this.#droppers) dropOldBuckets()
     await this.#state.save(this.#positions())
   }

@@ -136,6 +136,14 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'a standby goes on where it stood a day ago',
+    stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
+    file: 'src/engine/streams/store-copy.ts',
+    find: 'wallMs - this.#lookedAtMs >= checkpointAgeMsMax',
+    replacement: 'false',
+  },
+  {
+    ...found,
     name: 'suppress counts a change twice that a crash kept without its place',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',

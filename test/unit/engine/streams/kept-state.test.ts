@@ -7,21 +7,21 @@ import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { type Topology } from '../../../../src/core/topology/topology.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
-import { StorageFault } from '../../../../src/engine/ports/fault.ts'
+import { StorageFault, TransportFault } from '../../../../src/engine/ports/fault.ts'
 import {
   type KeyValueStore,
   type KeyValueStores,
 } from '../../../../src/engine/ports/key-value-store.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
-import { startCluster } from '../client/start-cluster.ts'
+import { startCluster, transportBehind } from '../client/start-cluster.ts'
 
 const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
 const inFolder = { stateDir: '/state' }
 
 /** A cluster with the topic, and functions that write to it and start applications. */
 async function stage(brokerCount = 1) {
-  const cluster = await startCluster(brokerCount)
+  const cluster = await startCluster(brokerCount, { settings: { 'log.cleaner.backoff.ms': 500 } })
   const client = cluster.client()
   await client.admin.createTopic('events', { partitions: 1, config: { 'retention.ms': '-1' } })
   const producer = client.producer()
@@ -112,6 +112,56 @@ test.each(['window', 'session'] as const)(
       expect(rows.length).toBeLessThan(10)
     }
     for (const app of apps) await app.close()
+  },
+)
+
+test.each([
+  { when: 'before', where: {} },
+  { when: 'before', where: inFolder },
+  { when: 'after', where: inFolder },
+])(
+  'a standby that stood still for a day, and wakes $when it gets the task, keeps no deleted row: $where',
+  async ({ when, where }) => {
+    await using running = await stage()
+    const { cluster, client } = running
+    // The broker drops tombstones at once, and the day passes on the standby's clock alone.
+    const config = {
+      'cleanup.policy': 'compact',
+      'delete.retention.ms': '0',
+      'min.cleanable.dirty.ratio': '0',
+      'segment.ms': '1000',
+    }
+    await client.admin.createTopic('app-rows-changelog', { partitions: 1, config })
+    const { clientPorts, cluster: brokers } = cluster.parts()
+    const ports = clientPorts()
+    let [isStill, passedHourCount, askedCount] = [false, 0, 0]
+    const transport = transportBehind(ports.transport, async (api, ask) => {
+      if (api === 'list-offsets') askedCount += 1
+      const answer = await ask()
+      if (api === 'fetch' && isStill) throw new TransportFault('disconnected', 'the line was cut')
+      return answer
+    })
+    const wallMs = (): number => ports.clock.wallMs() + passedHourCount * 3_600_000
+    const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    const clock = { ...ports.clock, wallMs }
+    await using line = new Client({ bootstrap }, { ...ports, transport, clock })
+    const owner = await running.start(table(), { standbyReplicas: 1 })
+    await using heir = await running.start(table(), { ...where, standbyReplicas: 1 }, line)
+    await running.send(['a', 'deleted'], ['b', 'kept'])
+    askedCount = 0
+    for (passedHourCount of [10, 20]) await cluster.advance(6000)
+    expect(askedCount, 'a standby of an idle store is not read anew').toBe(0)
+    isStill = true
+    await running.send(['a', undefined])
+    for (let round = 0; round < 3; round++) await running.send(['c', 'new'])
+    if (when === 'after') await owner.close()
+    await cluster.advance(1000)
+    passedHourCount += 25
+    isStill = false
+    await cluster.advance(2000)
+    await owner.close()
+    await cluster.waitUntil(() => heir.taskIds().length === 1)
+    expect(await valuesOf(heir)).toEqual(['kept', 'new'])
   },
 )
 
