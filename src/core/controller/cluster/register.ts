@@ -88,16 +88,16 @@ function refusalOf(
     )
   }
   const before = view.image.brokers.get(request.brokerId)
-  // A late request would report logs as unclean that are whole by now. While the present registration is fenced, that
-  // one may be the late one, and the process that it has replaced must get back in.
-  if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
-    return refuse('STALE_BROKER_EPOCH', `${who} is in service with a later process than this one.`)
   if (before !== undefined && facts.isAlive(before.id) && !isSameDisk(before, request)) {
     return refuse(
       'DUPLICATE_BROKER_REGISTRATION',
       `Another process with node.id ${request.brokerId} is running with another directory: give this one an id of its own.`,
     )
   }
+  // A late request would report logs as unclean that are whole by now. While the present registration is fenced, that
+  // one may be the late one, and the process that it has replaced must get back in.
+  if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
+    return refuse('STALE_BROKER_EPOCH', `${who} is in service with a later process than this one.`)
   return refusalOfMachine(view.image, request)
 }
 
