@@ -341,6 +341,8 @@ export class TransactionCoordinator {
       this.#soon(),
     )
     this.#ends.get(ending.transactionalId)?.ring()
+    // A producer that keeps its epoch begins nothing unnoted, and the marker would end its next transaction.
+    if (ending.hasNewEpoch !== true) return
     await sleep(ports.clock, leaseMs, seat.signal)
     if (noted.ok && (await markers.write(ending, by)) === 'written')
       await seat.ask((machine) => machine.decideNotBegun(ending), this.#soon())

@@ -139,4 +139,20 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'isCommitAsked = transaction.isUsed || hasSent() ||',
     stagedIn: 'test/unit/engine/client/transactions.test.ts',
   },
+  {
+    ...found,
+    name: 'a new coordinator sends a marker again to a producer that keeps its epoch',
+    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    find: 'if (ending.hasNewEpoch !== true) return',
+    replacement: '',
+    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+  },
+  {
+    ...found,
+    name: 'the marker of a coordinator that was replaced is written',
+    file: 'src/engine/coordinator/marker-fence.ts',
+    find: 'newest.epoch > epoch',
+    replacement: 'newest.epoch < 0',
+    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+  },
 ]

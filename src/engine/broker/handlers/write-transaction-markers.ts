@@ -14,12 +14,14 @@ import {
 } from '../../../core/api/transactions.ts'
 import { encodeMarker } from '../../../core/record/transaction-marker.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import { type MarkerFence } from '../../coordinator/marker-fence.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { abortByOperator } from './abort-by-operator.ts'
 
 /** The parts that write markers. */
 export interface MarkingParts extends BrokerParts {
   readonly groups: Pick<GroupCoordinator, 'endTransaction'>
+  readonly markerFence: MarkerFence
 }
 
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
@@ -42,7 +44,7 @@ export async function writeTransactionMarkers(
         const error =
           broker === undefined
             ? await abortByOperator(parts, what, async () => writeOne(parts, what))
-            : await writeOne(parts, what)
+            : (parts.markerFence.admit(marker) ?? (await writeOne(parts, what)))
         const { producerId } = marker
         return error === undefined ? [] : [{ producerId, topic, partition, error }]
       }),

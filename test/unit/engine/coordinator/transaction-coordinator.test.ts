@@ -1,9 +1,10 @@
 /** Partitions act only on what every later coordinator of the transaction will know. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { partitionIndex } from '../../../../src/base/id.ts'
-import { transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
+import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type TransactionOf } from '../../../../src/core/api/transactions.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
 const transactionalId = 'transfers'
@@ -19,22 +20,25 @@ interface Play {
   readonly producer: TransactionOf
   /** Cuts or heals one direction of the lines between brokers. */
   readonly lines: (how: 'cut' | 'heal', from: readonly number[], to: readonly number[]) => void
-  readonly move: (ids: readonly number[]) => Promise<void>
+  readonly move: (ids: readonly number[], topic?: string) => Promise<void>
 }
 
 /** Runs a test on five nodes, with a producer that has begun. */
 async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void> {
-  const settings = { 'transaction.state.log.num.partitions': '1' }
+  const settings = {
+    'transaction.state.log.num.partitions': '1',
+    'offsets.topic.num.partitions': '1',
+  }
   const play = async (stage: BrokerStage): Promise<void> => {
     const described = await stage.ask(1, 'describe-quorum', {})
     const controller = present(described.ok ? described.value.leaderId : undefined, 'a controller')
     const [other = 0, ...ids] = [1, 2, 3, 4, 5].filter((id) => id !== controller)
     const [coordinator = 0, ...followers] = ids
-    const move: Play['move'] = async (to) => {
+    const move: Play['move'] = async (to, topic = transactionsTopic) => {
       const replicas = to.map((id) => stage.node(id).planned.id) as never
-      const partitions = [{ topic: transactionsTopic, partition, replicas }]
+      const partitions = [{ topic, partition, replicas }]
       await stage.ask(controller, 'alter-reassignments', { partitions })
-      const stateOf = () => stage.replica(to[0] ?? 0, transactionsTopic)
+      const stateOf = () => stage.replica(to[0] ?? 0, topic)
       await stage.until(() => stateOf()?.state.registration()?.replicas.join() === to.join())
     }
     await stage.ask(controller, 'find-coordinator', {
@@ -108,5 +112,59 @@ test('a coordinator that was moved away, unheard of, lets no transaction begin',
       await stage.sleep(25)
     }
     expect((await Promise.all(tries)).filter(({ ok }) => ok)).toEqual([])
+  })
+})
+
+// Kafka's clients before KIP-890 keep their epoch, so a partition cannot tell their transactions apart.
+test('neither the new coordinator nor the old one ends the next transaction of a producer that keeps its epoch', async () => {
+  await onCoordinator(async (play) => {
+    const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play
+    const [next = 0] = followers
+    const topicId = await stage.topic('debits', [other])
+    await stage.ask(controller, 'find-coordinator', { type: 'group', keys: ['g'] })
+    await stage.sleep(200)
+    await move([other], offsetsTopic)
+    const adding = { ...producer, topics: topicsOf('debits', offsetsTopic) }
+    await stage.ask(old, 'add-partitions-to-transaction', adding)
+    lines('cut', [controller], [old])
+    lines('cut', [old], [other])
+    await stage.ask(old, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: false })
+    await move(followers)
+    while (!(await stage.ask(next, 'add-partitions-to-transaction', adding)).ok)
+      await stage.sleep(20)
+    const bytes = encodeBatch({
+      records: [{ timestampMs: 1 }],
+      baseOffset: offset(0),
+      leaderEpoch: epoch(0),
+      producer: { id: producer.producerId, epoch: producer.producerEpoch, baseSequence: 0 },
+      isTransactional: true,
+    })
+    const records = [{ topicId, partition, records: bytes }]
+    await stage.ask(other, 'produce', { acks: 'all', transactionalId, partitions: records })
+    const partitions = [{ topicId, partition, offset: offset(1), metadata: '' }]
+    await stage.ask(other, 'commit-offsets', { groupId: 'g', transaction: producer, partitions })
+    const whatIsOpen = async () => {
+      const request = { groupId: 'g', partitions: 'all', isStableRequired: true } as const
+      const fetched = await stage.ask(other, 'fetch-offsets', request)
+      const [written] = stage.replica(other, 'debits')?.producers.describe() ?? []
+      return {
+        records: written?.transactionStart !== undefined,
+        offsets:
+          fetched.ok && fetched.value.partitions[0]?.error?.code === 'UNSTABLE_OFFSET_COMMIT',
+      }
+    }
+    const both = { records: true, offsets: true }
+    expect(await whatIsOpen()).toEqual(both)
+    await stage.sleep(500)
+    expect(await whatIsOpen(), 'after the new coordinator').toEqual(both)
+    const markerCount = () =>
+      stage.served.filter(({ api }) => api === 'write-transaction-markers').length
+    const countBefore = markerCount()
+    lines('heal', [old], [other])
+    await stage.until(() => markerCount() > countBefore)
+    expect(await whatIsOpen(), 'after the old coordinator').toEqual(both)
+    await stage.ask(next, 'end-transaction', { ...producer, isCommit: false, raisesEpoch: false })
+    await stage.sleep(100)
+    expect(await whatIsOpen()).toEqual({ records: false, offsets: false })
   })
 })
