@@ -211,7 +211,13 @@ export type SaveShareStateResponse = Value<typeof saveShareState.response>
 
 export const resetShareState = {
   /** The group's coordinator sets or forgets states, which ends their claims. Without changes it only reads. */
-  request: shape({ groupId: text, partitions: list(shareStart), forgetsAll: optional(mark) }),
+  request: shape({
+    groupId: text,
+    partitions: list(shareStart),
+    forgetsAll: optional(mark),
+    /** The same in each try of one change. A try that arrives after another was committed only reads. */
+    changeId: optional(text),
+  }),
   /** All states that the group had before. */
   response: shape({ partitions: list(shareState) }),
 }

@@ -110,4 +110,12 @@ export const queueMutants: readonly Mutant[] = [
     find: 'await this.#giveUp(job, original.record, failure)',
     replacement: '',
   },
+  {
+    ...found,
+    name: 'a reset of offsets is carried out again when its first try arrives late',
+    file: `${leader}/share-keeper.ts`,
+    find: 'this.#changes.get(changeId) === true',
+    replacement: 'false',
+    stagedIn: 'test/unit/engine/broker/share/share-keeper.test.ts',
+  },
 ]

@@ -79,7 +79,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'save-share-state': async ({ shares }, request, context) =>
     shares.keeper.ask(request, context, (states) => states.decideSave(request)),
   'reset-share-state': async ({ shares }, request, context) =>
-    shares.keeper.ask(request, context, (states) => states.decideReset(request)),
+    shares.keeper.reset(request, context),
   'add-partitions-to-transaction': ofTransactions('add-partitions-to-transaction'),
   'add-offsets-to-transaction': ofTransactions('add-offsets-to-transaction'),
   'end-transaction': ofTransactions('end-transaction'),

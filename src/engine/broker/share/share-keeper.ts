@@ -1,8 +1,13 @@
 /** Answers for the partitions of `__share_group_state` that this broker leads: `ShareStates` decides. */
 import { type TopicId } from '../../../base/id.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
+import {
+  type ResetShareStateRequest,
+  type ResetShareStateResponse,
+} from '../../../core/api/share-groups.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import {
   shareStateCodec,
@@ -25,10 +30,13 @@ export const shareStatePlan: MachinePlan<ShareStates, ShareStateRecord> = {
 
 const sweepPauseMs = 600_000
 const sweepTimeoutMs = 5000
+const changeCountMax = 10_000
 
 export class ShareKeeper {
   readonly #parts: BrokerParts
   readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
+  /** Ids of the resets that were committed here last. */
+  readonly #changes = new RecentMap<string, true>(changeCountMax)
 
   constructor(parts: BrokerParts, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
     this.#parts = parts
@@ -46,6 +54,19 @@ export class ShareKeeper {
       return refuse('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const seat = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
     return seat.ok ? seat.value.ask(decide, context) : seat
+  }
+
+  /** Sets or forgets states, once: a first try that arrives after its retry would undo all that the group did since. */
+  async reset(
+    { changeId, ...request }: ResetShareStateRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ResetShareStateResponse>> {
+    const outcome = await this.ask(request, context, (states) => {
+      const isDone = changeId !== undefined && this.#changes.get(changeId) === true
+      return states.decideReset(isDone ? { groupId: request.groupId, partitions: [] } : request)
+    })
+    if (outcome.ok && changeId !== undefined) this.#changes.set(changeId, true)
+    return outcome
   }
 
   /**

@@ -59,8 +59,11 @@ export function shareStorage(parts: BrokerParts): ShareStorage {
         (await createCoordinatorTopic(parts, 'share group', context))
       return 'id' in made ? undefined : made
     },
-    reset: async (request, { deadlineAtMs }) =>
-      askKeeper(parts, 'reset-share-state', () => request, deadlineAtMs),
+    reset: async (request, { deadlineAtMs }) => {
+      const isChange = request.partitions.length > 0 || request.forgetsAll === true
+      const named = isChange ? { ...request, changeId: parts.ports.entropy.uuid() } : request
+      return askKeeper(parts, 'reset-share-state', () => named, deadlineAtMs)
+    },
     endsOf: async (places, type) => endsOf(parts, places, type),
   }
 }
