@@ -164,6 +164,8 @@ export class GroupDesk {
   ): Promise<Outcome<CommitOffsetsResponse>> {
     const { transaction } = request
     return this.ask((view) => {
+      if (this.#sessions.countCommit(request) === 'overtaken')
+        return refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
       if (transaction === undefined) return decideCommitOffsets(view, request)
       const { producerId, producerEpoch, transactionalId } = transaction
       if (!this.#ended.isOver(producerId, producerEpoch)) return decideCommitOffsets(view, request)

@@ -159,4 +159,13 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
+  {
+    name: 'a commit counts although a newer one has overtaken it',
+    file: 'src/engine/coordinator/sessions.ts',
+    find: 'commitNumber < session.commitNumber',
+    replacement: 'commitNumber < 0',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+  },
 ]

@@ -33,6 +33,7 @@ export const epochPatienceMs = 1000
 export class Commits {
   readonly #parts: CommitParts
   readonly #rounds: Coalescer
+  #commitCount = 0
 
   constructor(parts: CommitParts) {
     this.#parts = parts
@@ -76,6 +77,7 @@ export class Commits {
         groupId: calls.key,
         member,
         partitions,
+        commitNumber: ++this.#commitCount,
         ...(!goesBack && { onlyForward: true as const }),
       }
       const outcome = await calls.ask('commit-offsets', request, { atMs })

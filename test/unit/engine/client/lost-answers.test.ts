@@ -103,3 +103,30 @@ test.each([0, 2])(
     expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(to)
   },
 )
+
+test.each([
+  { name: 'undoes no seek back', late: 0, last: 1 },
+  { name: 'of a seek back undoes no later work', late: 1, last: 2 },
+])('a commit that arrives after newer ones $name', async ({ late, last }) => {
+  await using cluster = await startCluster(1)
+  const commits: Parameters<Between>[1][] = []
+  await using client = clientBehind(cluster, async (api, ask) => {
+    if (api === 'commit-offsets') commits.push(ask)
+    return ask()
+  })
+  await client.admin.createTopic('t', { partitions: 1 })
+  await client.producer().sendMany('t', [{ value: '0' }, { value: '1' }, { value: '2' }])
+  const consumer = client.consumer({ group: 'g', from: 'earliest', commitIntervalMs: 60_000 })
+  const place = { topic: 't', partition: 0 }
+  for await (const record of consumer.subscribe('t')) if (record.offset === 0) break
+  const offsets = [3, 1, 2].slice(0, last + 1)
+  const tries = []
+  for (const to of offsets) {
+    consumer.seek(place, to)
+    await cluster.waitUntil(() => consumer.position(place) === to)
+    await consumer.commit()
+    tries.push(commits.at(-1))
+  }
+  await tries[late]?.()
+  expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(offsets.at(-1))
+})
