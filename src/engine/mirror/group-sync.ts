@@ -165,19 +165,24 @@ export class GroupSync {
     // A broker that was held up may not know that a topic is promoted, and that its groups have gone on.
     if (!standing.isCertain(ports.clock.nowMs())) return noCoordinator
     const { mirrors } = metadata.current()
+    const localOffsets = new Map(
+      local.value.partitions.map((one) => [placeKey(one), one.committed?.offset]),
+    )
     const partitions = wanted
-      .filter((one, index) =>
+      .filter((one) =>
         takesOffset({
           wanted: one.offset,
-          local: local.value.partitions[index]?.committed?.offset,
+          local: localOffsets.get(placeKey(one)),
           before: before?.get(placeKey(one)),
         }),
       )
       .filter(({ topicId }) => mirrors.topics.get(topicId)?.phase !== 'promoted')
       .map((one) => ({ ...one, offset: offset(one.offset) }))
     if (partitions.length === 0) return undefined
-    const commit = { api: 'commit-offsets', request: { groupId, partitions } } as const
-    const done = await askBroker(to, commit, timeoutMs)
+    // The commit may arrive after later ones, or after the promotion, when the group has gone on here.
+    const goesBack = partitions.some((one) => one.offset < (localOffsets.get(placeKey(one)) ?? 0))
+    const commit = { groupId, partitions, ...(!goesBack && { onlyForward: true as const }) }
+    const done = await askBroker(to, { api: 'commit-offsets', request: commit }, timeoutMs)
     if (done?.ok !== true) return done ?? noCoordinator
     return done.value.partitions.find(({ error }) => error !== undefined)?.error
   }

@@ -32,4 +32,12 @@ export const mirrorMutants: readonly Mutant[] = [
     find: 'if (unsound !== undefined) return',
     replacement: "if (unsound !== undefined && unsound !== 'wrong CRC') return",
   },
+  {
+    ...found,
+    name: 'a late commit of a mirror takes a group back',
+    file: 'src/engine/mirror/group-sync.ts',
+    find: '!goesBack &&',
+    replacement: 'false &&',
+    stagedIn: 'test/unit/engine/mirror/promotion.test.ts',
+  },
 ]

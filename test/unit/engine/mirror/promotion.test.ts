@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
+import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
@@ -192,6 +194,34 @@ test('offsets follow the source’s without their epoch, back too, but not for a
     expect(await stage.committed('moved')).toMatchObject({ offset: 12 })
     expect(await stage.committed('left-out')).toBeUndefined()
   })
+})
+
+test('a commit of the mirror that arrives after the promotion takes no group back', async () => {
+  await besideKafka(
+    3,
+    async (stage) => {
+      const { kafka, brokers, client } = stage
+      // One of them has another coordinator than the steward's broker, so its commit crosses the network.
+      const groups = ['a', 'b', 'c']
+      stage.fill(stage.log(), 10)
+      for (const group of groups) kafka.commit(group, 'orders-0', 6)
+      await stage.start()
+      await stage.mirrors.promote()
+      const { host, request } = present(
+        brokers.served.find(({ api, outcome }) => api === 'commit-offsets' && outcome.ok),
+        'a commit',
+      )
+      const late = request as CommitOffsetsRequest
+      await client.admin.groups.resetOffsets(late.groupId, { shift: 4 })
+      const to = present(
+        brokers.cluster.nodes.find((node) => node.host === host),
+        host,
+      )
+      expect(await brokers.ask(to.planned.id, 'commit-offsets', late)).toMatchObject({ ok: true })
+      expect((await client.admin.groups.describe(late.groupId)).partitions[0]?.committed).toBe(10)
+    },
+    { 'offsets.topic.num.partitions': '3' },
+  )
 })
 
 test('topics are promoted one by one, and one that is deleted afterwards does not come back', async () => {
