@@ -237,7 +237,8 @@ export function decode<K, V>(
 function finalError<K, V>(record: ConsumedRecord<K, V>, failure: RecordFailure): SluiceError {
   const { error, attemptCount } = failure
   if (attemptCount === 0 && error instanceof SluiceError) return error
-  const message = `the handler failed for ${positionText(record)}, tried ${attemptCount} times: ${reasonOf(error)}`
+  const times = attemptCount === 1 ? 'once' : `${attemptCount} times`
+  const message = `the handler failed for ${positionText(record)}, tried ${times}: ${reasonOf(error)}`
   return new SluiceError('HANDLER_FAILED', message, { cause: error })
 }
 

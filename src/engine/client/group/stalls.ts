@@ -57,8 +57,10 @@ function hasWaiting(partition: GroupPartition): boolean {
 export function causeOfStall({ reader, unfinished, failed }: GroupPartition): string {
   const { failure, fetchOffset, highWatermark = 0, lastStableOffset, position } = reader
   const at = unfinished ?? position
-  if (failed !== undefined && failed.offset === at)
-    return `The record at offset ${at} is tried again and again. It failed ${failed.attemptCount} times: ${failed.reason}`
+  if (failed !== undefined && failed.offset === at) {
+    const times = failed.attemptCount === 1 ? 'once' : `${failed.attemptCount} times`
+    return `The record at offset ${at} is tried again and again. It failed ${times}: ${failed.reason}`
+  }
   if (unfinished !== undefined)
     return `The record at offset ${unfinished} is not done: its handler has not ended, or nobody called done() for it.`
   if (reader.isPaused) return 'It is paused: resume() goes on.'

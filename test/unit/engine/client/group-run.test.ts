@@ -121,7 +121,7 @@ test('without a word on failures, run ends with the error, and the record is rea
   const error: unknown = await failing.catch((cause: unknown) => cause)
   if (!(error instanceof SluiceError)) expect.fail(String(error))
   expect(error.code).toBe('HANDLER_FAILED')
-  expect(error.message).toContain('jobs-0 at offset 1')
+  expect(error.message).toContain('jobs-0 at offset 1, tried once: not today')
   expect(consumer.committed({ topic: 'jobs', partition: 0 })).toBe(1)
   const seen: string[] = []
   const stop = new AbortController()
