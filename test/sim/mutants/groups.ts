@@ -118,8 +118,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 29,
-    seedCountMax: 5,
+    stagedIn: 'test/unit/engine/mirror/promotion.test.ts',
     name: 'a commit that arrives late takes its group back',
     file: `${group}/offsets.ts`,
     find: 'if (request.onlyForward === true && isBehind(view, request, item)) return { topicId, partition }',
