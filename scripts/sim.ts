@@ -59,7 +59,13 @@ async function main(): Promise<number> {
     const print = (line: string): void => {
       console.log(line)
     }
-    return (await runFreshSeeds({ scenarios: names, ...options.fresh, print })) === 0 ? 0 : 1
+    const stop = new AbortController()
+    for (const name of ['SIGINT', 'SIGTERM'])
+      process.on(name, () => {
+        stop.abort()
+      })
+    const fresh = { scenarios: names, ...options.fresh, signal: stop.signal, print }
+    return (await runFreshSeeds(fresh)) === 0 ? 0 : 1
   }
   const verdicts: SeedsVerdict[] = []
   const startedAtMs = performance.now()

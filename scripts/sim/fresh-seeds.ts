@@ -14,6 +14,8 @@ export interface FreshOptions {
   readonly minutes: number
   /** How many seeds each scenario gets at most. */
   readonly seedCount: number
+  /** No seed begins once it has aborted. */
+  readonly signal: AbortSignal
   readonly print: (line: string) => void
 }
 
@@ -35,14 +37,14 @@ const execArgv = [...process.execArgv, '--min-semi-space-size=32']
 
 /** Each scenario gets as much time as the others. Resolves to how many seeds broke a rule. */
 export async function runFreshSeeds(options: FreshOptions): Promise<number> {
-  const { print, seedCount, minutes } = options
+  const { print, seedCount, minutes, signal } = options
   const startedAtMs = performance.now()
   const firstSeed = Date.now() * 100
   const shares = options.scenarios.map((scenario): Share => {
     return { scenario, begunCount: 0, endedCount: 0, eventCount: 0, brokenCount: 0, ms: 0 }
   })
   const next = (): Share | undefined => {
-    if (performance.now() - startedAtMs > minutes * 60_000) return undefined
+    if (signal.aborted || performance.now() - startedAtMs > minutes * 60_000) return undefined
     const open = shares.filter(({ begunCount }) => begunCount < seedCount)
     return open.toSorted((one, other) => one.ms - other.ms)[0]
   }
@@ -52,7 +54,8 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       const { scenario } = share
       const seed = firstSeed + share.begunCount
       share.begunCount += 1
-      worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
+      // Detached: Ctrl-C is for this process, which lets the worker finish its seed.
+      worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv, detached: true })
       const beganAtMs = performance.now()
       const answer = await ask(worker, { scenario, seed })
       share.ms += performance.now() - beganAtMs

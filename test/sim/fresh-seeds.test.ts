@@ -1,4 +1,5 @@
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { type Mutant } from './mutants/mutant.ts'
 
@@ -16,18 +17,22 @@ const planted: Mutant = {
   seedCountMax: 8,
 }
 
+// The first process only starts others. It loads the scenario as well, since `plant.ts` fails where the edit has no use.
+const imports = [
+  '--import',
+  `${root}test/sim/mutants/plant.ts`,
+  '--import',
+  `${root}${planted.file}`,
+]
+const sim = [...imports, 'scripts/sim.ts', '--fresh', '--scenario', 'raft']
+const env = { PATH: process.env['PATH'], SLUICE_SIM_MUTANT: JSON.stringify(planted) }
+
 test('fresh seeds go on after a failure, and end with how many ran and how to replay what broke', () => {
-  const sim = ['scripts/sim.ts', '--fresh', '--seeds', '8', '--scenario', 'raft']
-  const { status, stdout } = spawnSync(
-    process.execPath,
-    // The first process only starts others. It loads the scenario as well, since `plant.ts` fails where the edit has no use.
-    ['--import', `${root}test/sim/mutants/plant.ts`, '--import', `${root}${planted.file}`, ...sim],
-    {
-      cwd: root,
-      encoding: 'utf8',
-      env: { PATH: process.env['PATH'], SLUICE_SIM_MUTANT: JSON.stringify(planted) },
-    },
-  )
+  const { status, stdout } = spawnSync(process.execPath, [...sim, '--seeds', '8'], {
+    cwd: root,
+    encoding: 'utf8',
+    env,
+  })
   expect(status).toBe(1)
   const seeds = [...stdout.matchAll(/^raft (\d+) breaks (\w+): /gmu)].map(([, seed, rule]) => {
     expect(stdout).toContain(`replay: npm run sim -- --scenario raft --seed ${seed ?? ''}\n`)
@@ -41,4 +46,21 @@ test('fresh seeds go on after a failure, and end with how many ran and how to re
   expect(stdout.trimEnd().split('\n').at(-1)).toMatch(
     /^sim: 8 fresh seeds in \d+ s: 6 broke a rule$/u,
   )
+})
+
+test('Ctrl-C ends fresh seeds with how many ran, and breaks none of them', async () => {
+  const child = spawn(process.execPath, [...sim, '--minutes', '5'], {
+    cwd: root,
+    env,
+    detached: true,
+  })
+  let stdout = ''
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
+  const closed = once(child, 'close')
+  await once(child.stdout, 'data')
+  // A terminal sends it to the whole process group.
+  process.kill(-Number(child.pid), 'SIGINT')
+  expect(await closed).toEqual([1, null])
+  expect(stdout).not.toContain('SIGINT')
+  expect(stdout.trimEnd().split('\n').at(-1)).toMatch(/^sim: \d+ fresh seeds in \d+ s: /u)
 })
