@@ -34,7 +34,19 @@ export class AbsentLogs {
     // An image from before the start may name the directory that the log has left since.
     if (!isPresentImage(image, this.#identity)) return true
     if (directories.withId(directoryOf(image, id, nodeId)) === undefined) return true
-    return directories.find(id.topicId, id.partition) === undefined && this.#isMissed(image, id)
+    if (directories.find(id.topicId, id.partition) !== undefined) return false
+    return this.#isMissed(image, id) || this.#isLastResort(image, id)
+  }
+
+  /**
+   * The old log of a move may have the only records that can still be read, and a new log would drop it. Once the partition
+   * has a leader, that one's records count, and it may need this replica to fill its ISR.
+   */
+  #isLastResort(image: MetadataImage, id: PartitionId): boolean {
+    const { leader, lastKnownElr = [] } =
+      image.topics.get(id.topicId)?.partitions[id.partition] ?? {}
+    if (leader !== undefined || !lastKnownElr.includes(this.#identity.nodeId)) return false
+    return this.#directories.all().some((directory) => directory.hasLeft(id))
   }
 
   /**

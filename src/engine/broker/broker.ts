@@ -123,7 +123,7 @@ export class Broker {
 
   /** Starts the background work: following images, registering, replicating. */
   start(): void {
-    const { background, replicas, upkeep, moves, isr, groups, transactions } = this.#parts
+    const { background, replicas, upkeep, isr, groups, transactions } = this.#parts
     background.spawn('replay-images', async (signal) => replicas.run(signal))
     background.spawn('broker-life', async (signal) => this.#life.run(signal))
     background.spawn('isr-changes', async (signal) => isr.run(signal))
@@ -132,7 +132,7 @@ export class Broker {
     background.spawn('compaction', async (signal) => this.#compactions().run(signal))
     background.spawn('log-upkeep', async (signal) => this.#keepUpLogs(signal))
     background.spawn('strays', async (signal) => this.#removeStrays(signal))
-    background.spawn('log-moves', async (signal) => moves.run(signal))
+    background.spawn('log-moves', async (signal) => this.#moveLogs(signal))
     background.spawn('directory-states', async (signal) => this.#followDirectories(signal))
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
@@ -228,6 +228,12 @@ export class Broker {
     await background.close()
     for (const { producers } of partitions.all()) producers.save()
     wheel.close()
+  }
+
+  async #moveLogs(signal: AbortSignal): Promise<void> {
+    const { standing, moves } = this.#parts
+    if (await standing.changed.until(() => standing.isServing(), { signal }))
+      await moves.run(signal)
   }
 
   #compactions(): Compactions {

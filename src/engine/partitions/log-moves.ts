@@ -37,8 +37,6 @@ export class LogMoves {
 
   constructor(parts: LogMovesParts) {
     this.#parts = parts
-    for (const log of parts.directories.handedOver())
-      this.#wanted.set(partitionKey(log), log.home().directoryId)
     for (const { to, ...id } of parts.directories.arriving())
       this.#wanted.set(partitionKey(id), to.directoryId)
   }
@@ -58,9 +56,10 @@ export class LogMoves {
     return this.#wanted.has(key)
   }
 
-  /** Moves until `signal` aborts. */
+  /** Moves until `signal` aborts. To be called once the broker serves: old images host and release partitions that are to stay. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts
+    await this.#dropHandedOver(signal)
     while (!signal.aborted) {
       let hasFailed = false
       for (const [key, to] of [...this.#wanted])
@@ -76,7 +75,9 @@ export class LogMoves {
     const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#parts
     const hosted = find(key)
     const to = directories.withId(id)
-    if (hosted === undefined && this.#met.delete(key)) return this.#wanted.delete(key)
+    const hasCopy = (): boolean => directories.arriving().some((copy) => partitionKey(copy) === key)
+    if (hosted === undefined && (this.#met.delete(key) || !hasCopy()))
+      return this.#wanted.delete(key)
     if (hosted === undefined || to === undefined) return false
     this.#met.add(key)
     // A move back would put its copy in the place of the old log.
@@ -108,6 +109,21 @@ export class LogMoves {
       if (!(cause instanceof StorageFault)) throw cause
       telemetry.log('warn', 'log-move-failed', { ...fields, cause })
       return false
+    }
+  }
+
+  /** Drops the old logs of moves that the process before has made. Those of a partition that has left go with its stray log. */
+  async #dropHandedOver(signal: AbortSignal): Promise<void> {
+    const { directories, telemetry, find, placed } = this.#parts
+    for (const { topicId, partition } of directories.handedOver()) {
+      const hosted = find(partitionKey({ topicId, partition }))
+      if (hosted === undefined || !(await placed(hosted, signal))) continue
+      try {
+        await directories.dropLeft(hosted.log)
+      } catch (cause) {
+        if (!(cause instanceof StorageFault)) throw cause
+        telemetry.log('warn', 'log-not-dropped', { topicId, partition, cause })
+      }
     }
   }
 

@@ -179,6 +179,11 @@ export class LogDirectory {
     return this.#life.find(topicId, partition)
   }
 
+  /** Whether a partition has an old log here: one that is `leaving` and not served. It was handed over, or may have been. */
+  hasLeft(what: Pick<LogRow, 'topicId' | 'partition'>): boolean {
+    return this.copyOf(what)?.state.row.role === 'leaving' && !this.#logs.has(nameOf(what))
+  }
+
   /** The copy of a log that is arriving here from another directory. */
   arriving(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
     const found = this.#life.find(topicId, partition)
@@ -276,7 +281,8 @@ export class LogDirectory {
 
   /** The controller knows of the unclean logs in `report`: the next open does not report them again. */
   async reportIsTaken(): Promise<void> {
-    await this.#life.clearUnclean()
+    // A log that was passed over is not in the report, and a later open may serve it.
+    await this.#life.clearUnclean((row) => !this.hasLeft(row))
   }
 
   /**

@@ -103,6 +103,22 @@ export const logLifeMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+    name: 'an empty log takes the place of the old log of a move while the partition has no leader',
+    file: 'src/engine/broker/absent-logs.ts',
+    find: ' || this.#isLastResort(image, id)',
+    replacement: '',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
+    name: 'a log counts as clean although no report has named it',
+    file: 'src/engine/storage/log-directory.ts',
+    find: '(row) => !this.hasLeft(row)',
+    replacement: '() => true',
+  },
+  {
     name: 'a move goes on with a copy that has missed tombstones',
     file: 'src/engine/partitions/log-move.ts',
     find: 'isCleaned && copy.endOffset()',

@@ -39,7 +39,7 @@ async function describe(
   for (const copy of directory.copies()) {
     const { topicId, partition, row, end } = copy.state
     const topic = parts.metadata.current().topics.get(topicId)?.name
-    if (topic === undefined || wanted?.has(topic) === false) continue
+    if (topic === undefined || wanted?.has(topic) === false || directory.hasLeft(row)) continue
     const isFuture = row.role === 'future'
     const hosted = parts.partitions.find({ topicId, partition })
     const due = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()

@@ -23,7 +23,7 @@ import { ChunkPool, TailCache } from '../log/tail.ts'
 import { type TableLog } from '../recovery/read-table.ts'
 import { idKey } from '../table/keys.ts'
 import { LogTable, put, remove } from '../table/log-table.ts'
-import { logRow, newLogRow, type ScrubCursor, type SharedUse } from '../table/rows.ts'
+import { logRow, newLogRow, type LogRow, type ScrubCursor, type SharedUse } from '../table/rows.ts'
 import { SegmentTable, type FoundTable } from '../table/segment-table.ts'
 import { Evacuation } from '../upkeep/evacuation.ts'
 import { Mover } from '../upkeep/mover.ts'
@@ -179,9 +179,11 @@ export class DirectoryLife {
     this.#forget(log.state)
   }
 
-  /** The controller has taken note of the unclean logs: their rows say `unclean` no more. */
-  async clearUnclean(): Promise<void> {
-    const unclean = [...this.#states].filter(({ row }) => row.unclean !== undefined)
+  /** The controller has taken note of the unclean logs that were reported: their rows say `unclean` no more. */
+  async clearUnclean(isReported: (row: LogRow) => boolean): Promise<void> {
+    const unclean = [...this.#states].filter(
+      ({ row }) => row.unclean !== undefined && isReported(row),
+    )
     const { mayMissLogs, guard } = this.#found
     if (unclean.length === 0 && !mayMissLogs) return
     guard.assertWritable()

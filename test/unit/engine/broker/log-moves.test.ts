@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type DescribedLogDir } from '../../../../src/core/api/log-directories.ts'
+import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { keyedBatch, keyedRecordsOf, valuesByKey } from '../../../../src/sim/storage/keyed-log.ts'
 import { onBrokers, type BrokerStage } from './stage.ts'
 
@@ -41,6 +42,29 @@ async function readAll(stage: BrokerStage, id: number, topic: string): Promise<n
   while (log !== undefined && at < log.endOffset())
     at = (await log.read({ from: at as never, bytesMax: 1_000_000 })).nextOffset
   return at
+}
+
+/** Counts the logs of a topic in both directories, served or not. Other topics lead to the directories. */
+async function countCopies(stage: BrokerStage, id: number, topic: Topic): Promise<number> {
+  const homes = new Set<LogDirectory>()
+  for (let count = 0; homes.size < 2; count++) {
+    await stage.topic(`beside-${count}`, [id])
+    const home = stage.replica(id, `beside-${count}`)?.log.home()
+    if (home instanceof LogDirectory) homes.add(home)
+  }
+  return [...homes].flatMap((home) => home.copies()).filter(({ state }) => state.topicId === topic)
+    .length
+}
+
+/** Moves `t` on broker 3, which is cut off from the controller and stays so. Gives the directory that the log has left. */
+async function moveUnheard(stage: BrokerStage): Promise<string> {
+  const { cluster } = stage
+  for (const { host } of cluster.nodes) cluster.network.links.cut(stage.node(3).host, host)
+  const from = homeOf(stage, 3, 't') ?? ''
+  expect(await move(stage, 3, 't', otherThan(from))).toBe('taken on')
+  await stage.until(() => homeOf(stage, 3, 't') !== from)
+  await stage.sleep(500)
+  return from
 }
 
 test('a log moves to another directory while records arrive; the controller learns of it', async () => {
@@ -142,8 +166,7 @@ async function crashAt(write: number): Promise<boolean> {
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
       expect(await readAll(stage, 1, 't')).toBe(end)
       await stage.sleep(2000)
-      const held = (await describe(stage, 1)).map(({ logs }) => logs.length)
-      expect(held.reduce((sum, count) => sum + count, 0)).toBe(1)
+      expect(await countCopies(stage, 1, id)).toBe(1)
       expect(await stage.produce(1, id)).toMatchObject({ baseOffset: end })
       expect(await readAll(stage, 1, 't')).toBe(end + 1)
     },
@@ -226,11 +249,7 @@ test.each([
         await stage.produce(3, topic)
         cluster.stop(other, 'kill')
         await stage.until(() => stage.replica(3, 't')?.state.registration()?.elr.length === 1)
-        for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
-        const from = homeOf(stage, 3, 't') ?? ''
-        expect(await move(stage, 3, 't', otherThan(from))).toBe('taken on')
-        await stage.until(() => homeOf(stage, 3, 't') !== from)
-        await stage.sleep(500)
+        const from = await moveUnheard(stage)
         if (isRestarted) {
           // The way back has to wait: its copy would take the place of the old log.
           expect(await move(stage, 3, 't', from)).toBe('taken on')
@@ -255,6 +274,88 @@ test.each([
     )
   },
 )
+
+test.each([
+  ['stays while the partition has no leader', false],
+  ['gives way to the records of a leader', true],
+])('the old log of an unclean replica whose new directory does not open %s', async (_, isLed) => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      const { cluster } = stage
+      const [node, other] = [stage.node(3), stage.node(2)]
+      const registration = () => stage.replica(3, 't')?.state.registration()
+      const topic = await stage.topic('t', [3, 2], {
+        'min.insync.replicas': '2',
+        flush: 'interval',
+      })
+      await stage.produce(3, topic)
+      cluster.stop(other, 'kill')
+      await stage.until(() => registration()?.elr.length === 1)
+      await stage.sleep(2000)
+      const restart = async (): Promise<void> => {
+        cluster.stop(node, 'power-loss')
+        cluster.network.links.healAll()
+        cluster.start(node)
+        await stage.until(() => stage.isRunning(node))
+        await stage.sleep(500)
+      }
+      await restart()
+      expect(registration()?.lastKnownElr).toEqual([3])
+      const from = await moveUnheard(stage)
+      const pathPrefix = `${otherThan(from)}/journal`
+      node.machine.disk.faults.inject({
+        on: 'read',
+        code: 'io',
+        afterCount: 0,
+        isLasting: true,
+        pathPrefix,
+      })
+      await restart()
+      if (isLed) {
+        cluster.start(other)
+        await stage.until(() => registration()?.isr.length === 2)
+      } else {
+        Object.assign(node, { settings: { ...node.settings, 'log.dirs': [from] } })
+        await restart()
+      }
+      expect(await readAll(stage, 3, 't')).toBe(1)
+    },
+    settings,
+  )
+})
+
+test('the old log of a move is not described as a replica', async () => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      await stage.topic('t', [3])
+      const from = await moveUnheard(stage)
+      const described = await describe(stage, 3)
+      expect(described.flatMap(({ path, logs }) => logs.map(() => path))).toEqual([otherThan(from)])
+    },
+    settings,
+  )
+})
+
+test('the old log of a move goes after a restart, although the move is asked for again', async () => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      const { cluster } = stage
+      const node = stage.node(3)
+      const topic = await stage.topic('t', [3])
+      const to = otherThan(await moveUnheard(stage))
+      cluster.stop(node, 'kill')
+      cluster.network.links.healAll()
+      cluster.start(node)
+      while ((await move(stage, 3, 't', to)) !== 'taken on') await stage.sleep(5)
+      await stage.sleep(3000)
+      expect(await countCopies(stage, 3, topic)).toBe(1)
+    },
+    settings,
+  )
+})
 
 test('a move that cannot end does not hold up the next one', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }

@@ -113,6 +113,39 @@ for (const isHandedOver of [true, false])
         await startsWithout(path, afterCount, isHandedOver)
     })
 
+test('an unclean log that a start has left out of its report is reported by the start that serves it', async () => {
+  const world = new StorageWorld({ seed: 1, host })
+  await world.scheduler.run(async () => {
+    const { ports, process } = world.machine.start()
+    for (const path of paths) await LogDirectory.format({ ...ports, ...owner, path })
+    process.kill()
+    const directories = await openBoth(world)
+    const [from, to] = directories.all()
+    const log = await makeLog(present(from, 'a'), 0)
+    await directories.receive(log, present(to, 'b'))
+    const opened = present(from?.copyOf(log), 'the log')
+    await from?.distrust(opened, 'corrupt')
+    await from?.setRole(opened, 'leaving')
+    world.kill()
+    const { faults } = world.machine.disk
+    faults.inject({
+      on: 'read',
+      code: 'io',
+      afterCount: 0,
+      isLasting: true,
+      pathPrefix: '/b/journal',
+    })
+    const without = await openBoth(world)
+    expect(without.reports().map(({ uncleanLogs }) => uncleanLogs)).toEqual([[]])
+    await without.all()[0]?.reportIsTaken()
+    world.kill()
+    faults.clear()
+    const after = await openBoth(world)
+    expect(after.logs()).toHaveLength(1)
+    expect(after.reports()[0]?.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
+  })
+})
+
 test('what is appended after both disks were full during a hand-over survives', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
