@@ -119,6 +119,14 @@ export const logLifeMutants: readonly Mutant[] = [
     replacement: '() => true',
   },
   {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/reopen.test.ts',
+    name: 'an append that waited is not told that the disk is only full',
+    file: 'src/engine/storage/log/open-log.ts',
+    find: 'this.parts.guard.failure() ?? new',
+    replacement: 'new',
+  },
+  {
     name: 'a move goes on with a copy that has missed tombstones',
     file: 'src/engine/partitions/log-move.ts',
     find: 'isCleaned && copy.endOffset()',

@@ -176,8 +176,10 @@ export class OpenLog {
       else resolve(this.#commit.append(this.state, entry))
   }
 
+  /** A failed directory cuts off all that is not durable. Its own fault tells the caller whether the disk was only full. */
   #isCut(): StorageFault {
-    return new StorageFault('closed', `${nameOf(this.state)} was cut before the append`)
+    const message = `${nameOf(this.state)} was cut before the append`
+    return this.parts.guard.failure() ?? new StorageFault('closed', message)
   }
 
   async #untilQuiet(): Promise<void> {

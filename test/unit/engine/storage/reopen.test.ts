@@ -3,6 +3,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { concatBytes, equalBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { type StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import {
   appendTo,
@@ -44,6 +45,25 @@ for (const writeCount of [0, 1, 2, 3, 4])
       expect(await appendTo(log, 'c')).toBe(end + 1)
     })
   })
+
+// By this code a leader knows that its log keeps all that it acknowledged (`cluster` seed 179828146186907).
+test('an append that waits for another change of its log is told that the disk is full', async () => {
+  const codes = new Set<unknown>()
+  for (const afterCount of [0, 1, 2, 3]) {
+    const world = new StorageWorld({ seed: afterCount, host })
+    await world.scheduler.run(async () => {
+      await world.format()
+      const log = await makeLog(await world.open(), 0)
+      await appendTo(log, 'a')
+      await world.pass(3000)
+      world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount })
+      const calls = [log.startAt(log.endOffset()), appendTo(log, 'b')]
+      for (const call of await Promise.allSettled(calls))
+        if (call.status === 'rejected') codes.add((call.reason as StorageFault).code)
+    })
+  }
+  expect([...codes]).toEqual(['no-space'])
+})
 
 test('reads do not wait for ever for a directory that stays without room', async () => {
   const world = new StorageWorld({ seed: 9, host, settings: { tailCacheBytes: 0 } })
