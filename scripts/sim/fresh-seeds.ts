@@ -54,10 +54,10 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       const { scenario } = share
       const seed = firstSeed + share.begunCount
       share.begunCount += 1
-      // Detached: Ctrl-C is for this process, which lets the worker finish its seed.
-      worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv, detached: true })
+      worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
       const answer = await ask(worker, { scenario, seed })
+      if (worker.signalCode === 'SIGINT') return // Ctrl-C reaches the workers too
       share.ms += performance.now() - beganAtMs
       share.endedCount += 1
       share.eventCount += answer.eventCount
