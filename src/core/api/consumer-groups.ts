@@ -73,6 +73,8 @@ export const consumerGroupHeartbeat = {
     waitMsMax: optional(count),
     /** Counts the member's heartbeats. One that arrives after a newer one is refused: what it owns is not true any more. */
     reportNumber: optional(count),
+    /** The last `repeatFor` that the member was told, 0 before the first. Absent: the member is never asked to repeat. */
+    coordinatorEpoch: optional(count),
   }),
   /** The member's epoch and, when they changed, its partitions. */
   response: shape({
@@ -84,6 +86,11 @@ export const consumerGroupHeartbeat = {
     assignment: optional(list(topicPartitionList)),
     /** How long the member may be silent before others get its partitions. */
     sessionTimeoutMs: optional(count),
+    /**
+     * Nothing was done, and the other fields say nothing: the heartbeat may be older than what an earlier coordinator has told
+     * the member. It is to be made anew, with this as its `coordinatorEpoch`.
+     */
+    repeatFor: optional(count),
   }),
 }
 export type ConsumerGroupHeartbeatRequest = Value<typeof consumerGroupHeartbeat.request>

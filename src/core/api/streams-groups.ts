@@ -117,6 +117,8 @@ export const streamsGroupHeartbeat = {
     waitMsMax: optional(count),
     /** As in consumer groups: counts the member's heartbeats. */
     reportNumber: optional(count),
+    /** As in consumer groups: the last `repeatFor` that the member was told. */
+    coordinatorEpoch: optional(count),
   }),
   /** The member's epoch and, when they changed, its tasks. */
   response: shape({
@@ -131,6 +133,8 @@ export const streamsGroupHeartbeat = {
     assignment: optional(taskSets),
     /** How long the member may be silent before others get its tasks. */
     sessionTimeoutMs: optional(count),
+    /** As in consumer groups: nothing was done, and the heartbeat is to be made anew for this coordinator. */
+    repeatFor: optional(count),
   }),
 }
 export type StreamsGroupHeartbeatRequest = Value<typeof streamsGroupHeartbeat.request>

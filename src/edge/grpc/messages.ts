@@ -368,6 +368,7 @@ export interface StreamsGroupHeartbeatResponse {
   readonly assignment: TaskSets | null
   readonly recoveryLagMax: number
   readonly sessionTimeoutMs?: number
+  readonly repeatFor?: number
 }
 
 /** Something that keeps tasks from running, or that the member has to do something about. */

@@ -111,6 +111,7 @@ export class GroupDesk {
       ...parts,
       groups,
       sessions: this.#sessions,
+      epoch: seat.epoch,
       signal: seat.signal,
       change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
       follow: (groupId, memberId) => {
@@ -138,6 +139,7 @@ export class GroupDesk {
       { once: true },
     )
     for (const groupId of loaded.value.ids()) desk.#watch(groupId)
+    desk.#sessions.inheritAll()
     return { ok: true, value: desk }
   }
 

@@ -51,6 +51,8 @@ interface Bare {
 interface Report extends Bare {
   readonly waitMsMax?: number
   readonly reportNumber?: number
+  readonly coordinatorEpoch?: number
+  readonly owned?: unknown
 }
 
 interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
@@ -62,6 +64,8 @@ interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
 interface HeartbeatParts extends DeskParts {
   readonly groups: Groups
   readonly sessions: Sessions
+  /** The epoch of this coordinator. */
+  readonly epoch: number
   /** Aborts when another coordinator takes over. */
   readonly signal: AbortSignal
   /** Makes a decision that may change a group. */
@@ -103,6 +107,8 @@ export class Heartbeats {
     caller: Caller,
     context: RequestContext,
   ): Promise<Outcome<ConsumerGroupHeartbeatResponse>> {
+    const doubt = this.#doubt(request)
+    if (doubt !== undefined) return { ok: true, value: doubt }
     const outcome = await this.#hear(request, context, (view, again) =>
       decideConsumerGroupHeartbeat(view, again ?? request, caller),
     )
@@ -117,6 +123,9 @@ export class Heartbeats {
   ): Promise<Outcome<StreamsGroupHeartbeatResponse>> {
     const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
     const report = { ...request, memberId }
+    const doubt = this.#doubt(report)
+    if (doubt !== undefined)
+      return { ok: true, value: { ...doubt, recoveryLagMax: 0, statuses: [] } }
     this.storeReports.note(report)
     const outcome = await this.#hear(report, context, (view, again) =>
       decideStreamsGroupHeartbeat(view, again ?? report, caller),
@@ -140,6 +149,19 @@ export class Heartbeats {
     return this.#hear(report, context, (view, again) =>
       decideShareGroupHeartbeat(view, again ?? request, { ...caller, heartbeatIntervalMs }),
     )
+  }
+
+  /**
+   * The answer to a heartbeat whose account of what the member owns may be older than what an earlier coordinator has given it.
+   * One that names this coordinator's epoch was made after all that.
+   */
+  #doubt(report: Report): Omit<ConsumerGroupHeartbeatResponse, 'assignment'> | undefined {
+    const { sessions, epoch } = this.#parts
+    const { groupId, memberId, memberEpoch, owned, coordinatorEpoch = epoch } = report
+    if (owned === undefined || coordinatorEpoch === epoch) return undefined
+    if (!sessions.isInherited(groupId, memberId)) return undefined
+    sessions.heard(groupId, memberId)
+    return { memberId, memberEpoch, heartbeatIntervalMs: 0, repeatFor: epoch }
   }
 
   #withSession<A>(groupId: string, outcome: Outcome<A>): Outcome<A> {

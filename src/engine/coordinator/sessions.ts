@@ -36,6 +36,8 @@ interface MemberSession {
   reportNumber: number
   /** The same for its commits of offsets. */
   commitNumber: number
+  /** The member was in the group before this coordinator, which does not know the numbers that it had reached. */
+  isInherited: boolean
   wake: WheelEntry
 }
 
@@ -57,6 +59,16 @@ export class Sessions {
     this.#clock = options.clock
     this.#wheel = options.wheel
     this.#ended = options.ended
+  }
+
+  /** All members that have a session by now were taken over from the coordinator before. */
+  inheritAll(): void {
+    for (const session of this.#sessions.values()) session.isInherited = true
+  }
+
+  /** True for a member that `inheritAll` has met, as long as its session lasts. */
+  isInherited(groupId: string, memberId: string): boolean {
+    return this.#sessions.get(keyOf(groupId, memberId))?.isInherited === true
   }
 
   /** A request of a member is being decided: its session must not end while the commit of the answer takes long. */
@@ -133,6 +145,7 @@ export class Sessions {
         connection: undefined,
         reportNumber: 0,
         commitNumber: 0,
+        isInherited: false,
         wake: this.#wake(key, until),
       })
       return

@@ -55,8 +55,8 @@ function answered(
   const { api, request, outcome, askedAtMs } = what
   const when = { askedAtMs, atMs: clock.nowMs() }
   if (api === 'consumer-group-heartbeat') {
-    const { memberEpoch, assignment } = outcome.value as Apis[typeof api]['response']
-    if (memberEpoch < joiningEpoch) return
+    const { memberEpoch, assignment, repeatFor } = outcome.value as Apis[typeof api]['response']
+    if (memberEpoch < joiningEpoch || repeatFor !== undefined) return
     const owns = assignment && { owns: namesIn(assignment, nameOf) }
     record({ type: 'told', member, ...when, ...owns })
   } else if (api === 'commit-offsets') {

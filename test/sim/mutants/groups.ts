@@ -150,6 +150,15 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 20,
   },
   {
+    name: 'a new coordinator believes a heartbeat that was made for the one before',
+    file: 'src/engine/coordinator/sessions.ts',
+    find: 'session.isInherited = true',
+    replacement: 'session.isInherited = false',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+  },
+  {
     name: 'a member forgets that a commit without an answer may have happened',
     file: 'src/engine/client/group/commits.ts',
     find: 'if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset',

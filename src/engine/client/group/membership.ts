@@ -22,13 +22,19 @@ import { SluiceError } from '../errors.ts'
 /** The fields of a heartbeat that all protocols have. */
 export type MemberReport = Pick<
   ConsumerGroupHeartbeatRequest,
-  'groupId' | 'memberId' | 'memberEpoch' | 'instanceId' | 'waitMsMax' | 'reportNumber'
+  | 'groupId'
+  | 'memberId'
+  | 'memberEpoch'
+  | 'instanceId'
+  | 'waitMsMax'
+  | 'reportNumber'
+  | 'coordinatorEpoch'
 >
 
 /** The answer to a heartbeat; `take` hands over what it brought, and says false if that is not all there will be. */
 export interface MemberAnswer extends Pick<
   ConsumerGroupHeartbeatResponse,
-  'memberEpoch' | 'heartbeatIntervalMs' | 'sessionTimeoutMs'
+  'memberEpoch' | 'heartbeatIntervalMs' | 'sessionTimeoutMs' | 'repeatFor'
 > {
   readonly take: () => boolean
 }
@@ -94,6 +100,8 @@ export class Membership {
     this.#isCutOff = true
   }
   #reportCount = 0
+  /** The last coordinator that has asked for a heartbeat again. */
+  #coordinatorEpoch = 0
   /** The number of the newest report that was answered, counted from 1. */
   #answeredReport = 0
   /** Ends a heartbeat that waits for news. */
@@ -222,6 +230,7 @@ export class Membership {
       ...this.#identity(),
       memberEpoch: this.#epoch,
       reportNumber: number,
+      coordinatorEpoch: this.#coordinatorEpoch,
       ...waits,
     }
     this.#answered = undefined // an answer that gets lost leaves open what the coordinator knows
@@ -232,6 +241,10 @@ export class Membership {
       const until = { atMs, signal: waiting.signal, endsWhenUnsure: true, tryFailed: this.#cutOff }
       const outcome = await talk.report(report, what, until)
       if (!outcome.ok) return this.#refused(outcome)
+      if (outcome.value.repeatFor !== undefined) {
+        this.#coordinatorEpoch = outcome.value.repeatFor
+        return 0
+      }
       const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, take } = outcome.value
       this.#sureUntilMs = sentAtMs + sessionTimeoutMs
       this.#isCutOff = false

@@ -74,6 +74,40 @@ test('a heartbeat that a newer one has overtaken gives no partition away', async
   await Promise.all(reading)
 })
 
+// `groups` 179828441255858: the numbers of heartbeats were known only to the coordinator before.
+test('a late heartbeat that is the first at a new coordinator gives no partition away', async () => {
+  await using cluster = await startCluster(1)
+  await using admin = cluster.client()
+  await admin.admin.createTopic('shared', { partitions: 4 })
+  const heartbeats: Parameters<Between>[1][] = []
+  const events: GroupEvent[] = []
+  const line = { isHeld: false, isBack: new Bell() }
+  const first = clientBehind(cluster, async (api, ask) => {
+    if (api !== 'consumer-group-heartbeat') return ask()
+    heartbeats.push(ask)
+    if (line.isHeld) await line.isBack.wait({})
+    return ask()
+  }).consumer({ group: 'g', instanceId: 'one', onEvent: (event) => events.push(event) })
+  const reading = [first.run('shared', () => undefined)]
+  await cluster.waitUntil(() => first.assignment().length === 4 && heartbeats.length > 1)
+  line.isHeld = true
+  await cluster.kill(1)
+  await cluster.start(1)
+  const second = cluster.client().consumer({ group: 'g' })
+  reading.push(second.run('shared', () => undefined))
+  const members = async () => (await admin.admin.groups.describe('g')).members
+  await cluster.waitUntil(async () => (await members()).length === 2)
+  expect(await heartbeats[0]?.()).toMatchObject({ ok: true })
+  const holder = (await members()).find(({ instanceId }) => instanceId === 'one')
+  expect(holder?.assignment).toHaveLength(4)
+  line.isHeld = false
+  line.isBack.ring()
+  await cluster.waitUntil(() => second.assignment().length === 2)
+  expect(events.filter(({ type }) => type === 'lost')).toEqual([])
+  for (const member of [first, second]) await member.close()
+  await Promise.all(reading)
+})
+
 test.each([0, 2])(
   'after a commit whose answers were all lost, a seek back to %i takes the group back',
   async (to) => {
