@@ -73,6 +73,11 @@ export class ReplicationRules {
     return this.#highWatermarks.get(`${topicId}-${partition}`) ?? 0
   }
 
+  /** A copy of the greatest high watermarks so far, by `${topicId}-${partition}`. */
+  highWatermarks(): ReadonlyMap<string, number> {
+    return new Map(this.#highWatermarks)
+  }
+
   /** A client was told that records below `before` are deleted. */
   deleted(topicId: string, partition: number, before: number): void {
     const key = `${topicId}-${partition}`

@@ -34,10 +34,20 @@ export type TransactionEvent =
     }
   /** A record is to be copied once, if it counts. */
   | { readonly type: 'copied'; readonly value: string; readonly copy: string }
-  /** A producer began under a transactional id. */
-  | ({ readonly type: 'began'; readonly atMs: number } & ProducerName)
+  /** A producer began under a transactional id, when the partitions had these high watermarks. */
+  | ({
+      readonly type: 'began'
+      readonly atMs: number
+      readonly highWatermarks: ReadonlyMap<string, number>
+    } & ProducerName)
   /** A request of a producer was granted: to write, to commit an offset, or to end its transaction. */
-  | ({ readonly type: 'acted'; readonly askedAtMs: number; readonly what: string } & ProducerName)
+  | ({
+      readonly type: 'acted'
+      readonly askedAtMs: number
+      readonly what: string
+      /** For a write: where its records end, by the answer. `partition` is a key of `highWatermarks`. */
+      readonly written?: { readonly partition: string; readonly endOffset: number }
+    } & ProducerName)
   /** Everything that readers of committed records get from a partition, when all is over. */
   | {
       readonly type: 'read-at-last'
@@ -157,14 +167,16 @@ export class TransactionRules {
     }
   }
 
-  #acted({ transactionalId, producerId, producerEpoch, askedAtMs, what }: EventOf<'acted'>): void {
+  #acted(acted: EventOf<'acted'>): void {
+    const { transactionalId, producerId, producerEpoch, askedAtMs, what } = acted
     const next = this.#began
       .get(transactionalId)
       ?.find(
         (began) =>
           began.producerId === producerId &&
           began.producerEpoch > producerEpoch &&
-          began.atMs < askedAtMs,
+          began.atMs < askedAtMs &&
+          !wasWrittenBefore(acted, began),
       )
     if (next !== undefined)
       this.#violated(
@@ -217,6 +229,16 @@ export class TransactionRules {
   #violated(rule: string, message: string): void {
     if (this.#violations.length < violationCountMax) this.#violations.push({ rule, message })
   }
+}
+
+/**
+ * Whether the records of a write were below the high watermark when a producer began. Then the request was a retry and
+ * appended nothing: a leader that was replaced, and has not heard of that or of the marker, answers it with the
+ * offset of the first try, as Kafka's does.
+ */
+function wasWrittenBefore({ written }: EventOf<'acted'>, began: EventOf<'began'>): boolean {
+  if (written === undefined) return false
+  return written.endOffset <= (began.highWatermarks.get(written.partition) ?? 0)
 }
 
 function byOffset(records: readonly SeenRecord[]): Map<number, string> {

@@ -62,6 +62,11 @@ export class ClusterWatch {
     return id === undefined ? 0 : this.#replication.highWatermarkOf(id, partition)
   }
 
+  /** A copy of the highest high watermarks so far, by `${topicId}-${partition}`. */
+  highWatermarks(): ReadonlyMap<string, number> {
+    return this.#replication.highWatermarks()
+  }
+
   /** A client was told that records of a partition are deleted. */
   deleted(topic: string, partition: number, before: number): void {
     const id = this.#image?.topicIds.get(topic)

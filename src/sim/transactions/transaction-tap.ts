@@ -1,50 +1,79 @@
 /** Records for the rules which requests of a producer with a transactional id are granted. */
+import { present } from '../../base/assert.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { producerEpoch, producerId } from '../../core/record/batch-header.ts'
+import { type ProduceRequest, type ProduceResponse } from '../../core/api/produce.ts'
+import { claimOf } from '../../core/replica/producer-state.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Transport } from '../../engine/ports/transport.ts'
 import { type ProducerName, type TransactionEvent } from '../checker/transaction-rules.ts'
+import { type ClusterWatch } from '../cluster/cluster-watch.ts'
 import { wrapRequests } from '../wrap-requests.ts'
+
+/** Where a tap records its events, and where it reads the high watermarks. */
+export interface TransactionTap {
+  readonly record: (event: TransactionEvent) => void
+  readonly watch: ClusterWatch
+}
+
+type Grant = Omit<Extract<TransactionEvent, { type: 'acted' }>, 'type' | 'askedAtMs' | 'what'>
 
 /** The same transport, but each granted request of a producer is recorded for the rules. */
 export function tapped(
   transport: Transport,
   clock: Clock,
-  record: (event: TransactionEvent) => void,
+  { record, watch }: TransactionTap,
 ): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     const askedAtMs = clock.nowMs()
     // Read before the request is sent: its bytes are used again.
-    const producer = producerOf(api, request)
+    const grantsIn = grantReaderOf(api, request)
     const outcome = await channel.request(api, request, how)
-    if (outcome.ok && producer !== undefined && isGranted(outcome.value))
-      record({ type: 'acted', askedAtMs, what: api, ...producer })
-    if (outcome.ok && api === 'init-producer-id') {
+    if (!outcome.ok) return outcome
+    for (const grant of grantsIn(outcome.value))
+      record({ type: 'acted', askedAtMs, what: api, ...grant })
+    if (api === 'init-producer-id') {
       const { transactionalId } = request as Apis['init-producer-id']['request']
       const identity = outcome.value as Apis['init-producer-id']['response']
+      const when = { atMs: clock.nowMs(), highWatermarks: watch.highWatermarks() }
       if (transactionalId !== undefined)
-        record({ type: 'began', atMs: clock.nowMs(), transactionalId, ...identity })
+        record({ type: 'began', ...when, transactionalId, ...identity })
     }
     return outcome
   })
 }
 
-/** The producer for which a request writes, commits offsets or ends a transaction; undefined for other requests. */
+/** Returns a function that finds the grants in the answer to a request: a write has one for each entry that was taken. */
+function grantReaderOf(
+  api: ApiName,
+  request: Apis[ApiName]['request'],
+): (answer: unknown) => readonly Grant[] {
+  if (api === 'produce') return writeReaderOf(request as ProduceRequest)
+  const producer = producerOf(api, request)
+  return (answer) => (producer !== undefined && isGranted(answer) ? [producer] : [])
+}
+
+function writeReaderOf({
+  transactionalId,
+  partitions,
+}: ProduceRequest): (answer: unknown) => readonly Grant[] {
+  if (transactionalId === undefined) return () => []
+  const claims = partitions.map(({ records }) => claimOf(records))
+  return (answer) =>
+    (answer as ProduceResponse).partitions.flatMap((entry, index) => {
+      const claim = present(claims[index], 'the claim of an entry')
+      if (entry.error !== undefined || claim === 'none') return []
+      const partition = `${entry.topicId}-${entry.partition}`
+      const written = { partition, endOffset: entry.baseOffset + claim.recordCount }
+      return [{ ...nameOf({ transactionalId, ...claim }), written }]
+    })
+}
+
+/** The producer for which a request commits offsets or ends a transaction; undefined for other requests. */
 function producerOf(api: ApiName, request: Apis[ApiName]['request']): ProducerName | undefined {
   if (api === 'end-transaction') return nameOf(request as Apis[typeof api]['request'])
-  if (api === 'commit-offsets') {
-    const { transaction } = request as Apis[typeof api]['request']
-    return transaction && nameOf(transaction)
-  }
-  if (api !== 'produce') return undefined
-  const { transactionalId, partitions } = request as Apis[typeof api]['request']
-  const records = partitions[0]?.records
-  if (transactionalId === undefined || records === undefined) return undefined
-  return {
-    transactionalId,
-    producerId: producerId(records, 0),
-    producerEpoch: producerEpoch(records, 0),
-  }
+  if (api !== 'commit-offsets') return undefined
+  const { transaction } = request as Apis[typeof api]['request']
+  return transaction && nameOf(transaction)
 }
 
 function nameOf({ transactionalId, producerId: id, producerEpoch: epoch }: ProducerName) {

@@ -69,7 +69,7 @@ export class TransactionWork implements Guests {
   #failure: { readonly cause: unknown } | undefined
 
   constructor(place: WorkloadPlace, plan: TransactionPlan) {
-    const { cluster } = place
+    const { cluster, watch } = place
     this.#place = place
     this.#plan = plan
     this.topics = [plan.ledger, plan.copies]
@@ -78,7 +78,7 @@ export class TransactionWork implements Guests {
       this.#rules.observe(event)
     }
     const { ledger, copies, transactionTimeoutMs } = plan
-    this.#writerPlace = { cluster, ledger, copies, transactionTimeoutMs, record }
+    this.#writerPlace = { cluster, ledger, copies, transactionTimeoutMs, record, watch }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
     this.#reader = this.#newReader((partition, records) => {

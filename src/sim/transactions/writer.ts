@@ -11,20 +11,18 @@ import { type Producer } from '../../engine/client/producer.ts'
 import { type Transaction } from '../../engine/client/transaction.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type TransactionEvent } from '../checker/transaction-rules.ts'
 import { type WorkTopic } from '../cluster/workload.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { tapped } from './transaction-tap.ts'
+import { tapped, type TransactionTap } from './transaction-tap.ts'
 
 /** Shared by all writers and copiers. */
-export interface WriterPlace {
+export interface WriterPlace extends TransactionTap {
   readonly cluster: SimCluster
   /** Transactions write here. */
   readonly ledger: WorkTopic
   /** Records of the ledger are copied to it. */
   readonly copies: WorkTopic
-  readonly record: (event: TransactionEvent) => void
   readonly transactionTimeoutMs: number
 }
 
@@ -50,7 +48,7 @@ export class TransactionalClient {
     const { machine, ports } = place.cluster.clientMachine()
     this.machine = machine
     this.clock = ports.clock
-    const transport = tapped(ports.transport, ports.clock, place.record)
+    const transport = tapped(ports.transport, ports.clock, place)
     const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
     this.client = new ClusterClient({ ...ports, transport }, options)

@@ -8,6 +8,7 @@ import { ClusterClient, type ClientOptions } from '../../../../src/engine/client
 import { type ClientPorts } from '../../../../src/engine/client/cluster-view.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../../src/sim/checker/history.ts'
+import { type ClusterWatch } from '../../../../src/sim/cluster/cluster-watch.ts'
 import { SimCluster, type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
@@ -38,6 +39,8 @@ interface StageOptions {
   readonly directories?: readonly string[]
   /** How far the wall clocks of two nodes are apart at most, in ms. Default: two minutes. */
   readonly wallSkewMsMax?: number
+  /** Looks at the nodes after each event, from their start on. */
+  readonly watch?: ClusterWatch
 }
 
 const host = openSimHost()
@@ -51,6 +54,7 @@ export async function onCluster(
     settings = {},
     directories = ['/data'],
     wallSkewMsMax = 120_000,
+    watch,
   }: StageOptions = {},
 ): Promise<void> {
   const scheduler = new SimScheduler({ seed: `client/${nodeCount}`, host })
@@ -63,6 +67,10 @@ export async function onCluster(
       onAnswer: () => undefined,
     },
   )
+  if (watch !== undefined)
+    scheduler.afterEachEvent(() => {
+      watch.look(cluster)
+    })
   await scheduler.run(
     async () => {
       await cluster.format()
@@ -114,7 +122,7 @@ function stageOf(cluster: SimCluster): Stage {
 
 function shapeOf(
   nodeCount: number,
-  { isSplit, settings, directories, wallSkewMsMax }: Required<StageOptions>,
+  { isSplit, settings, directories, wallSkewMsMax }: Required<Omit<StageOptions, 'watch'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({

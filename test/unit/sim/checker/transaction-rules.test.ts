@@ -27,8 +27,16 @@ function atLast(partition: string, ...values: string[]): TransactionEvent {
   return { type: 'read-at-last', partition, records: records(values) }
 }
 
-function began(producerEpoch: number, atMs: number): TransactionEvent {
-  return { type: 'began', atMs, transactionalId: 'id', producerId: 7, producerEpoch }
+function began(producerEpoch: number, atMs: number, highWatermark = 0): TransactionEvent {
+  const highWatermarks = new Map([['p', highWatermark]])
+  return {
+    type: 'began',
+    atMs,
+    highWatermarks,
+    transactionalId: 'id',
+    producerId: 7,
+    producerEpoch,
+  }
 }
 
 function acted(producerEpoch: number, askedAtMs: number): TransactionEvent {
@@ -82,6 +90,18 @@ describe('each rule catches its own bad history', () => {
   test('T2: a producer that was shut out goes on', () => {
     expect(rulesBroken(began(1, 10), began(2, 20), acted(1, 30))).toEqual(['T2'])
   })
+
+  test.each([
+    ['p', 9, []],
+    ['p', 10, ['T2']],
+    ['q', 9, ['T2']],
+  ])(
+    'T2: a late write to %s that ends at %i, when p had 9 records, breaks %j',
+    (partition, endOffset, broken) => {
+      const write = { ...acted(1, 40), what: 'produce', written: { partition, endOffset } }
+      expect(rulesBroken(began(2, 20, 9), began(3, 30, 20), write)).toEqual(broken)
+    },
+  )
 
   test('T4: a record is copied twice, or never', () => {
     const input = [atLast('in', 'x')]

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest'
+import { present } from '../../../src/base/assert.ts'
+import {
+  TransactionRules,
+  type TransactionEvent,
+} from '../../../src/sim/checker/transaction-rules.ts'
+import { ClusterWatch } from '../../../src/sim/cluster/cluster-watch.ts'
+import { tapped } from '../../../src/sim/transactions/transaction-tap.ts'
+import { wrapRequests } from '../../../src/sim/wrap-requests.ts'
+import { onCluster } from '../engine/client/cluster.ts'
+
+// Seed 179828510852236 of the scenario `transactions`.
+test('a replaced leader that answers the retry of a fenced producer with its old offset breaks no rule', async () => {
+  const rules = new TransactionRules()
+  const watch = new ClusterWatch(({ message }) => expect.fail(message))
+  const record = (event: TransactionEvent): void => {
+    rules.observe(event)
+  }
+  await onCluster(
+    3,
+    async ({ cluster, newClient, leaderOf, sleep }) => {
+      let retry: (() => Promise<unknown>) | undefined
+      const ports = cluster.clientPorts()
+      const line = tapped(ports.transport, ports.clock, { record, watch })
+      const transport = wrapRequests(line, (channel) => async (api, request, how) => {
+        const copy = structuredClone(request)
+        if (api === 'produce') retry ??= async () => channel.request(api, copy, how)
+        return channel.request(api, request, how)
+      })
+      const [zombie, successor] = [
+        newClient({}, { ...ports, transport }),
+        newClient({}, { ...ports, transport: line }),
+      ]
+      await zombie.admin.createTopic('ledger', { partitions: 1 })
+      const stale = present((await leaderOf(zombie, 'ledger', 0)).machine.process(), 'a process')
+      const fenced = zombie.producer({ transactionalId: 'writer' }).transaction(async (tx) => {
+        await tx.send('ledger', { value: 'old' })
+        stale.pause()
+        await sleep(5000) // another broker leads
+        await successor
+          .producer({ transactionalId: 'writer' })
+          .transaction(async (next) => next.send('ledger', { value: 'new' }))
+        const answer = present(retry, 'a write')()
+        await sleep(10)
+        stale.resume()
+        const outcome = await answer
+        expect(outcome).toHaveProperty('value.partitions.0.baseOffset', 0)
+        expect(outcome).not.toHaveProperty('value.partitions.0.error')
+      })
+      await expect(fenced).rejects.toMatchObject({ code: 'PRODUCER_FENCED' })
+      await Promise.all([zombie.close(), successor.close()])
+    },
+    { watch },
+  )
+  expect(rules.finish()).toEqual([])
+})
