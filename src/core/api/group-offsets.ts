@@ -60,7 +60,7 @@ export const commitOffsets = {
     ),
     /** Where the group is further already, nothing changes: a request that arrives late takes nobody back. */
     onlyForward: optional(mark),
-    /** Counts the member's commits. One that arrives after a newer one is refused: it would undo a seek, or the work since. */
+    /** Counts the member's commits. One outside a transaction that arrives after a newer one is refused: it would undo a seek, or the work since. */
     commitNumber: optional(count),
     /** How long the offsets are kept; absent: by the settings of the coordinator. Old Kafka clients say so. */
     retentionMs: kafkaOnly(count),

@@ -166,7 +166,8 @@ export class GroupDesk {
   ): Promise<Outcome<CommitOffsetsResponse>> {
     const { transaction } = request
     return this.ask((view) => {
-      if (this.#sessions.countCommit(request) === 'overtaken')
+      // The offsets of a transaction count at its end, which comes after the commit that overtook them.
+      if (this.#sessions.countCommit(request) === 'overtaken' && transaction === undefined)
         return refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
       if (transaction === undefined) return decideCommitOffsets(view, request)
       const { producerId, producerEpoch, transactionalId } = transaction

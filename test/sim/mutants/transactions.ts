@@ -155,4 +155,28 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'newest.epoch < 0',
     stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
+  {
+    ...found,
+    name: 'a late try of a plain commit undoes a transaction',
+    file: 'src/engine/client/group/transactional-offsets.ts',
+    find: 'partitions, ...numbered }',
+    replacement: 'partitions }',
+    stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
+  },
+  {
+    ...found,
+    name: 'a transaction passes a plain commit that is tried again',
+    file: 'src/engine/client/group/commits.ts',
+    find: 'if (this.#due().some(isInTheWay)) await this.flush()',
+    replacement: '',
+    stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
+  },
+  {
+    ...found,
+    name: 'a plain commit of a seek takes other partitions back',
+    file: 'src/engine/client/group/commits.ts',
+    find: 'goesBack ? all.filter(isBack) : all',
+    replacement: 'all',
+    stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
+  },
 ]

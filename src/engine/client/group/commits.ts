@@ -2,7 +2,8 @@
  * Commits what is done: at an interval, and at once for whoever asks. One request is under way at a
  * time; those who ask meanwhile share the next.
  *
- * Invariant: an offset is committed only when all before it is done, and only by the partition's owner.
+ * Invariants: an offset is committed only when all before it is done, and only by the partition's owner. No
+ * commit undoes a later one of the member, be that made here or in a transaction.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type CommitOffsetsResponse } from '../../../core/api/group-offsets.ts'
@@ -52,11 +53,29 @@ export class Commits {
     return wanted !== undefined && partition.phase !== 'lost'
   }
 
+  /**
+   * Called before a transaction brings offsets of these partitions. A commit that may take one of them back is made
+   * and answered first: sent or sent again after the transaction, it would have its records handed over twice.
+   */
+  async clearWayFor(partitions: readonly GroupPartition[]): Promise<void> {
+    const isInTheWay = (due: DueCommit): boolean =>
+      partitions.includes(due.partition) && (due.partition.unanswered !== undefined || isBack(due))
+    if (this.#due().some(isInTheWay)) await this.flush()
+  }
+
+  /** Numbers a commit of the member, in a transaction or not: the coordinator refuses older ones after it. */
+  nextNumber(): number {
+    return ++this.#commitCount
+  }
+
   async #commitAll(): Promise<void> {
     const { calls, ports, timeoutMs } = this.#parts
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
-      const due = this.#due()
+      // After a seek the group does go back. Such partitions have a request of their own, so that the others only go forward.
+      const all = this.#due()
+      const goesBack = all.some(isBack)
+      const due = goesBack ? all.filter(isBack) : all
       const membership = this.#parts.membership()
       const member = membership?.claim()
       if (due.length === 0 || membership === undefined || member === undefined) return
@@ -66,24 +85,20 @@ export class Commits {
         offset,
         metadata: `first ${partition.firstPartitionCount}`,
       }))
-      // An earlier try may still be on its way: it must not undo a later one. After a seek the group does go back.
-      const goesBack = due.some(
-        ({ partition: { committed = 0, unanswered = 0 }, offset }) =>
-          offset < Math.max(committed, unanswered),
-      )
       for (const { partition, offset } of due)
         if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset
       const request = {
         groupId: calls.key,
         member,
         partitions,
-        commitNumber: ++this.#commitCount,
+        commitNumber: this.nextNumber(),
         ...(!goesBack && { onlyForward: true as const }),
       }
       const outcome = await calls.ask('commit-offsets', request, { atMs })
       if (outcome.ok) {
         settle(due, outcome.value)
-        return
+        if (due.length === all.length) return
+        continue
       }
       const isBehind = outcome.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < atMs
       // The group went on without the member, as its next heartbeat will hear.
@@ -107,6 +122,11 @@ export class Commits {
 /** Whether the group is certainly at this offset. */
 function isAt({ committed, unanswered }: GroupPartition, offset: Offset): boolean {
   return offset === committed && unanswered === undefined
+}
+
+/** Whether the group is past this offset, or may be. */
+function isBack({ partition, offset }: DueCommit): boolean {
+  return offset < Math.max(partition.committed ?? 0, partition.unanswered ?? 0)
 }
 
 function settle(due: readonly DueCommit[], { partitions }: CommitOffsetsResponse): void {

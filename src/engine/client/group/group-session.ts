@@ -194,6 +194,7 @@ export class GroupSession implements MemberHost {
       calls: this.#calls,
       membership: () => this.#member?.membership,
       partitions: () => this.#partitions.values(),
+      commits: this.commits,
       isRobbed,
       startAgain: (partitions) => {
         this.#startAgain(partitions)

@@ -5,11 +5,13 @@
 import { type Offset } from '../../../base/id.ts'
 import { type TransactionOf } from '../../../core/api/transactions.ts'
 import { errorOfRefusal, SluiceError } from '../errors.ts'
-import { type Deadline } from '../waiting.ts'
-import { type CommitParts, epochPatienceMs } from './commits.ts'
+import { before, type Deadline } from '../waiting.ts'
+import { type CommitParts, type Commits, epochPatienceMs } from './commits.ts'
 import { type GroupPartition } from './group-partition.ts'
 
 export interface TransactionalParts extends Omit<CommitParts, 'timeoutMs'> {
+  /** The member's commits outside transactions; absent if it makes none. */
+  readonly commits?: Commits
   /** True when partitions went to other members while their records were being worked on. */
   readonly isRobbed: boolean
   /** Reads partitions again from where the group is. */
@@ -45,8 +47,13 @@ export class TransactionalOffsets {
 
   /** Puts the offsets into the transaction: they count once it commits. */
   async commitIn(transaction: TransactionOf, deadline: Deadline): Promise<void> {
-    const { calls, ports, membership, isRobbed } = this.#parts
+    const { calls, ports, membership, isRobbed, commits } = this.#parts
     if (this.isEmpty()) return
+    if (commits !== undefined) {
+      const cleared = commits.clearWayFor(this.#work.map(({ partition }) => partition))
+      const what = `committing for group ${calls.key}`
+      await before(cleared, deadline, { clock: ports.clock, what, outcome: 'refused' })
+    }
     const partitions = this.#work.map(({ partition, to }) => ({
       ...topicIdPartitionOf(partition),
       offset: to,
@@ -60,7 +67,8 @@ export class TransactionalOffsets {
         const message = `records of this transaction belong to other members of group ${calls.key} by now`
         throw new SluiceError('UNKNOWN_MEMBER_ID', message)
       }
-      const request = { groupId: calls.key, member, transaction, partitions }
+      const numbered = commits && { commitNumber: commits.nextNumber() }
+      const request = { groupId: calls.key, member, transaction, partitions, ...numbered }
       const outcome = await calls.ask('commit-offsets', request, deadline)
       const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
       if (error === undefined) return

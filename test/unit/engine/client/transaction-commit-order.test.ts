@@ -1,0 +1,106 @@
+/** A member commits in transactions and, at its interval, outside them: the second kind never undoes the first. */
+import { expect, test } from 'vitest'
+import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
+import { TransportFault } from '../../../../src/engine/ports/fault.ts'
+import { type Between, clientBehind, startCluster } from './start-cluster.ts'
+
+type Ask = Parameters<Between>[1]
+
+/** A group at offset 3 of both partitions, whose member has gone back to offset 1 of the first and has not committed that. */
+async function afterSeekBack(between: Between) {
+  const cluster = await startCluster(1)
+  let isStaged = false
+  const client = clientBehind(cluster, async (api, ask, request) =>
+    isStaged ? between(api, ask, request) : ask(),
+  )
+  await client.admin.createTopic('t', { partitions: 2 })
+  const records = [0, 0, 0, 1, 1, 1].map((partition) => ({ partition, value: 'v' }))
+  await client.producer().sendMany('t', records)
+  const consumer = client.consumer({ group: 'g', from: 'earliest', commitIntervalMs: 60_000 })
+  const seek = async (partition: number, to: number): Promise<void> => {
+    consumer.seek({ topic: 't', partition }, to)
+    await cluster.waitUntil(() => consumer.position({ topic: 't', partition }) === to)
+  }
+  let count = 0
+  for await (const record of consumer.subscribe('t')) {
+    record.done()
+    if (++count === records.length) break
+  }
+  await consumer.commit()
+  await seek(0, 1)
+  isStaged = true
+  const handedOver: { readonly done: () => void }[] = []
+  return {
+    handedOver,
+    consumer,
+    seek,
+    /** Commits the rest of the first partition in a transaction. */
+    transact: async (): Promise<void> => {
+      for await (const batch of consumer.batches('t')) {
+        handedOver.push(...batch)
+        await client.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
+          transaction.commitOffsets(consumer)
+          await transaction.send('t', { partition: 1, value: 'copy' })
+        })
+        return
+      }
+    },
+    committed: async () => {
+      const { partitions } = await client.admin.groups.describe('g')
+      return partitions.map(({ committed }) => committed)
+    },
+    [Symbol.asyncDispose]: async () => {
+      await client.close()
+      await cluster[Symbol.asyncDispose]()
+    },
+  }
+}
+
+function isPlainCommit(api: string, request: unknown): boolean {
+  return api === 'commit-offsets' && (request as CommitOffsetsRequest).transaction === undefined
+}
+
+// `transactions` 179828510852265: the answers to a commit were lost, and it was sent again after two transactions.
+test('a try of a commit that arrives after a transaction does not undo it', async () => {
+  const tries: Ask[] = []
+  await using stage = await afterSeekBack(async (api, ask, request) => {
+    if (!isPlainCommit(api, request)) return ask()
+    if (tries.push(ask) === 1) throw new TransportFault('disconnected', 'it is still on its way')
+    return ask()
+  })
+  await stage.consumer.commit()
+  await stage.transact()
+  await tries[0]?.()
+  expect(await stage.committed()).toEqual([3, 3])
+})
+
+test('a transaction brings its offsets only after a commit that is being tried again has its answer', async () => {
+  const order: string[] = []
+  await using stage = await afterSeekBack(async (api, ask, request) => {
+    if (api !== 'commit-offsets') return ask()
+    const kind = isPlainCommit(api, request) ? 'plain' : 'transaction'
+    if (order.push(kind) < 5 && kind === 'plain') throw new TransportFault('timeout', 'it is lost')
+    return ask()
+  })
+  await Promise.all([stage.consumer.commit(), stage.transact()])
+  expect(order.at(-1)).toBe('transaction') // a new coordinator would know no numbers
+  expect(await stage.committed()).toEqual([3, 3])
+})
+
+test('a commit that begins while a transaction ends does not undo it', async () => {
+  let ending = async (): Promise<void> => Promise.resolve()
+  await using stage = await afterSeekBack(async (api, ask) => {
+    const outcome = await ask()
+    if (api === 'end-transaction') await ending()
+    return outcome
+  })
+  ending = async () => {
+    let offset: number | undefined
+    while (offset !== 3) [offset] = await stage.committed() // until the marker is there
+    stage.handedOver[0]?.done() // offset 2 of the first partition is due, along with the seek
+    await stage.seek(1, 0)
+    await stage.consumer.commit()
+  }
+  await stage.transact()
+  expect(await stage.committed()).toEqual([3, 0])
+})
