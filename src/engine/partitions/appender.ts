@@ -50,7 +50,10 @@ export interface AppenderParts {
   readonly readOnly?: (hosted: HostedPartition) => Refusal | undefined
 }
 
-/** The offsets that appended batches were given. */
+/**
+ * The offsets that appended batches were given. Callers wait for this `endOffset`, not for the log's: a log whose directory
+ * has failed refuses the batches at once, and its end stays at records that may be committed already.
+ */
 export interface Landed {
   readonly leaderEpoch: Epoch
   readonly baseOffset: Offset
@@ -112,12 +115,14 @@ export class Appender {
     const { clock, background } = this.#parts
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
+    let endOffset = baseOffset
     forEachBatch(batches, (at) => {
       stampBatch(batches, at, { baseOffset: offsetOf(batches, at), leaderEpoch })
+      endOffset = nextOffset(batches, at)
     })
     const durable = hosted.lead(batches, clock.nowMs(), true)
     background.spawn('append', async () => this.#becomeDurable(hosted, durable))
-    return { leaderEpoch, baseOffset, endOffset: hosted.log.endOffset() }
+    return { leaderEpoch, baseOffset, endOffset }
   }
 
   /**

@@ -92,6 +92,14 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'a marker that the log refused is answered as written',
+    file: 'src/engine/broker/handlers/write-transaction-markers.ts',
+    find: 'endOffset = appender.append(hosted, leader, bytes).endOffset',
+    replacement: 'appender.append(hosted, leader, bytes)\n    endOffset = hosted.log.endOffset()',
+    stagedIn: 'test/unit/engine/broker/refused-appends.test.ts',
+  },
+  {
+    ...found,
     name: 'whoever takes a partition over does not wait for a transaction that has its offset',
     file: 'src/engine/client/group/stable-offsets.ts',
     find: 'if (outcome.ok && refusals.length === 0) return',

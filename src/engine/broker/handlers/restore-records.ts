@@ -38,12 +38,14 @@ export async function restoreRecords(
   // A copy, since the log stamps the bytes and keeps them.
   const checked = checkCopied(concatBytes(request.records), log.endOffset())
   if (!checked.ok) return refuse('INVALID_RECORD', `${name}: ${checked.message}`)
-  if (checked.batches.length > 0) appender.appendCopy(hosted, leader, checked.batches)
-  const copiedEnd = log.endOffset()
-  if (request.finalStart !== undefined) appender.takeOver(hosted, leader)
+  let landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
+  if (checked.batches.length > 0) landed = appender.appendCopy(hosted, leader, checked.batches)
+  const copiedEnd = landed.endOffset
+  // Nothing may be appended behind batches that the log has refused.
+  if (request.finalStart !== undefined && log.endOffset() === copiedEnd)
+    landed = appender.takeOver(hosted, leader)
   announcer.moved(hosted)
   announcer.flush()
-  const landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
   const isCommitted = await appender.committed(hosted, landed, context.deadlineAtMs)
   if (!isCommitted || hosted.state.leader() !== leader)
     return refuse('UNKNOWN_OUTCOME', `${name}: appended, but not known to be kept`)

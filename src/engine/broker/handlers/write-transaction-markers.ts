@@ -84,13 +84,14 @@ async function writeOne(
   const { producerId, producerEpoch, hasNewEpoch } = marker
   // The answer to the first try was lost: the marker is not written twice, but it may not be committed yet.
   const isThere = hasNewEpoch === true && hosted.producers.hasEnded(producerId, producerEpoch)
+  let endOffset = hosted.log.endOffset()
   if (!isThere) {
-    appender.append(hosted, leader, encodeMarker(marker, ports.clock.wallMs()))
+    const bytes = encodeMarker(marker, ports.clock.wallMs())
+    endOffset = appender.append(hosted, leader, bytes).endOffset
     announcer.moved(hosted)
   }
   const done = isThere && entrance.isEntering(hosted, producerId) ? hasNext : undefined
   const { leaderEpoch } = leader.registration()
-  const endOffset = hosted.log.endOffset()
   return new Promise((resolve) => {
     purgatory.parkAppend(hosted, {
       leaderEpoch,

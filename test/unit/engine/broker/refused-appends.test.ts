@@ -1,0 +1,69 @@
+/** A log whose directory has failed refuses an append at once, and its end stays where it was: at committed records. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { incarnationId, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { restoreKey } from '../../../../src/core/config/remote-settings.ts'
+import { batchOf, onBrokers, type BrokerStage } from './stage.ts'
+
+const partition = partitionIndex(0)
+
+/**
+ * Runs work on a broker that leads topic `t` in a directory that has failed. The broker is cut off from the others, so
+ * the controller does not take the leadership from it.
+ */
+async function onFailedLeader(
+  configs: Readonly<Record<string, string>>,
+  work: (stage: BrokerStage) => Promise<void>,
+): Promise<void> {
+  await onBrokers(
+    3,
+    async (stage) => {
+      await stage.topic('t', [1], configs)
+      await stage.topic('spare', [1]) // goes to the other directory
+      const neighbour = await stage.topic('neighbour', [1])
+      const home = present(stage.replica(1, 't'), 'a replica').log.home()
+      for (const other of ['node-2', 'node-3']) {
+        stage.cluster.network.links.cut('node-1', other)
+        stage.cluster.network.links.cut(other, 'node-1')
+      }
+      const fault = { on: 'write', code: 'io', afterCount: 0, isLasting: true } as const
+      stage.node(1).machine.disk.faults.inject({ ...fault, pathPrefix: `${home.path}/` })
+      await stage.produce(1, neighbour)
+      expect(home.state()).toBe('offline')
+      expect(stage.replica(1, 't')?.state.leader()).toBeDefined()
+      await work(stage)
+    },
+    { 'log.dirs': '/data,/more' },
+  )
+}
+
+// Seed 179828781393931 of the scenario `transactions`.
+test('a marker that the log refused is not answered as written', async () => {
+  await onFailedLeader({}, async (stage) => {
+    const topics = [{ topic: 't', partitions: [partition] }]
+    const marker = { producerId: 7, producerEpoch: 1, isCommit: true, coordinatorEpoch: 0, topics }
+    const broker = {
+      brokerId: nodeId(2),
+      incarnationId: incarnationId('A'.repeat(22)),
+      directoryIds: [],
+    }
+    const hello = { protocolMin: 1, protocolMax: 1, clientId: 'coordinator', features: [], broker }
+    expect(
+      await stage.ask(1, 'write-transaction-markers', { markers: [marker] }, { hello }),
+    ).toMatchObject({ value: { failed: [{ topic: 't', error: { code: 'REQUEST_TIMED_OUT' } }] } })
+  })
+})
+
+test.each([
+  ['records', { records: [batchOf(['old'])] }],
+  ['the end', { records: [], finalStart: offset(0) }],
+  ['records and the end', { records: [batchOf(['old'])], finalStart: offset(0) }],
+])('a restore is not told that the log has kept %s when it refused', async (_, what) => {
+  await onFailedLeader({ [restoreKey]: 'backup' }, async (stage) => {
+    const { topicId } = present(stage.replica(1, 't'), 'a replica')
+    const request = { topicId, partition, reached: offset(0), ...what }
+    expect(await stage.ask(1, 'restore-records', request)).toMatchObject({
+      code: 'UNKNOWN_OUTCOME',
+    })
+  })
+})
