@@ -227,7 +227,8 @@ export class PartitionProducers {
       // Consumers are refused the damaged range, but read what follows: its transactions must be known. Producers
       // may go on, though what the range held of them is lost.
       const range = damaged.find(({ first, next }) => first <= from && from < next)
-      state.skipTo(offset(Math.min(range?.next ?? Infinity, this.#log.endOffset())))
+      if (range === undefined) throw cause
+      state.skipTo(offset(Math.min(range.next, this.#log.endOffset())))
     }
     return state.endOffset() > from
   }

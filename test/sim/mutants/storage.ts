@@ -138,4 +138,20 @@ export const storageMutants: readonly Mutant[] = [
     find: 'for (const { file } of this.#handles) await guard.run(async () => file.sync())',
     replacement: '',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    name: 'a read takes damage that was cut off for a loss of what lies before it',
+    file: 'src/engine/storage/log/log-reader.ts',
+    find: 'return extents.filter(({ first }) => first < log.tableEnd)',
+    replacement: 'return extents',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    name: 'the producers of a log skip all of it after a failed read',
+    file: 'src/engine/partitions/partition-producers.ts',
+    find: 'if (range === undefined) throw cause',
+    replacement: 'if (range === undefined) return (state.skipTo(this.#log.endOffset()), true)',
+  },
 ]

@@ -3,7 +3,7 @@
  * known in memory), and one file read brings each stretch of neighbours. The headers must match the CRC in
  * the row, and bodies their own CRC where `provesBodies` asks for it. If they do not, or the file cannot be
  * read, although the log did not change meanwhile, the disk has lost them: the range is quarantined before
- * the reader gets its error.
+ * the reader gets its error, so that the log can always name the range.
  */
 import { hold } from '../../../base/lent-memory.ts'
 import { type Offset } from '../../../base/id.ts'
@@ -122,6 +122,7 @@ export class LogReader {
       const missing = await this.#missing(log, query.from)
       if (layout !== log.layout) continue
       await quarantine(this.#parts, log, { range: missing })
+      if (layout !== log.layout) continue
       throw new StorageFault('corrupt', `no row for offset ${query.from} of ${nameOf(log)}`)
     }
   }
@@ -155,7 +156,7 @@ export class LogReader {
         return checked([], at, false)
       }
       await this.#bytesOf(log, extents, { layout, provesBodies: true })
-      return checked(extents, last.next, false)
+      return layout === log.layout ? checked(extents, last.next, false) : checked([], at, false)
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
       return checked([], at, false) // the next call begins here again, and reads up to the range that is quarantined by then
@@ -244,6 +245,7 @@ export class LogReader {
     const isSame = now?.fileId === fileId && now.position === position
     if (!isSame || next <= log.start || layout !== log.layout) return undefined
     await quarantine(this.#parts, log, { range: extent, extent })
+    if (layout !== log.layout) return undefined
     const where = `offsets ${first} to ${next - 1} of ${nameOf(log)}`
     throw new StorageFault('corrupt', `${where} ${why}`, { cause })
   }
@@ -260,9 +262,11 @@ export class LogReader {
     return extents
   }
 
+  /** Without the rows that were cut off and wait for their truncation: their bytes may be damaged. */
   async #extentsAt(log: LogState, from: Offset, countMax: number): Promise<readonly Extent[]> {
     if (from >= log.tableEnd) return log.placedFrom(from, countMax)
-    return this.#parts.table.extentsAt(log.logId, from, countMax)
+    const extents = await this.#parts.table.extentsAt(log.logId, from, countMax)
+    return extents.filter(({ first }) => first < log.tableEnd)
   }
 
   /** The first of the extents of a failed read that cannot be read alone, a second time, either. */

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
@@ -6,6 +6,7 @@ import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { PartitionProducers } from '../../../../src/engine/partitions/partition-producers.ts'
+import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -30,6 +31,30 @@ async function write(log: PartitionLog, id: number, step: 'record' | 'abort'): P
   await log.append(bytes)
 }
 
+/** Flips a bit in the header of the batch with this tag. */
+function rot(world: StorageWorld, tag: string): void {
+  const { disk } = world.machine
+  const path = present(
+    disk.filePaths().find((one) => one.endsWith('.segment')),
+    'a segment',
+  )
+  const [bytes = new Uint8Array(0)] = world.asItLies().segments.values()
+  disk.flipBit(path, Buffer.from(bytes).indexOf(tag) - 40)
+}
+
+/** A log with an aborted transaction at offsets 0 and 1, a sound batch at 2 and a rotten one at 3. */
+async function abortThenRot(log: PartitionLog, world: StorageWorld): Promise<void> {
+  await write(log, 7, 'record')
+  await write(log, 7, 'abort')
+  for (const tag of ['sound', 'rotten']) {
+    await appendTo(log, tag, { bytes: 2000 })
+    await world.pass(500)
+  }
+  rot(world, 'rotten')
+}
+
+const aborted = [{ producerId: 7, first: 0, last: 1 }]
+
 test('transactions before and behind a damaged range are read from the log', async () => {
   await onLog(async (log, world) => {
     await write(log, 7, 'record')
@@ -39,13 +64,7 @@ test('transactions before and behind a damaged range are read from the log', asy
     }
     await write(log, 7, 'abort')
     await write(log, 8, 'record')
-    const { disk } = world.machine
-    const path = present(
-      disk.filePaths().find((one) => one.endsWith('.segment')),
-      'a segment',
-    )
-    const [bytes = new Uint8Array(0)] = world.asItLies().segments.values()
-    disk.flipBit(path, Buffer.from(bytes).indexOf('rotten') - 40) // in the header of its batch
+    rot(world, 'rotten')
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
     expect(log.damagedFrom()).toBe(2)
@@ -53,6 +72,47 @@ test('transactions before and behind a damaged range are read from the log', asy
       { producerId: 7, first: 0, last: 4 },
     ])
     expect(producers.openTransactions()).toMatchObject([{ producerId: 8, first: 5 }])
+  })
+})
+
+// Seed 179828510852908 of the scenario `transactions`.
+test('damage that was cut off costs nothing before it, also while the table still has its row', async () => {
+  await onLog(async (log, world) => {
+    await abortThenRot(log, world)
+    await log.truncateTo(offset(3))
+    const producers = new PartitionProducers(log, world.clock)
+    await producers.load()
+    expect(log.damagedFrom()).toBeUndefined()
+    expect(producers.abortedIn(offset(0), offset(3))).toEqual(aborted)
+  })
+})
+
+test('what cannot be read is a known range when the read fails, whenever the log is cut behind it', async () => {
+  for (let afterMs = 0; afterMs < 0.6; afterMs += 0.05)
+    await onLog(async (log, world) => {
+      await abortThenRot(log, world)
+      await appendTo(log, 'last', { bytes: 2000 })
+      await world.pass(500)
+      const lasting = { afterCount: 0, isLasting: true, pathPrefix: `${world.path}/segments` }
+      world.machine.disk.faults.inject({ on: 'read', code: 'io', ...lasting })
+      const cut = world.pass(afterMs).then(async () => log.truncateTo(offset(4)))
+      const reading = (async () => log.read({ from: offset(3), bytesMax: 1 }))()
+      await expect(reading).rejects.toMatchObject({ code: 'corrupt' })
+      expect(log.damagedFrom(), `cut after ${afterMs} ms`).toBe(3)
+      await cut
+    })
+})
+
+test('a read that fails without a damaged range skips nothing: the producers stay unknown', async () => {
+  await onLog(async (log, world) => {
+    await write(log, 7, 'record')
+    await write(log, 7, 'abort')
+    const producers = new PartitionProducers(log, world.clock)
+    vi.spyOn(log, 'read').mockRejectedValueOnce(new StorageFault('corrupt', 'a block of the table'))
+    await expect(producers.load()).rejects.toMatchObject({ code: 'corrupt' })
+    expect(producers.lastStableOffset(offset(2))).toBe(0)
+    await producers.load()
+    expect(producers.abortedIn(offset(0), offset(2))).toEqual(aborted)
   })
 })
 
