@@ -63,8 +63,8 @@ export const idempotenceMutants: readonly Mutant[] = [
   {
     name: 'the transactions behind a damaged range are not read',
     file: producers,
-    find: 'range?.next ?? Infinity',
-    replacement: 'range ? Infinity : Infinity',
+    find: 'Math.min(range.next, this.#log.endOffset())',
+    replacement: 'this.#log.endOffset()',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
