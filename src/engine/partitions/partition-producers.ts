@@ -8,6 +8,7 @@
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
+import { batchBytes, isControl, verifyBatch } from '../../core/record/batch-header.ts'
 import { decodeProducers, encodeProducers } from '../../core/replica/producer-snapshot.ts'
 import {
   ProducerState,
@@ -215,8 +216,7 @@ export class PartitionProducers {
     const from = state.endOffset()
     const known = this.#log.damagedRanges()
     try {
-      const { slices } = await this.#log.read({ from, bytesMax: readBytesMax })
-      for (const slice of slices) state.replayRun(slice, this.#clock.nowMs())
+      for (const slice of await this.#read(from)) state.replayRun(slice, this.#clock.nowMs())
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       if (cause.code === 'not-found') return false
@@ -232,4 +232,21 @@ export class PartitionProducers {
     }
     return state.endOffset() > from
   }
+
+  /**
+   * Reads batches whose markers are sound: commit or abort stands in a marker's body, which a plain read does not check.
+   * Other bodies are not checked, since a rotten record would then cost the markers that lie beside it.
+   */
+  async #read(from: Offset): Promise<readonly Uint8Array[]> {
+    const query = { from, bytesMax: readBytesMax }
+    const { slices } = await this.#log.read(query)
+    if (!slices.some(hasRottenMarker)) return slices
+    return (await this.#log.read({ ...query, provesBodies: true })).slices
+  }
+}
+
+function hasRottenMarker(bytes: Uint8Array): boolean {
+  for (let at = 0; at < bytes.length; at += batchBytes(bytes, at))
+    if (isControl(bytes, at) && verifyBatch(bytes, at) !== undefined) return true
+  return false
 }

@@ -187,4 +187,12 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'all',
     stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
   },
+  {
+    ...found,
+    name: 'the producers of a log believe a rotten marker',
+    file: 'src/engine/partitions/partition-producers.ts',
+    find: 'if (!slices.some(hasRottenMarker)) return slices',
+    replacement: 'if (slices.length > 0) return slices',
+    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+  },
 ]

@@ -7,6 +7,7 @@ import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { PartitionProducers } from '../../../../src/engine/partitions/partition-producers.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
+import { segmentHeaderBytes } from '../../../../src/engine/storage/files/segment-files.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -31,15 +32,17 @@ async function write(log: PartitionLog, id: number, step: 'record' | 'abort'): P
   await log.append(bytes)
 }
 
-/** Flips a bit in the header of the batch with this tag. */
-function rot(world: StorageWorld, tag: string): void {
-  const { disk } = world.machine
-  const path = present(
-    disk.filePaths().find((one) => one.endsWith('.segment')),
+function segmentPath({ machine }: StorageWorld): string {
+  return present(
+    machine.disk.filePaths().find((one) => one.endsWith('.segment')),
     'a segment',
   )
+}
+
+/** Flips a bit in the header of the batch with this tag. */
+function rot(world: StorageWorld, tag: string): void {
   const [bytes = new Uint8Array(0)] = world.asItLies().segments.values()
-  disk.flipBit(path, Buffer.from(bytes).indexOf(tag) - 40)
+  world.machine.disk.flipBit(segmentPath(world), Buffer.from(bytes).indexOf(tag) - 40)
 }
 
 /** A log with an aborted transaction at offsets 0 and 1, a sound batch at 2 and a rotten one at 3. */
@@ -111,6 +114,38 @@ test('a read that fails without a damaged range skips nothing: the producers sta
     vi.spyOn(log, 'read').mockRejectedValueOnce(new StorageFault('corrupt', 'a block of the table'))
     await expect(producers.load()).rejects.toMatchObject({ code: 'corrupt' })
     expect(producers.lastStableOffset(offset(2))).toBe(0)
+    await producers.load()
+    expect(producers.abortedIn(offset(0), offset(2))).toEqual(aborted)
+  })
+})
+
+test.each([
+  { what: 'kind', at: 69, bit: 0 },
+  { what: 'length of the key', at: 65, bit: 3 },
+])('a marker with a rotten $what is damage, and decides nothing', async ({ at, bit }) => {
+  await onLog(async (log, world) => {
+    await write(log, 7, 'record')
+    log.settleSoon()
+    await world.pass(500)
+    const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
+    await write(log, 7, 'abort')
+    log.settleSoon()
+    await world.pass(500)
+    world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
+    const producers = new PartitionProducers(log, world.clock)
+    await producers.load()
+    expect(producers.lastStableOffset(offset(2))).toBe(0)
+    expect(log.damagedFrom()).toBe(1)
+  })
+})
+
+test('a rotten record costs no marker that lies beside it', async () => {
+  await onLog(async (log, world) => {
+    await Promise.all([write(log, 7, 'record'), write(log, 7, 'abort')])
+    log.settleSoon()
+    await world.pass(500)
+    world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + 63)
+    const producers = new PartitionProducers(log, world.clock)
     await producers.load()
     expect(producers.abortedIn(offset(0), offset(2))).toEqual(aborted)
   })
