@@ -195,4 +195,12 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'if (slices.length > 0) return slices',
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
   },
+  {
+    ...found,
+    name: 'a damaged leader serves committed records whose marker it has skipped',
+    file: 'src/engine/broker/handlers/fetch.ts',
+    find: 'parts.storage.considerDamage(hosted)',
+    replacement: 'void parts',
+    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+  },
 ]

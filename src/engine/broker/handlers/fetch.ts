@@ -179,6 +179,8 @@ function lookAt(
   entry: PartitionFetch,
 ): FirstLook | undefined {
   const hosted = parts.partitions.find(entry)
+  if (hosted !== undefined && request.isolation === 'committed')
+    resignIfUnsure(parts, hosted, entry)
   const error = refusalOf(parts, hosted, entry)
   if (hosted === undefined) return { entry, ...(error && { error }) }
   if (error !== undefined) return { entry, hosted, error }
@@ -190,6 +192,15 @@ function lookAt(
   }
   if (request.isolation === 'uncommitted') return { entry, hosted, upTo }
   return { entry, hosted, upTo, aborted: hosted.producers.abortedIn(entry.fetchOffset, upTo) }
+}
+
+/**
+ * A damaged range may hold the marker of the records before it, and then this leader takes an aborted transaction for
+ * a part of its producer's next one. It gives the lead up before it serves them, not only when the reader meets the range.
+ */
+function resignIfUnsure(parts: BrokerParts, hosted: HostedPartition, entry: PartitionFetch): void {
+  const isBefore = hosted.log.damagedRanges().some(({ first }) => entry.fetchOffset < first)
+  if (isBefore && hosted.state.leader() !== undefined) parts.storage.considerDamage(hosted)
 }
 
 async function readTogether(

@@ -1,0 +1,84 @@
+/** A leader that could not read a marker does not know how its transaction ended. */
+import { expect, test, vi } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { stampBatch } from '../../../../src/core/record/batch-header.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
+import { onBrokers, type BrokerStage } from './stage.ts'
+
+const settings = { 'log.tail.cache.bytes': '1000000' }
+
+function record(value: string, producerEpoch: number): Uint8Array {
+  return encodeBatch({
+    records: [{ value: utf8(value), timestampMs: 1 }],
+    baseOffset: offset(0),
+    leaderEpoch: epoch(0),
+    isTransactional: true,
+    producer: { id: 7, epoch: producerEpoch, baseSequence: 0 },
+  })
+}
+
+function marker(isCommit: boolean, producerEpoch: number): Uint8Array {
+  return encodeMarker({ producerId: 7, producerEpoch, isCommit, coordinatorEpoch: 0 }, 1)
+}
+
+/** Appends each batch at broker 1, in an extent of its own. */
+async function lead(stage: BrokerStage, batches: readonly Uint8Array[]): Promise<void> {
+  const hosted = present(stage.replica(1, 't'), 'a replica')
+  const { leaderEpoch } = present(hosted.state.leader(), 'a leader').registration()
+  for (const bytes of batches) {
+    stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
+    await hosted.lead(bytes, stage.nowMs())
+    hosted.log.settleSoon()
+    await stage.sleep(500)
+  }
+}
+
+/** Flips a bit in the header of a batch on the disk of broker 1. */
+function rot(stage: BrokerStage, batch: Uint8Array): void {
+  const { disk } = stage.node(1).machine
+  for (const path of disk.filePaths()) {
+    const entry = disk.find(path)
+    if (entry?.type !== 'file' || !path.endsWith('.segment')) continue
+    const at = Buffer.from(entry.inode.read(0, entry.inode.size)).indexOf(batch)
+    if (at >= 0) disk.flipBit(path, at + 20)
+  }
+}
+
+test('a leader gives up before it serves committed records whose marker may lie in its damage', async () => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1, 2])
+      const abort = marker(false, 1)
+      await lead(stage, [record('aborted', 0), abort, record('committed', 1), marker(true, 2)])
+      // The follower gets those from memory; the large records then push them out of it.
+      for (const length of [1, 600_000, 600_000]) {
+        await stage.produce(1, topicId, { values: ['x'.repeat(length)] })
+        await stage.sleep(1500)
+      }
+      rot(stage, abort)
+      // As after a restart that finds no snapshot behind the marker.
+      const { log, producers } = present(stage.replica(1, 't'), 'a replica')
+      const snapshots = vi.spyOn(log, 'producersSnapshot').mockReturnValue(undefined)
+      producers.invalidate()
+      await producers.load()
+      snapshots.mockRestore()
+      expect(log.damagedFrom()).toBe(1)
+      const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(0), bytesMax: 1 }
+      const read = async (id: number): Promise<string> => {
+        const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
+        const outcome = await stage.ask(id, 'fetch', { ...how, partitions: [entry] })
+        const fetched = present(outcome.ok ? outcome.value.partitions[0] : undefined, 'an answer')
+        if (fetched.error !== undefined) return fetched.error.code
+        return Buffer.concat(fetched.records).includes('aborted') ? 'shown' : 'hidden'
+      }
+      expect(await read(1)).toBe('NOT_LEADER_OR_FOLLOWER')
+      await stage.sleep(1000)
+      expect(await read(await stage.leaderOf('t'))).toBe('hidden')
+    },
+    settings,
+  )
+})
