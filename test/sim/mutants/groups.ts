@@ -168,6 +168,15 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
+    name: 'a seek back that is refused keeps other partitions from being committed',
+    file: 'src/engine/client/group/commits.ts',
+    find: 'refused.set(partition, new SluiceError(error.code, error.message))',
+    replacement: 'throw new SluiceError(error.code, error.message)',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+  },
+  {
     name: 'a commit counts although a newer one has overtaken it',
     file: 'src/engine/coordinator/sessions.ts',
     find: 'commitNumber < session.commitNumber',

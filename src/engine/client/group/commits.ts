@@ -27,6 +27,9 @@ interface DueCommit {
   readonly offset: Offset
 }
 
+/** The partitions whose offsets the coordinator has refused in one round, and why. */
+type Refused = Map<GroupPartition, SluiceError>
+
 /** How long a commit under an old member epoch waits for the heartbeat that brings the new one. */
 export const epochPatienceMs = 1000
 
@@ -68,12 +71,20 @@ export class Commits {
     return ++this.#commitCount
   }
 
+  /** A partition that is refused, as one of a deleted topic is, fails the round only after the others are committed. */
   async #commitAll(): Promise<void> {
+    const refused: Refused = new Map()
+    await this.#commitDue(refused)
+    const [failure] = refused.values()
+    if (failure !== undefined) throw failure
+  }
+
+  async #commitDue(refused: Refused): Promise<void> {
     const { calls, ports, timeoutMs } = this.#parts
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
       // After a seek the group does go back. Such partitions have a request of their own, so that the others only go forward.
-      const all = this.#due()
+      const all = this.#due().filter(({ partition }) => !refused.has(partition))
       const goesBack = all.some(isBack)
       const due = goesBack ? all.filter(isBack) : all
       const membership = this.#parts.membership()
@@ -96,7 +107,7 @@ export class Commits {
       }
       const outcome = await calls.ask('commit-offsets', request, { atMs })
       if (outcome.ok) {
-        settle(due, outcome.value)
+        settle(due, outcome.value, refused)
         if (due.length === all.length) return
         continue
       }
@@ -129,13 +140,17 @@ function isBack({ partition, offset }: DueCommit): boolean {
   return offset < Math.max(partition.committed ?? 0, partition.unanswered ?? 0)
 }
 
-function settle(due: readonly DueCommit[], { partitions }: CommitOffsetsResponse): void {
+function settle(
+  due: readonly DueCommit[],
+  { partitions }: CommitOffsetsResponse,
+  refused: Refused,
+): void {
   for (const [index, { partition, offset }] of due.entries()) {
     const error = partitions[index]?.error
     if (error === undefined) {
       partition.committed = offset
       partition.unanswered = undefined
     } else if (error.code === 'STALE_MEMBER_EPOCH') partition.lose()
-    else throw new SluiceError(error.code, error.message)
+    else refused.set(partition, new SluiceError(error.code, error.message))
   }
 }

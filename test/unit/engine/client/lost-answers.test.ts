@@ -164,3 +164,29 @@ test.each([
   await tries[late]?.()
   expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(offsets.at(-1))
 })
+
+test('a seek back in a topic that was deleted does not keep the work on other topics from being committed', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  for (const name of ['gone', 'kept']) await client.admin.createTopic(name, { partitions: 1 })
+  await client.producer().send('gone', { value: 'v' })
+  const options = { instanceId: 'one', from: 'earliest', commitIntervalMs: 60_000 } as const
+  const consumer = client.consumer({ group: 'g', ...options })
+  const readOne = async (): Promise<void> => {
+    for await (const record of consumer.subscribe(['gone', 'kept'])) {
+      record.done()
+      break
+    }
+  }
+  await readOne()
+  await consumer.commit()
+  await client.producer().send('kept', { value: 'v' })
+  await readOne()
+  const place = { topic: 'gone', partition: 0 }
+  consumer.seek(place, 0)
+  await cluster.waitUntil(() => consumer.position(place) === 0)
+  await cluster.client().admin.deleteTopic('gone') // a static member hears of it by its next heartbeat
+  await expect(consumer.commit()).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_ID' })
+  const { partitions } = await client.admin.groups.describe('g')
+  expect(partitions.find(({ topic }) => topic === 'kept')?.committed).toBe(1)
+})
