@@ -8,7 +8,7 @@ import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
-import { clientBehind, startCluster } from '../client/start-cluster.ts'
+import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
 import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
 
 test('the tasks of a process that dies go on within about a second where others keep copies of their stores', async () => {
@@ -389,3 +389,38 @@ function countedByMinute() {
   const byMinute = grouped.count({ store: 'by-minute' })
   return { topology: builder.build(), byMinute }
 }
+
+test('a late heartbeat that is the first at a new coordinator gives no task away', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  for (const name of ['sales', 'counts']) await client.admin.createTopic(name, { partitions: 4 })
+  const heartbeats: Parameters<Between>[1][] = []
+  let isHeld = false
+  const changed = new Bell()
+  await using line = clientBehind(cluster, async (api, ask) => {
+    if (api !== 'streams-group-heartbeat') return ask()
+    heartbeats.push(ask)
+    await changed.until(() => !isHeld)
+    return ask()
+  })
+  const builder = new StreamsBuilder()
+  builder.stream(sales).to(counts) // tasks without stores move at once
+  const first = new StreamsApp(line, builder.build(), { applicationId: 'copy' })
+  await first.start()
+  await cluster.waitUntil(() => first.taskIds().length === 4)
+  isHeld = true
+  await cluster.kill(1)
+  await cluster.start(1)
+  const second = new StreamsApp(client, builder.build(), { applicationId: 'copy' })
+  const started = second.start()
+  const members = async () => (await client.admin.groups.describe('copy')).members
+  await cluster.waitUntil(async () => (await members()).length === 2)
+  expect(await heartbeats[0]?.()).toMatchObject({ ok: true }) // the join, which owns nothing
+  await cluster.advance(5000)
+  expect([first.taskIds().length, second.taskIds().length]).toEqual([4, 0])
+  isHeld = false
+  changed.ring()
+  await started
+  await cluster.waitUntil(() => first.taskIds().length === 2 && second.taskIds().length === 2)
+  for (const app of [first, second]) await app.close()
+})
