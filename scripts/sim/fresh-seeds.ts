@@ -32,8 +32,14 @@ interface Share {
 /** A seed takes seconds. One that takes this long hangs in a loop without an end. */
 const seedMsMax = 300_000
 
-/** A larger young generation saves a sixth of a seed's time: most of its objects die young. */
-const execArgv = [...process.execArgv, '--min-semi-space-size=32']
+/** Most objects of a seed die young, and the code of rare faults rests for many seeds: a larger heap and kept code save time. */
+const execArgv = [
+  ...process.execArgv,
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=1500',
+  '--no-flush-bytecode',
+]
 
 /** Each scenario gets as much time as the others. Resolves to how many seeds broke a rule. */
 export async function runFreshSeeds(options: FreshOptions): Promise<number> {
