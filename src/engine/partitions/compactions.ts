@@ -119,9 +119,12 @@ export class Compactions {
       return undefined
     const { log } = hosted
     const maxLagMs = config['max.compaction.lag.ms']
+    // A record that may be aborted must not replace an older one.
+    const unsure = hosted.producers.unsureFrom(log.startOffset())
+    const stable = hosted.lastStableOffset()
     return planCompaction(log.segments(), {
       cleanedTo: log.cleanedTo(),
-      highWatermark: hosted.lastStableOffset(),
+      highWatermark: unsure !== undefined && unsure < stable ? unsure : stable,
       ageOf: this.#agesOf(hosted),
       minLagMs: config['min.compaction.lag.ms'],
       maxLagMs: maxLagMs < 0 ? Infinity : maxLagMs,
@@ -136,9 +139,11 @@ export class Compactions {
   ): Promise<boolean> {
     const { ports } = this.#parts
     const config = hosted.config()
+    const cutCount = hosted.producers.cutCount()
     if (!(await hasRoom(home, hosted.log, config['segment.bytes']))) return false
     const ends = await hosted.committedEnds(signal)
-    if (ends === undefined) return false
+    // Producers that were dropped meanwhile know of no aborted transaction.
+    if (ends === undefined || hosted.producers.cutCount() !== cutCount) return false
     const { topicName: topic, partition } = hosted
     try {
       const result = await hosted.log.compact({

@@ -4,7 +4,8 @@
  * newest snapshot and the headers of the batches behind it.
  *
  * Invariant: while it is not at the log's end (`isCurrent`), nothing is appended: a leader refuses,
- * a follower fetches again.
+ * a follower fetches again. A state that skipped a damaged range is never saved, and goes when the log
+ * forgets that damage.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
@@ -31,6 +32,14 @@ const worthFactor = 4
 const readBytesMax = 1024 * 1024
 const loadTryCountMax = 10
 
+/** A damaged range that a state has skipped. */
+interface Skip {
+  readonly first: Offset
+  readonly next: Offset
+  /** Where the oldest transaction began that was open at `first`: its marker may lie in the range. */
+  readonly openFrom: Offset | undefined
+}
+
 /** The producers of one partition. */
 export class PartitionProducers {
   readonly #log: PartitionLog
@@ -39,6 +48,7 @@ export class PartitionProducers {
   #loading: Promise<void> | undefined
   /** The state that `learnFrom` has filled up. */
   #learned: ProducerState | undefined
+  readonly #skips = new WeakMap<ProducerState, readonly Skip[]>()
   #generation = 0
   #savedEnd: Offset | undefined
   #savedBytes = 0
@@ -53,6 +63,7 @@ export class PartitionProducers {
 
   /** True while it knows all that the log holds. */
   isCurrent(): boolean {
+    this.#dropIfDamageIsGone()
     return this.#state?.endOffset() === this.#log.endOffset()
   }
 
@@ -71,11 +82,22 @@ export class PartitionProducers {
    * records holds readers back at the log's start: they could not read from an offset below it.
    */
   lastStableOffset(highWatermark: Offset): Offset {
+    this.#dropIfDamageIsGone()
     const state = this.#state
     if (state === undefined) return this.#log.startOffset()
     const stable = state.transactions.lastStableOffset(highWatermark)
     const start = Math.min(this.#log.startOffset(), highWatermark)
     return offset(Math.max(start, Math.min(stable, state.endOffset())))
+  }
+
+  /**
+   * The first offset from `from` on whose record may be of a transaction with a skipped marker, so that nobody here
+   * knows how it ended. What follows a skipped range is decided by the markers behind it.
+   */
+  unsureFrom(from: Offset): Offset | undefined {
+    for (const { first, openFrom } of this.#skipsInLog())
+      if (openFrom !== undefined && from < first) return offset(Math.max(from, openFrom))
+    return undefined
   }
 
   /** Aborted transactions with records in a stretch of the log. */
@@ -126,7 +148,7 @@ export class PartitionProducers {
     this.#state = undefined
   }
 
-  /** How often the log was cut or begun anew. */
+  /** How often the state was dropped: the log was cut or begun anew, or skipped damage is gone. */
   cutCount(): number {
     return this.#generation
   }
@@ -173,6 +195,7 @@ export class PartitionProducers {
     const endOffset = this.#log.endOffset()
     const state = this.#state
     if (state?.endOffset() !== endOffset || epoch === undefined) return
+    if (this.#skipsInLog().length > 0) return
     // The log loses a snapshot with a cut, and takes none while its directory is full.
     const isKept = this.#log.producersSnapshot()?.endOffset === endOffset
     if (isKept && this.#savedEnd === endOffset) return
@@ -187,6 +210,21 @@ export class PartitionProducers {
   /** Forgets producers that wrote nothing for so long. */
   expire(idleMsMax: number): void {
     this.#state?.expire(this.#clock.nowMs(), idleMsMax)
+  }
+
+  /** What the state has skipped of the records that the log still has, in order. */
+  #skipsInLog(): readonly Skip[] {
+    const skips = this.#state && this.#skips.get(this.#state)
+    return skips?.filter(({ next }) => next > this.#log.startOffset()) ?? []
+  }
+
+  /** A log forgets damage when compaction has a sound copy, or its directory could not write the quarantine and is opened again. */
+  #dropIfDamageIsGone(): void {
+    for (const skip of this.#skipsInLog()) {
+      const ranges = this.#log.damagedRanges()
+      if (!ranges.some(({ first, next }) => first < skip.next && skip.next <= next))
+        this.invalidate()
+    }
   }
 
   /** Gives up when the log is cut again and again; the next append asks for it anew. */
@@ -228,7 +266,10 @@ export class PartitionProducers {
       // may go on, though what the range held of them is lost.
       const range = damaged.find(({ first, next }) => first <= from && from < next)
       if (range === undefined) throw cause
-      state.skipTo(offset(Math.min(range.next, this.#log.endOffset())))
+      const next = offset(Math.min(range.next, this.#log.endOffset()))
+      const skip = { first: from, next, openFrom: state.transactions.open()[0]?.first }
+      this.#skips.set(state, [...(this.#skips.get(state) ?? []), skip])
+      state.skipTo(next)
     }
     return state.endOffset() > from
   }

@@ -203,4 +203,28 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'void parts',
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
+  {
+    ...found,
+    name: 'a skipped marker: the leader that has the lead back serves its records',
+    file: 'src/engine/broker/handlers/fetch.ts',
+    find: 'hosted.producers.unsureFrom(entry.fetchOffset)',
+    replacement: 'undefined',
+    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+  },
+  {
+    ...found,
+    name: 'a skipped marker: the state is saved',
+    file: 'src/engine/partitions/partition-producers.ts',
+    find: 'if (this.#skipsInLog().length > 0) return',
+    replacement: '',
+    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+  },
+  {
+    ...found,
+    name: 'a skipped marker: the state stays when the damage is forgotten',
+    file: 'src/engine/partitions/partition-producers.ts',
+    find: 'first < skip.next && skip.next <= next))',
+    replacement: 'first < skip.next && skip.next <= next) && false)',
+    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+  },
 ]

@@ -191,7 +191,23 @@ function lookAt(
     return isHeldBack ? { entry, hosted } : undefined
   }
   if (request.isolation === 'uncommitted') return { entry, hosted, upTo }
-  return { entry, hosted, upTo, aborted: hosted.producers.abortedIn(entry.fetchOffset, upTo) }
+  const unsure = hosted.producers.unsureFrom(entry.fetchOffset)
+  if (unsure === entry.fetchOffset) return { entry, hosted, error: unsureAt(parts, hosted, unsure) }
+  const sure = offset(Math.min(upTo, unsure ?? upTo))
+  return { entry, hosted, upTo: sure, aborted: hosted.producers.abortedIn(entry.fetchOffset, sure) }
+}
+
+/** Refuses records whose marker may lie in a damaged range, as that range itself is refused. */
+function unsureAt(parts: BrokerParts, hosted: HostedPartition, at: Offset): ItemError {
+  const what = `offset ${at} may be of an aborted transaction whose marker is damaged on disk`
+  if (!parts.storage.readFailed(hosted, new StorageFault('corrupt', what)))
+    return { code: 'KAFKA_STORAGE_ERROR', message: what }
+  return lostForGood(what)
+}
+
+function lostForGood(what: string): ItemError {
+  const message = `${what}, and no other replica has it in sync. What follows can be read from the end of the damaged range. On the machine of the broker, this names it: sluice log verify PATH`
+  return { code: 'CORRUPT_MESSAGE', message }
 }
 
 /**
@@ -260,9 +276,7 @@ async function readOne(
     if (passed !== undefined) return passed
     if (!parts.storage.readFailed(hosted, cause))
       return { code: 'KAFKA_STORAGE_ERROR', message: cause.message }
-    const what = `offset ${entry.fetchOffset} is damaged on disk, and no other replica has it in sync`
-    const message = `${what}. What follows can be read from the end of the damaged range. On the machine of the broker, this names it: sluice log verify PATH`
-    return { code: 'CORRUPT_MESSAGE', message }
+    return lostForGood(`offset ${entry.fetchOffset} is damaged on disk`)
   }
 }
 

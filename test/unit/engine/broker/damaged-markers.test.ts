@@ -47,34 +47,40 @@ function rot(stage: BrokerStage, batch: Uint8Array): void {
   }
 }
 
+/** Broker 1 leads an aborted and a committed transaction of one producer, and has skipped the marker between them. */
+async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () => Promise<void>) {
+  const topicId = await stage.topic('t', replicas, { 'min.insync.replicas': `${replicas.length}` })
+  const abort = marker(false, 1)
+  await lead(stage, [record('aborted', 0), abort, record('committed', 1), marker(true, 2)])
+  // The follower gets those from memory; the large records then push them out of it.
+  for (const length of [1, 600_000, 600_000]) {
+    await stage.produce(1, topicId, { values: ['x'.repeat(length)] })
+    await stage.sleep(1500)
+  }
+  await beforeRot?.()
+  rot(stage, abort)
+  // As after a restart that finds no snapshot behind the marker.
+  const { log, producers } = present(stage.replica(1, 't'), 'a replica')
+  const snapshots = vi.spyOn(log, 'producersSnapshot').mockReturnValue(undefined)
+  producers.invalidate()
+  await producers.load()
+  snapshots.mockRestore()
+  expect(log.damagedFrom()).toBe(1)
+  return async (id: number, from = 0): Promise<string> => {
+    const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
+    const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
+    const outcome = await stage.ask(id, 'fetch', { ...how, partitions: [entry] })
+    const fetched = present(outcome.ok ? outcome.value.partitions[0] : undefined, 'an answer')
+    if (fetched.error !== undefined) return fetched.error.code
+    return /aborted|committed/.exec(Buffer.concat(fetched.records).toString())?.[0] ?? 'hidden'
+  }
+}
+
 test('a leader gives up before it serves committed records whose marker may lie in its damage', async () => {
   await onBrokers(
     3,
     async (stage) => {
-      const topicId = await stage.topic('t', [1, 2])
-      const abort = marker(false, 1)
-      await lead(stage, [record('aborted', 0), abort, record('committed', 1), marker(true, 2)])
-      // The follower gets those from memory; the large records then push them out of it.
-      for (const length of [1, 600_000, 600_000]) {
-        await stage.produce(1, topicId, { values: ['x'.repeat(length)] })
-        await stage.sleep(1500)
-      }
-      rot(stage, abort)
-      // As after a restart that finds no snapshot behind the marker.
-      const { log, producers } = present(stage.replica(1, 't'), 'a replica')
-      const snapshots = vi.spyOn(log, 'producersSnapshot').mockReturnValue(undefined)
-      producers.invalidate()
-      await producers.load()
-      snapshots.mockRestore()
-      expect(log.damagedFrom()).toBe(1)
-      const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(0), bytesMax: 1 }
-      const read = async (id: number): Promise<string> => {
-        const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
-        const outcome = await stage.ask(id, 'fetch', { ...how, partitions: [entry] })
-        const fetched = present(outcome.ok ? outcome.value.partitions[0] : undefined, 'an answer')
-        if (fetched.error !== undefined) return fetched.error.code
-        return Buffer.concat(fetched.records).includes('aborted') ? 'shown' : 'hidden'
-      }
+      const read = await skipAbort(stage, [1, 2])
       expect(await read(1)).toBe('NOT_LEADER_OR_FOLLOWER')
       await stage.sleep(1000)
       expect(await read(await stage.leaderOf('t'))).toBe('hidden')
@@ -82,3 +88,27 @@ test('a leader gives up before it serves committed records whose marker may lie 
     settings,
   )
 })
+
+test.each([
+  { who: 'is the only replica', replicas: [1], code: 'CORRUPT_MESSAGE' },
+  { who: 'has a follower that is down', replicas: [1, 2], code: 'KAFKA_STORAGE_ERROR' },
+])(
+  'a damaged leader that $who serves what follows the damage, and nothing aborted',
+  async ({ replicas, code }) => {
+    await onBrokers(
+      3,
+      async (stage) => {
+        const read = await skipAbort(stage, replicas, async () => {
+          if (replicas.length === 1) return
+          stage.cluster.stop(stage.node(2), 'kill')
+          await stage.sleep(20_000)
+        })
+        await read(1)
+        await stage.sleep(3000)
+        expect(await read(1)).toBe(code)
+        expect(await read(1, 2)).toBe('committed')
+      },
+      settings,
+    )
+  },
+)

@@ -165,3 +165,30 @@ test('a log that was cut and has grown to the same end gets a snapshot again', a
     expect(new PartitionProducers(log, world.clock).describe()).toMatchObject([{ producerId: 8 }])
   })
 })
+
+test('a state that skipped a range does not outlive the knowledge of that damage', async () => {
+  await onLog(async (log, world) => {
+    for (const step of ['record', 'abort', 'record'] as const) {
+      await write(log, 7, step)
+      log.settleSoon()
+      await world.pass(500)
+    }
+    const { disk } = world.machine
+    const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
+    const flip = (): void => disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)
+    flip()
+    // The disk has no room for the quarantine.
+    disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
+    const producers = new PartitionProducers(log, world.clock)
+    await producers.load()
+    expect(log.damagedFrom()).toBe(1)
+    flip()
+    await world.pass(10_000)
+    expect(log.damagedFrom()).toBeUndefined()
+    producers.save()
+    for (const each of [new PartitionProducers(log, world.clock), producers]) {
+      await each.load()
+      expect(each.abortedIn(offset(0), offset(3))).toEqual(aborted)
+    }
+  })
+})
