@@ -231,7 +231,13 @@ export class Replicas {
       this.#notePlace(hosted)
       if (hosted.isPolicyDue())
         this.#parts.background.spawn('configure-log', async () => hosted.applyPolicy())
+      // A directory that reopens may bring records back: followers must fetch them, and coordinators wait for their commit.
+      const leader = hosted.state.leader()
+      if (leader === undefined) continue
+      leader.advance()
+      this.#parts.announcer.moved(hosted)
     }
+    this.#parts.announcer.flush()
   }
 
   /** Replays the partitions that differ from those of `known`; without it, all. */

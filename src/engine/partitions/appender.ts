@@ -19,7 +19,6 @@ import { type KeyedRecord } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LedLog, type Proposed } from '../term/led-log.ts'
-import { type Leadership } from '../term/replica-log.ts'
 import { type Announcer } from './announcer.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { type ProducerUpkeep } from './producer-upkeep.ts'
@@ -157,7 +156,7 @@ export class Appender {
   }
 
   /** The log of an internal partition for the machine that keeps its state there, while this broker leads it. */
-  leadership(hosted: HostedPartition): Leadership | undefined {
+  leadership(hosted: HostedPartition): LedLog | undefined {
     const leader = hosted.state.leader()
     if (leader === undefined) return undefined
     const { standing, clock } = this.#parts
@@ -180,7 +179,7 @@ export class Appender {
         return proposed
       },
     }
-    return { log, startOffset: leader.epochStartOffset }
+    return log
   }
 
   /** See `LedLog.confirm`. */

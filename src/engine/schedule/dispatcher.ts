@@ -262,7 +262,7 @@ export class Dispatcher {
 
   /** The log is asked for anew each time, since producers append to it between rounds. */
   #log(): LedLog | undefined {
-    const log = this.#options.log.leadership()?.log
+    const log = this.#options.log.leadership()
     return log?.epoch === this.epoch && !this.isEnded() ? log : undefined
   }
 

@@ -63,7 +63,7 @@ export class ScheduleReplica {
   /** The dispatcher while this broker leads and has loaded the partition, else why there is none. */
   dispatcher(): Outcome<Dispatcher> {
     const { partition } = this.log
-    const led = this.log.leadership()?.log
+    const led = this.log.leadership()
     if (led === undefined) return notLed(partition)
     const dispatcher = this.#dispatcher
     if (dispatcher?.isOpen() === true && dispatcher.epoch === led.epoch)
@@ -136,7 +136,7 @@ export class ScheduleReplica {
   /** Begins or ends the dispatcher, as the leadership says. */
   #seat(index: ScheduleIndex): void {
     const { log } = this
-    const epoch = log.leadership()?.log.epoch
+    const epoch = log.leadership()?.epoch
     if (this.#dispatcher?.isEnded() === true || this.#dispatcher?.epoch !== epoch) this.#leave()
     if (epoch === undefined || this.#dispatcher !== undefined) return
     if (Math.max(index.position().end, log.startOffset()) < log.endOffset()) return

@@ -1,8 +1,7 @@
 /**
  * The machine of one replica of a partition. Every replica replays committed records, so that a new leader
  * has only the last few to replay. The leader replays to the end of its log and takes the seat once its high
- * watermark has passed the start of its epoch: before that it cannot know which changes the leader before it
- * has answered.
+ * watermark has reached that end: before that the machine may hold changes that the next leader will not have.
  *
  * Invariants:
  * - The machine is the replay of the log up to `#end`. When the log is cut below that or fetched anew, the
@@ -16,7 +15,8 @@ import { RecordCursor, type RecordView } from '../../core/record/batch-reader.ts
 import { type KeyedRecord, type Machine } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { type Leadership, type ReplicaLog } from './replica-log.ts'
+import { type LedLog } from './led-log.ts'
+import { type ReplicaLog } from './replica-log.ts'
 import { Bell } from '../runtime/bell.ts'
 import { type MachinePlan, type Seat } from './seat.ts'
 import { Term } from './term.ts'
@@ -101,7 +101,8 @@ export class MachineReplica<M extends Machine<R>, R> {
       const led = log.leadership()
       const upTo = led === undefined ? log.highWatermark() : log.endOffset()
       if (this.#end >= upTo) {
-        if (led !== undefined && log.highWatermark() >= led.startOffset) this.#takeSeat(led)
+        // The start of the epoch is not enough: a full directory that reopens may bring records back after it.
+        if (led !== undefined && log.highWatermark() >= upTo) this.#takeSeat(led)
         return true
       }
       if (this.#epoch === undefined) await log.isKept()
@@ -131,7 +132,7 @@ export class MachineReplica<M extends Machine<R>, R> {
     })
   }
 
-  #takeSeat({ log: led }: Leadership): void {
+  #takeSeat(led: LedLog): void {
     const { log, plan, clock } = this.#options
     const term = new Term<R>({
       log: led,
@@ -164,8 +165,7 @@ export class MachineReplica<M extends Machine<R>, R> {
     this.#taken = undefined
     // The term ended though this node still leads: the log has more records than the machine or, after a
     // defect, fewer.
-    if (term.signal.aborted && this.#options.log.leadership()?.log.epoch === term.epoch)
-      this.#forget()
+    if (term.signal.aborted && this.#options.log.leadership()?.epoch === term.epoch) this.#forget()
     term.end()
     this.#told('coordinator-inactive', term)
   }

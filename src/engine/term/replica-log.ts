@@ -2,13 +2,6 @@
 import { type Epoch, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { type LedLog } from './led-log.ts'
 
-/** The log while this node leads it, and the start of its epoch. */
-export interface Leadership {
-  readonly log: LedLog
-  /** Once all records before this are committed, this node knows what earlier leaders answered. */
-  readonly startOffset: Offset
-}
-
 export interface ReplicaLog {
   readonly partition: PartitionIndex
   /** Calls `look` in the same turn whenever the end, the high watermark or the role changes. */
@@ -20,7 +13,7 @@ export interface ReplicaLog {
   /** All records below it are committed. It is at most the end. */
   readonly highWatermark: () => Offset
   /** Undefined while this node does not lead. */
-  readonly leadership: () => Leadership | undefined
+  readonly leadership: () => LedLog | undefined
   /**
    * Whether a machine that replayed the log up to `end`, where the last record was of `epoch`, may go on
    * from there: the log was not cut below `end` since the last call, nor fetched anew.

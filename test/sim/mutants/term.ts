@@ -48,4 +48,13 @@ export const termMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
   },
+  {
+    name: 'a coordinator takes its seat over records that came back and are not committed',
+    file: 'src/engine/term/machine-replica.ts',
+    find: ' && log.highWatermark() >= upTo',
+    replacement: '',
+    scenario: 'counters',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/records-back.test.ts',
+  },
 ]

@@ -77,7 +77,7 @@ class HandReplica implements ReplicaLog {
   }
 }
 
-test('a new leader loads until its high watermark has passed the start of its epoch, then knows all', async () => {
+test('a new leader loads until its whole log is committed, then knows all', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const { clock, telemetry } = new SimMachine(sim, 'node').start().ports
   const log = new HandReplica()

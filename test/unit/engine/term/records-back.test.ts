@@ -1,0 +1,109 @@
+/** A full directory that reopens brings back records whose writes were taken for failed. They may be on no other replica. */
+import { expect, test } from 'vitest'
+import { assert, present } from '../../../../src/base/assert.ts'
+import { partitionIndex } from '../../../../src/base/id.ts'
+import { StorageFault } from '../../../../src/engine/ports/fault.ts'
+import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
+import {
+  counterCodec,
+  Counters,
+  type CounterWish,
+} from '../../../../src/sim/counters/counter-machine.ts'
+import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+
+const settings = { 'log.dir.reserve.bytes': '0', 'log.dir.ballast.bytes': '0' }
+
+/** Keeps a counter on these brokers. It is read as upkeep reads, which is how markers are sent. */
+async function counterOn(stage: BrokerStage, ids: readonly number[]) {
+  await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
+  const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
+  const machines = new Map(
+    ids.map((id) => [id, stage.node(id).node?.parts().broker()?.coordinate(plan)]),
+  )
+  const replica = (id: number) => present(stage.replica(id, 'counters'), 'a replica')
+  const seatOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
+  const ask = async (id: number, type: CounterWish['type']): Promise<number | string> => {
+    const seat = seatOf(id)
+    const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
+    const how = { deadlineAtMs: stage.nowMs() + 1000, mayBeOld: true } as const
+    const outcome = seat.ok ? await seat.value.ask(decide, how) : seat
+    return outcome.ok ? outcome.value.count : outcome.code
+  }
+  /** Another write of the directory finds the disk full while the next append is being synced. */
+  const fillDuringAppend = async (id: number): Promise<void> => {
+    const { log } = replica(id)
+    const { disk } = stage.node(id).machine
+    const home = log.home()
+    assert(home instanceof LogDirectory, 'a log lives in a directory')
+    disk.slowness = 2000
+    await stage.until(() => log.endOffset() > log.durableOffset())
+    await stage.sleep(1)
+    home.copyOf(log)?.parts.guard.fail(new StorageFault('no-space', 'the disk is full'))
+    disk.capacityBytes = disk.usedBytes()
+    disk.slowness = 1
+  }
+  const makeRoom = async (id: number): Promise<void> => {
+    stage.node(id).machine.disk.capacityBytes = Infinity
+    await stage.until(() => replica(id).isWritable())
+  }
+  const first = present(ids[0], 'a leader')
+  await stage.until(() => seatOf(first).ok)
+  expect(await ask(first, 'add')).toBe(1)
+  await stage.sleep(1000)
+  return { replica, seatOf, ask, fillDuringAppend, makeRoom }
+}
+
+test('a coordinator answers nothing from records that came back until they are committed', async () => {
+  await onBrokers(
+    5,
+    async (stage) => {
+      const described = await stage.ask(1, 'describe-quorum', {})
+      const controller = described.ok ? described.value.leaderId : undefined
+      const [old = 0, next = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
+      const counter = await counterOn(stage, [old, next, third])
+      const cut = (id: number, how: 'cut' | 'heal'): void => {
+        stage.cluster.network.links[how](stage.node(id).host, stage.node(third).host)
+        stage.cluster.network.links[how](stage.node(third).host, stage.node(id).host)
+      }
+      cut(old, 'cut')
+      const filled = [old, next].map(counter.fillDuringAppend)
+      await Promise.all([...filled, counter.ask(old, 'add')])
+      await stage.until(() => counter.seatOf(next).ok)
+      await stage.sleep(500)
+      const { state, log } = counter.replica(next)
+      const leader = state.leader()
+      const endBefore = log.endOffset()
+      cut(next, 'cut')
+      await counter.makeRoom(next)
+      expect(state.leader()).toBe(leader)
+      expect(log.endOffset()).toBeGreaterThan(endBefore)
+      await counter.ask(next, 'read')
+      await stage.sleep(100)
+      expect(state.highWatermark()).toBe(endBefore)
+      expect(await counter.ask(next, 'read')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+      cut(next, 'heal')
+      await stage.sleep(3000)
+      expect(await counter.ask(next, 'read')).toBe(2)
+    },
+    settings,
+  )
+})
+
+test('an only replica coordinates again after records came back', async () => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      const counter = await counterOn(stage, [1])
+      await Promise.all([counter.fillDuringAppend(1), counter.ask(1, 'add')])
+      await stage.until(() => counter.seatOf(1).ok)
+      const { log } = counter.replica(1)
+      const endBefore = log.endOffset()
+      await counter.makeRoom(1)
+      expect(log.endOffset()).toBeGreaterThan(endBefore)
+      await counter.ask(1, 'read')
+      await stage.sleep(100)
+      expect(await counter.ask(1, 'read')).toBe(2)
+    },
+    settings,
+  )
+})
