@@ -119,12 +119,9 @@ export class Compactions {
       return undefined
     const { log } = hosted
     const maxLagMs = config['max.compaction.lag.ms']
-    // A record that may be aborted must not replace an older one.
-    const unsure = hosted.producers.unsureFrom(log.startOffset())
-    const stable = hosted.lastStableOffset()
     return planCompaction(log.segments(), {
       cleanedTo: log.cleanedTo(),
-      highWatermark: unsure !== undefined && unsure < stable ? unsure : stable,
+      highWatermark: hosted.lastSureOffset(),
       ageOf: this.#agesOf(hosted),
       minLagMs: config['min.compaction.lag.ms'],
       maxLagMs: maxLagMs < 0 ? Infinity : maxLagMs,

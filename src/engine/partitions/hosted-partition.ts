@@ -129,6 +129,13 @@ export class HostedPartition {
     return this.producers.lastStableOffset(this.state.highWatermark())
   }
 
+  /** As `lastStableOffset`, and below transactions whose marker may lie in damage: for what is rewritten or copied for good. */
+  lastSureOffset(): Offset {
+    const stable = this.lastStableOffset()
+    const unsure = this.producers.unsureFrom(this.log.startOffset())
+    return unsure !== undefined && unsure < stable ? unsure : stable
+  }
+
   /** True while its log is being cut: nothing is appended. */
   isBusy(): boolean {
     return this.#isBusy

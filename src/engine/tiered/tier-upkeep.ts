@@ -158,7 +158,7 @@ export class TierUpkeep {
     const { partition: hosted, image, viewer } = this.#parts
     const { copiedAtMs } = manifest
     const idleMs = copiedAtMs < 0 ? Infinity : ageOf('upload', copiedAtMs)
-    const stable = hosted.lastStableOffset()
+    const stable = hosted.lastSureOffset()
     if (stable <= endOf(manifest)) return false
     const waiting = notUploaded(manifest, hosted.log.segments())
     const [first, second] = waiting

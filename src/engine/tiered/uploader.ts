@@ -59,7 +59,7 @@ export class Uploader {
     const hosted = this.#hosted
     const producers = await this.#producersAfter(manifest)
     const base = endOf(manifest)
-    const upTo = hosted.lastStableOffset()
+    const upTo = hosted.lastSureOffset()
     if (upTo <= base || !hosted.producers.isCurrent()) return undefined
     const abortedBefore = hosted.producers.abortedIn(base, upTo)
     const runs = await this.#readBlocks(base, upTo, producers)

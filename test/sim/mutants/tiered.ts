@@ -24,7 +24,7 @@ export const tieredMutants: readonly Mutant[] = [
     ...found,
     name: 'records of open transactions are uploaded',
     file: 'src/engine/tiered/uploader.ts',
-    find: 'const upTo = hosted.lastStableOffset()',
+    find: 'const upTo = hosted.lastSureOffset()',
     replacement: 'const upTo = hosted.state.highWatermark()',
   },
   {

@@ -107,6 +107,9 @@ test.each([
         await stage.sleep(3000)
         expect(await read(1)).toBe(code)
         expect(await read(1, 2)).toBe('committed')
+        expect(stage.replica(1, 't')?.lastSureOffset(), 'the end for compaction and uploads').toBe(
+          0,
+        )
       },
       settings,
     )
