@@ -175,7 +175,9 @@ test('a state that skipped a range does not outlive the knowledge of that damage
     }
     const { disk } = world.machine
     const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
-    const flip = (): void => disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)
+    const flip = (): void => {
+      disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)
+    }
     flip()
     // The disk has no room for the quarantine.
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })

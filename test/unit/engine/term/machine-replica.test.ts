@@ -3,8 +3,9 @@ import { epoch, offset, partitionIndex, type Offset } from '../../../../src/base
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
+import { type LedLog } from '../../../../src/engine/term/led-log.ts'
 import { MachineReplica } from '../../../../src/engine/term/machine-replica.ts'
-import { type Leadership, type ReplicaLog } from '../../../../src/engine/term/replica-log.ts'
+import { type ReplicaLog } from '../../../../src/engine/term/replica-log.ts'
 import {
   counterCodec,
   Counters,
@@ -18,7 +19,7 @@ class HandReplica implements ReplicaLog {
   readonly partition = partitionIndex(0)
   readonly counts: number[] = []
   committed = 0
-  led: Leadership | undefined
+  led: LedLog | undefined
   #lowestCut = Infinity
   #look = (): void => undefined
 
@@ -26,7 +27,7 @@ class HandReplica implements ReplicaLog {
   readonly startOffset = (): Offset => offset(0)
   readonly endOffset = (): Offset => offset(this.counts.length)
   readonly highWatermark = (): Offset => offset(this.committed)
-  readonly leadership = (): Leadership | undefined => this.led
+  readonly leadership = (): LedLog | undefined => this.led
   readonly keepFor = (): void => undefined
   readonly isKept = async (): Promise<void> => Promise.resolve()
 
@@ -60,7 +61,7 @@ class HandReplica implements ReplicaLog {
 
   /** This node leads from the present end on. */
   lead(): void {
-    const log = {
+    this.led = {
       epoch: epoch(2),
       isLed: () => this.led !== undefined,
       isCertain: () => true,
@@ -69,7 +70,6 @@ class HandReplica implements ReplicaLog {
         throw new Error('nothing is appended here')
       },
     }
-    this.led = { log, startOffset: this.endOffset() }
   }
 
   moved(): void {
