@@ -34,11 +34,11 @@ const seedMsMax = 300_000
 
 /** Most objects of a seed die young, and the code of rare faults rests for many seeds: a larger heap and kept code save time. */
 const execArgv = [
-  ...process.execArgv,
   '--min-semi-space-size=32',
   '--max-semi-space-size=64',
   '--initial-old-space-size=1500',
   '--no-flush-bytecode',
+  ...process.execArgv,
 ]
 
 /** Each scenario gets as much time as the others. Resolves to how many seeds broke a rule. */
