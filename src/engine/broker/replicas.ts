@@ -174,14 +174,15 @@ export class Replicas {
 
   /**
    * Removes logs that no image names, after `afterMs`. To be called once this broker serves: then its image
-   * is up to date.
+   * is up to date. The copy of a move is among them: it outlives its log if its directory was offline when that was dropped.
    */
   async removeStrays(afterMs: number, signal: AbortSignal): Promise<void> {
     await sleep(this.#parts.ports.clock, afterMs, signal)
     if (signal.aborted) return
     const image = this.#image
-    for (const log of this.#parts.directories.logs()) {
-      const key = partitionKey(log)
+    const { directories } = this.#parts
+    const all = [...directories.logs(), ...directories.arriving()]
+    for (const [key, log] of new Map(all.map((one) => [partitionKey(one), one]))) {
       if (this.#partitions.find(log) !== undefined) continue
       if (this.#opening.has(key) || this.#dropping.has(key)) continue
       if (this.#isReplica(image, log)) continue
@@ -189,7 +190,7 @@ export class Replicas {
       this.#parts.ports.telemetry.log('warn', 'stray-log-removed', { topicId, partition })
       await this.#dropLog(log, signal)
     }
-    const fileCount = await this.#parts.directories.removeStrays()
+    const fileCount = await directories.removeStrays()
     if (fileCount > 0) this.#parts.ports.telemetry.log('warn', 'stray-files-removed', { fileCount })
   }
 
@@ -421,7 +422,7 @@ export class Replicas {
    * Drops a log as soon as its directory takes writes, and makes a new one if that is wanted by then. If the
    * node stops before, the log stays as a stray, which the next start removes.
    */
-  async #dropLog({ topicId, partition }: PartitionLog, signal: AbortSignal): Promise<void> {
+  async #dropLog({ topicId, partition }: PartitionId, signal: AbortSignal): Promise<void> {
     const { directories, ports } = this.#parts
     const key = partitionKey({ topicId, partition })
     this.#dropping.add(key)
