@@ -176,4 +176,12 @@ export const logLifeMutants: readonly Mutant[] = [
     find: ' && !hasUnprovenProducers(hosted, this.#parts.localId)',
     replacement: '',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+    name: 'the copy of a move outlives its partition for ever',
+    file: 'src/engine/broker/replicas.ts',
+    find: ', ...directories.arriving()]',
+    replacement: ']',
+  },
 ]

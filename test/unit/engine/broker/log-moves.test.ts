@@ -378,6 +378,31 @@ test('a move that cannot end does not hold up the next one', async () => {
   )
 })
 
+// Seed 179829027920634 of the scenario `transactions`.
+test('the copy of a move goes with the next start, if its log went while its directory was offline', async () => {
+  const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
+  await onBrokers(
+    1,
+    async (stage) => {
+      const id = await stage.topic('t', [1])
+      await fill(stage, id, 20)
+      const to = otherThan(homeOf(stage, 1, 't'))
+      await move(stage, 1, 't', to)
+      await stage.sleep(1000)
+      const node = stage.node(1)
+      node.machine.disk.faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: to })
+      await stage.sleep(3000)
+      await stage.ask(1, 'delete-topics', { names: ['t'] })
+      await stage.sleep(1000)
+      stage.cluster.stop(node, 'kill')
+      stage.cluster.start(node)
+      await stage.sleep(90_000) // `file.delete.delay.ms` is a minute
+      expect(await countCopies(stage, 1, id)).toBe(0)
+    },
+    slow,
+  )
+})
+
 test('a node outlives the deletion of a topic whose log moves', async () => {
   await onBrokers(
     1,
