@@ -98,6 +98,8 @@ interface PartitionFacts {
   readonly done: Set<number>
   /** All records below it are dealt with. */
   doneTo: number
+  /** How many commits there had been when the offset was last found expired. */
+  expiredAfter?: number
 }
 
 type EventOf<T extends GroupEvent['type']> = Extract<GroupEvent, { readonly type: T }>
@@ -227,7 +229,9 @@ export class GroupRules {
   #committed({ member, partition, offset, askedAtMs, atMs }: EventOf<'committed'>): void {
     const facts = this.#facts(partition)
     const floor = floorBefore(facts, askedAtMs)
-    if (offset < floor)
+    const isLower = offset < this.committedTo(partition)
+    if (isLower && mayFollowLateCommit(facts, member)) facts.floors.push({ atMs, offset })
+    else if (offset < floor)
       this.#violated(
         'G1',
         `${member} committed @${offset} for ${partition}, where @${floor} was committed`,
@@ -248,6 +252,7 @@ export class GroupRules {
     const floorAtMs = facts.floors.findLast((known) => known.atMs < askedAtMs)?.atMs ?? 0
     if (offsetsExpire && floorAtMs < this.#peopledSinceMs) {
       facts.floors.push({ atMs, offset })
+      facts.expiredAfter = facts.commits.length
       return
     }
     this.#violated(
@@ -282,6 +287,14 @@ export class GroupRules {
   #violated(rule: string, message: string): void {
     if (this.#violations.length < violationCountMax) this.#violations.push({ rule, message })
   }
+}
+
+/**
+ * A group that has expired counts its epochs anew. So it takes the one commit that a member was still trying to send before it
+ * joined again, for records that it had dealt with; the member has begun anew meanwhile, and its next commit is lower.
+ */
+function mayFollowLateCommit({ commits, expiredAfter }: PartitionFacts, member: string): boolean {
+  return commits.length - 1 === expiredAfter && commits.at(-1)?.member === member
 }
 
 function endOf({ untilMs, dueMs }: Hold): number {

@@ -92,6 +92,15 @@ describe('good histories pass', () => {
       rulesBroken([...left, told('b', 50, [partition]), read(60)], { offsetsExpire: true }),
     ).toEqual([])
   })
+
+  // Seed 179829117973976 of the scenario `groups`.
+  test('one commit from before the expiry may arrive after its member has begun anew, and no second one', () => {
+    const before = [told('a', 10, [partition]), ...done(0, 1, 2, 3), committed('a', 20, 1)]
+    const anew = [leaves('a', 300), told('a', 310, [partition]), read(320)]
+    const late = [...before, ...anew, committed('a', 330, 4), committed('a', 340, 2)]
+    expect(rulesBroken(late, { offsetsExpire: true })).toEqual([])
+    expect(rulesBroken([...late, committed('a', 350, 1)], { offsetsExpire: true })).toEqual(['G1'])
+  })
 })
 
 describe('each rule catches its own bad history', () => {
