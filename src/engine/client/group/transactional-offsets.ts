@@ -28,7 +28,7 @@ interface HandedOver {
 /** The work of one transaction, as it is when this is made. */
 export class TransactionalOffsets {
   readonly #parts: TransactionalParts
-  readonly #work: readonly HandedOver[]
+  #work: readonly HandedOver[]
 
   constructor(parts: TransactionalParts) {
     this.#parts = parts
@@ -54,19 +54,25 @@ export class TransactionalOffsets {
       const what = `committing for group ${calls.key}`
       await before(cleared, deadline, { clock: ports.clock, what, outcome: 'refused' })
     }
-    const partitions = this.#work.map(({ partition, to }) => ({
-      ...topicIdPartitionOf(partition),
-      offset: to,
-      metadata: `first ${partition.firstPartitionCount}`,
-    }))
     for (;;) {
+      // A partition that was given away may be the member's again by the next try, and the group far ahead in it.
+      const held = new Set(this.#parts.partitions())
+      this.#work = this.#work.filter((each) => held.has(each.partition) || !leftClean(each))
+      if (this.isEmpty()) return
+      const isGone = ({ partition }: HandedOver): boolean =>
+        partition.phase === 'lost' || !held.has(partition)
       const host = membership()
       const member = host?.claim()
-      const isLost = isRobbed || this.#work.some(({ partition }) => partition.phase === 'lost')
+      const isLost = isRobbed || this.#work.some(isGone)
       if (host === undefined || member === undefined || isLost) {
         const message = `records of this transaction belong to other members of group ${calls.key} by now`
         throw new SluiceError('UNKNOWN_MEMBER_ID', message)
       }
+      const partitions = this.#work.map(({ partition, to }) => ({
+        ...topicIdPartitionOf(partition),
+        offset: to,
+        metadata: `first ${partition.firstPartitionCount}`,
+      }))
       const numbered = commits && { commitNumber: commits.nextNumber() }
       const request = { groupId: calls.key, member, transaction, partitions, ...numbered }
       const outcome = await calls.ask('commit-offsets', request, deadline)
@@ -91,6 +97,11 @@ export class TransactionalOffsets {
   goBack(): void {
     this.#parts.startAgain(this.#work.map(({ partition }) => partition))
   }
+}
+
+/** Whether the transaction has no record of a partition that was given away, and the group got its offset before. */
+function leftClean({ partition, from, to }: HandedOver): boolean {
+  return partition.phase === 'leaving' && from === to && (partition.committed ?? -1) >= to
 }
 
 function topicIdPartitionOf({ topicId, reader }: GroupPartition) {
