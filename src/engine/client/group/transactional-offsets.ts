@@ -29,6 +29,8 @@ interface HandedOver {
 export class TransactionalOffsets {
   readonly #parts: TransactionalParts
   #work: readonly HandedOver[]
+  /** A try opens the transaction at its coordinator even when the group refuses it: that has to be ended. */
+  #isTried = false
 
   constructor(parts: TransactionalParts) {
     this.#parts = parts
@@ -40,9 +42,9 @@ export class TransactionalOffsets {
     })
   }
 
-  /** True when nothing was handed over that is not committed. */
+  /** True when nothing was handed over that is not committed, and no offsets were sent. */
   isEmpty(): boolean {
-    return this.#work.length === 0 && !this.#parts.isRobbed
+    return this.#work.length === 0 && !this.#parts.isRobbed && !this.#isTried
   }
 
   /** Puts the offsets into the transaction: they count once it commits. */
@@ -58,7 +60,7 @@ export class TransactionalOffsets {
       // A partition that was given away may be the member's again by the next try, and the group far ahead in it.
       const held = new Set(this.#parts.partitions())
       this.#work = this.#work.filter((each) => held.has(each.partition) || !leftClean(each))
-      if (this.isEmpty()) return
+      if (this.#work.length === 0 && !isRobbed) return
       const isGone = ({ partition }: HandedOver): boolean =>
         partition.phase === 'lost' || !held.has(partition)
       const host = membership()
@@ -75,6 +77,7 @@ export class TransactionalOffsets {
       }))
       const numbered = commits && { commitNumber: commits.nextNumber() }
       const request = { groupId: calls.key, member, transaction, partitions, ...numbered }
+      this.#isTried = true
       const outcome = await calls.ask('commit-offsets', request, deadline)
       const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
       if (error === undefined) return
