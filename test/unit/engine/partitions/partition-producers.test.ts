@@ -87,6 +87,11 @@ test('damage that was cut off costs nothing before it, also while the table stil
     await producers.load()
     expect(log.damagedFrom()).toBeUndefined()
     expect(producers.abortedIn(offset(0), offset(3))).toEqual(aborted)
+    await world.pass(500)
+    world.kill()
+    expect((await world.open()).report.uncleanLogs, 'logs that the next start distrusts').toEqual(
+      [],
+    )
   })
 })
 
