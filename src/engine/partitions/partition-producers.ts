@@ -212,7 +212,7 @@ export class PartitionProducers {
     this.#state?.expire(this.#clock.nowMs(), idleMsMax)
   }
 
-  /** What the state has skipped of the records that the log still has, in order. */
+  /** The damaged ranges that the load of the producers has skipped and that the log still has, in order. */
   #skipsInLog(): readonly Skip[] {
     const skips = this.#state && this.#skips.get(this.#state)
     return skips?.filter(({ next }) => next > this.#log.startOffset()) ?? []
