@@ -2,6 +2,7 @@
  * Plans a cluster on this machine: its nodes with their roles and ports, and the file in `cluster/` from
  * which each is configured. Node i adds 100 × (i − 1) to every port.
  */
+import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
 /** The ports of one node. */
@@ -30,16 +31,15 @@ export interface ClusterShape {
 
 const base = { grpc: 7092, quorum: 7093, http: 7080 } as const
 const controllerCount = 3
-const autoPorts = { from: 12_000, to: 32_000 } as const
+const autoPorts = { from: 12_000, to: 32_000, blockSize: 16 } as const
 
 /** The nodes of a cluster. With `auto`, their ports are free ones. */
 export async function planNodes(shape: ClusterShape): Promise<readonly PlannedNode[]> {
   const nodes: PlannedNode[] = []
-  const taken = new Set<number>()
   const total = shape.nodeCount + (shape.isSplit ? controllerCount : 0)
   for (let id = 1; id <= total; id += 1) {
     const roles = rolesOf(id, shape)
-    const ports = shape.ports === 'auto' ? await freePorts(taken) : defaultPorts(id)
+    const ports = shape.ports === 'auto' ? await freePorts() : shiftedPorts(100 * (id - 1))
     nodes.push({ id, roles, template: templateOf(id, shape), ports: neededPorts(ports, roles) })
   }
   return nodes
@@ -70,8 +70,7 @@ function templateOf(id: number, shape: ClusterShape): string {
   return `three-node/node-${Math.min(id, 3)}.properties`
 }
 
-function defaultPorts(id: number): Required<NodePorts> {
-  const shift = 100 * (id - 1)
+function shiftedPorts(shift: number): Required<NodePorts> {
   return { grpc: base.grpc + shift, quorum: base.quorum + shift, http: base.http + shift }
 }
 
@@ -86,27 +85,35 @@ function neededPorts(
   }
 }
 
-async function freePorts(taken: Set<number>): Promise<Required<NodePorts>> {
-  return {
-    grpc: await freePort(taken),
-    quorum: await freePort(taken),
-    http: await freePort(taken),
+/**
+ * Free ports that lie to each other as the default ones do, below the range from which the system takes ports for
+ * outgoing connections: such a connection might take the port of a node that is down, or even connect to itself.
+ */
+async function freePorts(): Promise<Required<NodePorts>> {
+  const { from, to, blockSize } = autoPorts
+  for (let tries = 0; tries < 1000; tries += 1) {
+    const first = from + blockSize * Math.floor((Math.random() * (to - from)) / blockSize)
+    const ports = shiftedPorts(first - base.http)
+    if ((await claim(first)) && (await firstUsedPort([{ ports }])) === undefined) return ports
   }
+  throw new Error(`There is no free port between ${from} and ${to}.`)
 }
 
 /**
- * A free port, below the range from which the system takes ports for outgoing connections: such a connection
- * might take the port of a node that is down, or even connect to itself. Another process may still take the
- * port before the node does.
+ * Keeps other plans, of any process, off a block of ports until this process ends: a node takes its ports only
+ * seconds after they were found free. The claim is the UDP port of that number, which is in no node's way.
  */
-async function freePort(taken: Set<number>): Promise<number> {
-  for (let tries = 0; tries < 1000; tries += 1) {
-    const port = autoPorts.from + Math.floor(Math.random() * (autoPorts.to - autoPorts.from))
-    if (taken.has(port) || !(await isFree(port))) continue
-    taken.add(port)
-    return port
-  }
-  throw new Error(`There is no free port between ${autoPorts.from} and ${autoPorts.to}.`)
+async function claim(port: number): Promise<boolean> {
+  const socket = createSocket('udp4').unref()
+  return new Promise<boolean>((resolve) => {
+    socket.once('error', () => {
+      socket.close()
+      resolve(false)
+    })
+    socket.bind(port, '127.0.0.1', () => {
+      resolve(true)
+    })
+  })
 }
 
 async function isFree(port: number): Promise<boolean> {
