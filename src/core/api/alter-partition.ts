@@ -23,13 +23,13 @@ export const partitionAlteration = shape({
   partitionEpoch,
   newIsr: list(shape({ brokerId: nodeId, brokerEpoch })),
   /**
-   * The leader's own log failed or is corrupt: elect another (or the same under a higher epoch), and take it
-   * out of the ISR when another can lead.
+   * The leader's own log failed or is corrupt, or no follower keeps up with it: elect another (or the same under a
+   * higher epoch), and take it out of the ISR when another can lead.
    */
   resigns: flag,
   /**
-   * With `resigns`: the leader's disk is full, and its log has all that is committed. It may lead again later, by the
-   * ELR. Absent from brokers that do not tell: then the log counts as unclean.
+   * With `resigns`: the leader's log has all that is committed, though its disk may be full. It may lead again later,
+   * by the ELR. Absent from brokers that do not tell: then the log counts as unclean.
    */
   hasAll: optional(mark),
   /** A member of ISR or ELR that turned out to lack committed records: its bytes were damaged. It may lead no more. */

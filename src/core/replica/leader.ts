@@ -73,6 +73,10 @@ export class Leader {
   #minIsrCount: number
   #highWatermark: Offset
   #proposal: IsrProposal | undefined
+  /** Where the records end whose producers wait for no follower. */
+  #promisedOffset: Offset
+  /** Since when this leader is the whole ISR, while others could do its work. */
+  #aloneSinceMs: number | undefined
 
   constructor(start: LeaderStart) {
     this.#localId = start.localId
@@ -81,6 +85,8 @@ export class Leader {
     this.#minIsrCount = start.minIsrCount
     this.#highWatermark = start.highWatermark
     this.epochStartOffset = start.log.endOffset()
+    // Nobody knows with which `acks` the records of earlier epochs came.
+    this.#promisedOffset = this.epochStartOffset
     for (const id of start.registration.replicas) this.#meet(id, start.nowMs)
     this.advance()
   }
@@ -213,6 +219,11 @@ export class Leader {
     }
   }
 
+  /** The records below this offset count as written for their producer, whether or not a follower gets them. */
+  promised(end: Offset): void {
+    if (end > this.#promisedOffset) this.#promisedOffset = end
+  }
+
   /** Evidence that the process of this broker epoch is gone; true when that is news here. */
   suspect(id: NodeId): boolean {
     const follower = this.#followers.get(id)
@@ -268,6 +279,18 @@ export class Leader {
     return this.#proposal
   }
 
+  /**
+   * Whether to give the lead to a member of the ELR. A leader that no follower keeps up with for half of `lagMsMax`,
+   * though enough of them serve, is probably itself behind the bad link. It stays while it alone may have records
+   * that a producer counts on: the next leader would cut them off.
+   */
+  decideHandOver({ brokers, nowMs, lagMsMax }: IsrInputs): boolean {
+    const isAlone = this.#isAloneAmong(brokers)
+    this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? nowMs) : undefined
+    const isLong = nowMs - (this.#aloneSinceMs ?? nowMs) >= lagMsMax / 2
+    return isLong && this.#promisedOffset <= this.#highWatermark
+  }
+
   /** The pending change of the ISR. */
   proposal(): IsrProposal | undefined {
     return this.#proposal
@@ -303,6 +326,14 @@ export class Leader {
     for (const { durableOffset = -1, isSuspect, isDamaged } of this.#followers.values())
       if (durableOffset < end || isSuspect || isDamaged) return false
     return true
+  }
+
+  /** Whether too few are in sync, nobody is about to join, and the other replicas would be enough by themselves. */
+  #isAloneAmong(brokers: IsrInputs['brokers']): boolean {
+    const { isr, elr, replicas } = this.#registration
+    if (isr.length > 1 || this.hasEnoughInSync() || this.#proposal !== undefined) return false
+    const serving = replicas.filter((id) => id !== this.#localId && brokers(id)?.isActive === true)
+    return serving.length >= this.#minIsrCount && serving.some((id) => elr.includes(id))
   }
 
   #counted(): readonly NodeId[] {

@@ -10,7 +10,7 @@ import { type PartitionAlteration } from '../../core/api/alter-partition.ts'
 import { type ErrorCode } from '../../core/api/error-code.ts'
 import { type BrokerFacts } from '../../core/replica/isr-change.ts'
 import { partitionKey } from '../../core/replica/fetch-plan.ts'
-import { type Leader } from '../../core/replica/leader.ts'
+import { type IsrInputs, type Leader } from '../../core/replica/leader.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Entropy } from '../ports/entropy.ts'
@@ -37,6 +37,11 @@ export interface IsrChangesParts {
   readonly announcer: Announcer
 }
 
+interface Resignation {
+  readonly hosted: HostedPartition
+  readonly alteration: PartitionAlteration
+}
+
 /** Codes which say that the controller did not make the change and never will. */
 const finalCodes: ReadonlySet<ErrorCode> = new Set([
   'INELIGIBLE_REPLICA',
@@ -54,10 +59,7 @@ const loggedCountMax = 20
 export class IsrChanges {
   readonly #parts: IsrChangesParts
   readonly #asking = new Map<string, HostedPartition>()
-  readonly #resigning = new Map<
-    string,
-    { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
-  >()
+  readonly #resigning = new Map<string, Resignation>()
   readonly #added = new Bell()
   readonly #refusals: RefusalWatch
 
@@ -66,19 +68,26 @@ export class IsrChanges {
     this.#refusals = new RefusalWatch(parts, 'alter-partition')
   }
 
-  /** Proposes another ISR if a follower of this partition may join it or has to leave it. */
+  /**
+   * Proposes another ISR if a follower of this partition may join it or has to leave it, or another leader if no
+   * follower keeps up with this one.
+   */
   consider(hosted: HostedPartition): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
-    const { brokers, lagMsMax, clock } = this.#parts
-    const proposal = leader.decideIsr({ brokers, lagMsMax, nowMs: clock.nowMs() })
+    const proposal = leader.decideIsr(this.#inputs())
+    if (this.#handsOver(hosted, leader) && !this.#resigning.has(hosted.key)) {
+      const { topicName: topic, partition } = hosted
+      this.#parts.telemetry.log('warn', 'leader-hands-over', { topic, partition })
+      this.resign(hosted, leader, true)
+    }
     if (proposal === undefined) return
     this.#asking.set(hosted.key, hosted)
     this.#added.ring()
   }
 
   /**
-   * This leader's log failed: asks for another leader, or for itself under a higher epoch. `hasAll` says that the log
+   * This leader cannot go on: asks for another leader, or for itself under a higher epoch. `hasAll` says that the log
    * still has all that is committed.
    */
   resign(hosted: HostedPartition, leader: Leader, hasAll: boolean): void {
@@ -112,12 +121,25 @@ export class IsrChanges {
     }
   }
 
+  #inputs(): IsrInputs {
+    const { brokers, lagMsMax, clock } = this.#parts
+    return { brokers, lagMsMax, nowMs: clock.nowMs() }
+  }
+
+  /** A damaged log gives its lead up by `storage-failures.ts`, and never as one that has all. */
+  #handsOver(hosted: HostedPartition, leader: Leader): boolean {
+    return leader.decideHandOver(this.#inputs()) && hosted.log.damagedFrom() === undefined
+  }
+
   /** The proposals that still have to be sent. Those that the image has overtaken are dropped. */
   #gather(): readonly PartitionAlteration[] {
     const alterations: PartitionAlteration[] = []
     for (const [key, { hosted, alteration }] of this.#resigning) {
       const now = hosted.state.registration()
-      if (hosted.isDropped() || now?.leaderEpoch !== alteration.leaderEpoch) {
+      // After a failure of its log it leads no more. One that still leads may have lost its reason meanwhile.
+      const leader = hosted.state.leader()
+      const isTakenBack = leader !== undefined && !this.#handsOver(hosted, leader)
+      if (hosted.isDropped() || now?.leaderEpoch !== alteration.leaderEpoch || isTakenBack) {
         this.#resigning.delete(key)
         continue
       }

@@ -105,4 +105,22 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
   },
+  {
+    name: 'a leader that no follower keeps up with never hands over',
+    file: leader,
+    find: 'return isLong && ',
+    replacement: 'return isLong && !isAlone && ',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
+  },
+  {
+    name: 'a leader hands over though it alone has records of acks=1',
+    file: 'src/engine/broker/handlers/produce.ts',
+    find: "if (acks !== 'all') append",
+    replacement: 'if (acks === 0) append',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
+  },
 ]

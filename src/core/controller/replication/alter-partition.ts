@@ -68,7 +68,7 @@ function alter(
     view,
     place,
     alteration.resigns
-      ? { leaderResigns: alteration.hasAll === true ? 'full' : 'unclean' }
+      ? { leaderResigns: alteration.hasAll === true ? 'whole' : 'unclean' }
       : {
           newIsr: alteration.newIsr.map(({ brokerId }) => brokerId),
           ...(alteration.lacking !== undefined && { unclean: alteration.lacking }),

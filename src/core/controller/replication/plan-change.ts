@@ -27,10 +27,10 @@ export interface ChangeIntent {
   /** This replica's log is unclean: it leaves ISR and ELR. */
   readonly unclean?: NodeId
   /**
-   * The leader's log failed: another replica is to lead or, if none can, this one under a higher epoch. A log that is
-   * only `full` has all that is committed, so its replica may be in the ELR.
+   * The leader cannot go on: another replica is to lead or, if none can, this one under a higher epoch. A log that is
+   * `whole` has all that is committed, so its replica may be in the ELR.
    */
-  readonly leaderResigns?: 'unclean' | 'full'
+  readonly leaderResigns?: 'unclean' | 'whole'
   /** This replica leaves the ISR and does not lead now. */
   readonly leaving?: NodeId
   readonly wantsPreferred?: boolean
@@ -54,7 +54,7 @@ export function planChange(
   }
   const resigned = intent.leaderResigns === undefined ? undefined : before.leader
   if (resigned !== undefined && isEligible(view.image, before, resigned)) {
-    const left = intent.leaderResigns === 'full' ? { leaving: resigned } : { unclean: resigned }
+    const left = intent.leaderResigns === 'whole' ? { leaving: resigned } : { unclean: resigned }
     const without = outcomeOf(view, asked, { ...intent, ...left })
     if (without.elected?.isUnclean === false) return recordOf(place, before, without)
     // No other replica can lead without loss: the same broker goes on, in an epoch above the one whose

@@ -180,7 +180,10 @@ async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promi
   const appends = entries.flatMap((placed) =>
     placed.append === undefined ? [] : [{ placed, append: placed.append }],
   )
-  for (const { append } of appends) parts.announcer.moved(append.hosted)
+  for (const { append } of appends) {
+    if (acks !== 'all') append.hosted.state.leader()?.promised(append.endOffset)
+    parts.announcer.moved(append.hosted)
+  }
   parts.announcer.flush()
   if (acks === 0 || appends.length === 0) return
   await new Promise<void>((resolve) => {

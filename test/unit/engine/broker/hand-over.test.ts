@@ -1,0 +1,54 @@
+/** A leader that reaches the controller and none of its followers: its partition goes on at another replica. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { offsetsOf, onBrokers, type BrokerStage } from './stage.ts'
+
+const lagMsMax = 2000
+const settings = {
+  'replica.lag.time.max.ms': String(lagMsMax),
+  'auto.leader.rebalance.enable': 'false',
+}
+
+/** A topic with one committed record on the three brokers that are not the controller, its leader cut from the rest. */
+async function cutOffLeader(stage: BrokerStage) {
+  const described = await stage.ask(1, 'describe-quorum', {})
+  const controller = described.ok ? described.value.leaderId : undefined
+  const replicas = [1, 2, 3, 4].filter((id) => id !== controller)
+  expect(replicas).toHaveLength(3)
+  const leader = present(replicas[0], 'a leader')
+  const id = await stage.topic('t', replicas, { 'min.insync.replicas': '2' })
+  await stage.produce(leader, id)
+  const { links } = stage.cluster.network
+  for (const follower of replicas.slice(1)) {
+    links.cut(stage.node(leader).host, stage.node(follower).host)
+    links.cut(stage.node(follower).host, stage.node(leader).host)
+  }
+  return { id, leader, followers: replicas.slice(1), heal: () => links.healAll() }
+}
+
+test('it hands over, and the others take records without it', async () => {
+  const work = async (stage: BrokerStage): Promise<void> => {
+    const { id, leader, followers } = await cutOffLeader(stage)
+    const lost = await stage.produce(leader, id, { timeoutMs: 3 * lagMsMax })
+    expect(lost.error).toBeDefined()
+    await stage.sleep(2 * lagMsMax)
+    expect(await stage.describe('t')).toMatchObject({ leader: followers[0], isr: followers })
+    const next = await stage.leaderOf('t')
+    expect(await stage.produce(next, id)).toMatchObject({ baseOffset: 1 })
+    expect(offsetsOf(await stage.fetch(next, id))).toEqual([0, 1])
+  }
+  await onBrokers(4, work, settings)
+})
+
+test.each([0, 1] as const)('it stays while it alone has a record of acks=%i', async (acks) => {
+  const work = async (stage: BrokerStage): Promise<void> => {
+    const { id, leader, heal } = await cutOffLeader(stage)
+    await stage.produce(leader, id, { acks })
+    await stage.sleep(5 * lagMsMax)
+    expect(await stage.describe('t')).toMatchObject({ leader, isr: [leader] })
+    heal()
+    await stage.until(() => stage.replica(leader, 't')?.state.highWatermark() === 2)
+    expect(offsetsOf(await stage.fetch(leader, id))).toEqual([0, 1])
+  }
+  await onBrokers(4, work, settings)
+})
