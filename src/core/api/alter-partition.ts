@@ -23,7 +23,7 @@ export const partitionAlteration = shape({
   partitionEpoch,
   newIsr: list(shape({ brokerId: nodeId, brokerEpoch })),
   /**
-   * The leader's own log failed or is corrupt, or no follower keeps up with it: elect another (or the same under a
+   * The leader's own log failed or is corrupt, or no follower gets records from it: elect another (or the same under a
    * higher epoch), and take it out of the ISR when another can lead.
    */
   resigns: flag,

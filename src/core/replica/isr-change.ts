@@ -93,10 +93,16 @@ function mayJoin(id: NodeId, situation: IsrSituation): boolean {
 function isEligible(id: NodeId, follower: FollowerProgress, situation: IsrSituation): boolean {
   const broker = situation.brokers(id)
   const directoryId = situation.directories[situation.replicas.indexOf(id)]
+  return serves(broker, directoryId) && broker?.epoch === follower.brokerEpoch
+}
+
+/** Whether a broker is active, and the directory of its replica online. */
+export function serves(
+  broker: BrokerFacts | undefined,
+  directoryId: DirectoryId | undefined,
+): boolean {
   return (
-    broker !== undefined &&
-    broker.isActive &&
-    broker.epoch === follower.brokerEpoch &&
+    broker?.isActive === true &&
     directoryId !== undefined &&
     broker.directoryIds.includes(directoryId)
   )

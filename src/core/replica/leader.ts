@@ -21,7 +21,7 @@ import {
 } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
-import { planIsr, type BrokerFacts, type FollowerProgress } from './isr-change.ts'
+import { planIsr, serves, type BrokerFacts, type FollowerProgress } from './isr-change.ts'
 import { type LogView } from './log-view.ts'
 
 export interface LeaderStart {
@@ -31,6 +31,8 @@ export interface LeaderStart {
   readonly minIsrCount: number
   /** The high watermark that this replica knew before it led. */
   readonly highWatermark: Offset
+  /** It has followed another broker since it last led, or since its log was opened. */
+  readonly hasFollowed: boolean
   readonly nowMs: number
 }
 
@@ -75,8 +77,9 @@ export class Leader {
   #proposal: IsrProposal | undefined
   /** Where the records end whose producers wait for no follower. */
   #promisedOffset: Offset
-  /** Since when this leader is the whole ISR, while others could do its work. */
+  /** Since when this leader is the whole ISR and no follower fetches, while others could do its work. */
   #aloneSinceMs: number | undefined
+  #isHandingOver = false
 
   constructor(start: LeaderStart) {
     this.#localId = start.localId
@@ -85,8 +88,8 @@ export class Leader {
     this.#minIsrCount = start.minIsrCount
     this.#highWatermark = start.highWatermark
     this.epochStartOffset = start.log.endOffset()
-    // Nobody knows with which `acks` the records of earlier epochs came.
-    this.#promisedOffset = this.epochStartOffset
+    // It does not know with which `acks` it took the records of its own earlier epochs.
+    this.#promisedOffset = start.hasFollowed ? offset(0) : this.epochStartOffset
     for (const id of start.registration.replicas) this.#meet(id, start.nowMs)
     this.advance()
   }
@@ -178,6 +181,7 @@ export class Leader {
     const before = this.#followers.get(fetch.brokerId)
     assert(before !== undefined, 'a fetch of a broker that is no replica was not refused')
     assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not refused')
+    this.#aloneSinceMs = undefined
     const lowBefore = this.lowWatermark()
     const isSameLife = before.brokerEpoch === fetch.brokerEpoch
     const known = isSameLife ? before : this.#fresh(fetch.nowMs, fetch.brokerEpoch)
@@ -280,15 +284,22 @@ export class Leader {
   }
 
   /**
-   * Whether to give the lead to a member of the ELR. A leader that no follower keeps up with for half of `lagMsMax`,
-   * though enough of them serve, is probably itself behind the bad link. It stays while it alone may have records
-   * that a producer counts on: the next leader would cut them off.
+   * True once, when the lead is to go to a member of the ELR. A leader from which no follower fetches for half of
+   * `lagMsMax`, though enough of them serve, is probably itself behind the bad link. It stays while it alone may have
+   * records that it has promised: the next leader would cut them off.
    */
   decideHandOver({ brokers, nowMs, lagMsMax }: IsrInputs): boolean {
+    if (this.#isHandingOver) return false
     const isAlone = this.#isAloneAmong(brokers)
     this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? nowMs) : undefined
     const isLong = nowMs - (this.#aloneSinceMs ?? nowMs) >= lagMsMax / 2
-    return isLong && this.#promisedOffset <= this.#highWatermark
+    this.#isHandingOver = isLong && this.#promisedOffset <= this.#highWatermark
+    return this.#isHandingOver
+  }
+
+  /** Whether it has decided to hand over. Another broker may lead already, so it promises nothing more. */
+  isHandingOver(): boolean {
+    return this.#isHandingOver
   }
 
   /** The pending change of the ISR. */
@@ -330,9 +341,11 @@ export class Leader {
 
   /** Whether too few are in sync, nobody is about to join, and the other replicas would be enough by themselves. */
   #isAloneAmong(brokers: IsrInputs['brokers']): boolean {
-    const { isr, elr, replicas } = this.#registration
+    const { isr, elr, replicas, directories } = this.#registration
     if (isr.length > 1 || this.hasEnoughInSync() || this.#proposal !== undefined) return false
-    const serving = replicas.filter((id) => id !== this.#localId && brokers(id)?.isActive === true)
+    const serving = replicas.filter(
+      (id, at) => id !== this.#localId && serves(brokers(id), directories[at]),
+    )
     return serving.length >= this.#minIsrCount && serving.some((id) => elr.includes(id))
   }
 

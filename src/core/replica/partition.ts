@@ -52,6 +52,7 @@ export class Partition {
   #highWatermark: Offset
   /** The greatest leader epoch under which this log must not be appended to as leader. */
   #spentEpoch = -1
+  #hasFollowed = false
 
   constructor(options: { readonly localId: NodeId; readonly log: LogView }) {
     this.#localId = options.localId
@@ -102,6 +103,7 @@ export class Partition {
     this.#endLeadership()
     if (leads) this.#lead(news)
     else this.#following = following
+    this.#hasFollowed = !leads && (this.#hasFollowed || following !== undefined)
     return !wasSame
   }
 
@@ -164,6 +166,7 @@ export class Partition {
       registration: news.registration,
       minIsrCount: news.minIsrCount,
       highWatermark: this.#highWatermark,
+      hasFollowed: this.#hasFollowed,
       nowMs: news.nowMs,
     })
   }

@@ -4,6 +4,7 @@ import { dynamicSetting, type ConfigViewer } from '../../core/config/effective-c
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { knowsExtensions } from '../../core/metadata/features.ts'
 import { refuseCopy } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
@@ -212,7 +213,7 @@ function makeGround(options: OpenBroker): Ground {
   }
 }
 
-function makeLeading({ settings }: OpenBroker, ground: Ground): Leading {
+function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leading {
   const { ports, identity, partitions, peers, announcer, purgatory, standing, background } = ground
   const { clock, entropy, telemetry } = ports
   const isr = new IsrChanges({
@@ -225,6 +226,7 @@ function makeLeading({ settings }: OpenBroker, ground: Ground): Leading {
     localId: identity.nodeId,
     lagMsMax: settings['replica.lag.time.max.ms'],
     brokers: (id) => peers.facts(id),
+    mayHandOver: () => knowsExtensions(metadata.current()),
   })
   const storage = new StorageFailures({
     telemetry,

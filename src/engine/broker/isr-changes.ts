@@ -10,7 +10,7 @@ import { type PartitionAlteration } from '../../core/api/alter-partition.ts'
 import { type ErrorCode } from '../../core/api/error-code.ts'
 import { type BrokerFacts } from '../../core/replica/isr-change.ts'
 import { partitionKey } from '../../core/replica/fetch-plan.ts'
-import { type IsrInputs, type Leader } from '../../core/replica/leader.ts'
+import { type Leader } from '../../core/replica/leader.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Entropy } from '../ports/entropy.ts'
@@ -33,13 +33,10 @@ export interface IsrChangesParts {
   readonly localId: NodeId
   readonly lagMsMax: number
   readonly brokers: (id: NodeId) => BrokerFacts | undefined
+  /** Whether every controller knows `hasAll`. An older one would take a leader that hands over for unclean. */
+  readonly mayHandOver: () => boolean
   /** Told when a high watermark moves because a refused proposal no longer counts. */
   readonly announcer: Announcer
-}
-
-interface Resignation {
-  readonly hosted: HostedPartition
-  readonly alteration: PartitionAlteration
 }
 
 /** Codes which say that the controller did not make the change and never will. */
@@ -59,7 +56,10 @@ const loggedCountMax = 20
 export class IsrChanges {
   readonly #parts: IsrChangesParts
   readonly #asking = new Map<string, HostedPartition>()
-  readonly #resigning = new Map<string, Resignation>()
+  readonly #resigning = new Map<
+    string,
+    { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
+  >()
   readonly #added = new Bell()
   readonly #refusals: RefusalWatch
 
@@ -70,13 +70,17 @@ export class IsrChanges {
 
   /**
    * Proposes another ISR if a follower of this partition may join it or has to leave it, or another leader if no
-   * follower keeps up with this one.
+   * follower gets records from this one.
    */
   consider(hosted: HostedPartition): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
-    const proposal = leader.decideIsr(this.#inputs())
-    if (this.#handsOver(hosted, leader) && !this.#resigning.has(hosted.key)) {
+    const { brokers, lagMsMax, clock } = this.#parts
+    const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
+    const proposal = leader.decideIsr(inputs)
+    // A damaged log gives its lead up by `storage-failures.ts`, and never as one that has all.
+    const isWhole = hosted.log.damagedFrom() === undefined
+    if (isWhole && this.#parts.mayHandOver() && leader.decideHandOver(inputs)) {
       const { topicName: topic, partition } = hosted
       this.#parts.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       this.resign(hosted, leader, true)
@@ -121,25 +125,12 @@ export class IsrChanges {
     }
   }
 
-  #inputs(): IsrInputs {
-    const { brokers, lagMsMax, clock } = this.#parts
-    return { brokers, lagMsMax, nowMs: clock.nowMs() }
-  }
-
-  /** A damaged log gives its lead up by `storage-failures.ts`, and never as one that has all. */
-  #handsOver(hosted: HostedPartition, leader: Leader): boolean {
-    return leader.decideHandOver(this.#inputs()) && hosted.log.damagedFrom() === undefined
-  }
-
   /** The proposals that still have to be sent. Those that the image has overtaken are dropped. */
   #gather(): readonly PartitionAlteration[] {
     const alterations: PartitionAlteration[] = []
     for (const [key, { hosted, alteration }] of this.#resigning) {
       const now = hosted.state.registration()
-      // After a failure of its log it leads no more. One that still leads may have lost its reason meanwhile.
-      const leader = hosted.state.leader()
-      const isTakenBack = leader !== undefined && !this.#handsOver(hosted, leader)
-      if (hosted.isDropped() || now?.leaderEpoch !== alteration.leaderEpoch || isTakenBack) {
+      if (hosted.isDropped() || now?.leaderEpoch !== alteration.leaderEpoch) {
         this.#resigning.delete(key)
         continue
       }

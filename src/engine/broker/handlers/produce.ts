@@ -180,10 +180,7 @@ async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promi
   const appends = entries.flatMap((placed) =>
     placed.append === undefined ? [] : [{ placed, append: placed.append }],
   )
-  for (const { append } of appends) {
-    if (acks !== 'all') append.hosted.state.leader()?.promised(append.endOffset)
-    parts.announcer.moved(append.hosted)
-  }
+  for (const { append } of appends) parts.announcer.moved(append.hosted)
   parts.announcer.flush()
   if (acks === 0 || appends.length === 0) return
   await new Promise<void>((resolve) => {
@@ -228,14 +225,21 @@ function appendEntry(
     return refusal('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
   const known = judgeProducer(parts, { hosted, leader, records: entry.records })
   if (known !== 'new') return known
-  if (acks === 'all' && !leader.hasEnoughInSync()) {
-    const isrCount = leader.registration().isr.length
-    return refusal('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
-  }
-  if (!isScheduled(hosted)) return append(parts, { hosted, leader, records: entry.records })
+  const unsafe = whyNotKept(hosted, leader, acks)
+  if (unsafe !== undefined) return unsafe
+  if (!isScheduled(hosted)) return append(parts, { hosted, leader, records: entry.records }, acks)
   const entries = parts.schedules.admit(hosted.partition, entry.records, caller)
   if (!entries.ok) return refusal(entries.code, entries.message)
-  return append(parts, { hosted, leader, records: entries.value })
+  return append(parts, { hosted, leader, records: entries.value }, acks)
+}
+
+/** Why records that are appended now could not be kept as `acks` asks; undefined when they can. */
+function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemError | undefined {
+  if (leader.isHandingOver())
+    return refusal('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is getting another leader`)
+  if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
+  const isrCount = leader.registration().isr.length
+  return refusal('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
 }
 
 /**
@@ -272,11 +276,17 @@ function judgeProducer(
   }
 }
 
-function append(parts: BrokerParts, { hosted, leader, records }: RecordsToAppend): Appended {
+function append(
+  parts: BrokerParts,
+  { hosted, leader, records }: RecordsToAppend,
+  acks: Acks,
+): Appended {
   const isBrokerTime = hosted.config()['message.timestamp.type'] === 'LogAppendTime'
   const logAppendTimeMs = isBrokerTime ? parts.ports.clock.wallMs() : undefined
   if (logAppendTimeMs !== undefined) stampAppendTime(records, logAppendTimeMs)
-  return { hosted, logAppendTimeMs, ...parts.appender.append(hosted, leader, records) }
+  const placed = parts.appender.append(hosted, leader, records)
+  if (acks !== 'all') leader.promised(placed.endOffset)
+  return { hosted, logAppendTimeMs, ...placed }
 }
 
 function answerOf(

@@ -19,7 +19,7 @@ function handsOverAfter(stage: Stage, ms = stage.lagMsMax / 2): boolean {
   const { facts, lagMsMax } = stage
   const ask = (): boolean =>
     stage.leader().decideHandOver({ brokers: (id) => facts.get(id), nowMs: stage.nowMs, lagMsMax })
-  ask()
+  if (ask()) return true
   stage.nowMs += ms
   return ask()
 }
@@ -28,6 +28,28 @@ test('after half of the time that a follower may lag', () => {
   const stage = alone()
   expect(handsOverAfter(stage, stage.lagMsMax / 2 - 1)).toBe(false)
   expect(handsOverAfter(stage, 1)).toBe(true)
+})
+
+test('once in an epoch, and for good', () => {
+  const stage = alone()
+  expect(handsOverAfter(stage)).toBe(true)
+  expect(handsOverAfter(stage)).toBe(false)
+  stage.acknowledge(2, 10)
+  expect(stage.leader().isHandingOver()).toBe(true)
+})
+
+test('not while a follower catches up', () => {
+  const stage = alone({ elr: [2] })
+  for (const durable of [1, 2, 3, 4]) {
+    stage.acknowledge(3, durable)
+    expect(handsOverAfter(stage, stage.lagMsMax / 4)).toBe(false)
+  }
+})
+
+test('not to a replica whose directory is offline', () => {
+  const stage = alone()
+  stage.facts.set(nodeId(2), factsOf(2, { directoryIds: [] }))
+  expect(handsOverAfter(stage)).toBe(false)
 })
 
 test('one member of the ELR is enough, none is not', () => {
@@ -55,16 +77,24 @@ test('not while a follower is asked into the ISR', () => {
   expect(handsOverAfter(stage)).toBe(false)
 })
 
-test('not while a producer counts on records that are not committed', () => {
+test.each([
+  [5, true],
+  [6, false],
+])('only if all that it promised is committed: up to %i of 5', (end, handsOver) => {
   const stage = alone()
-  stage.leader().promised(offset(5))
-  expect(handsOverAfter(stage)).toBe(true)
-  stage.leader().promised(offset(6))
-  expect(handsOverAfter(stage)).toBe(false)
+  stage.leader().promised(offset(end))
+  expect(handsOverAfter(stage)).toBe(handsOver)
 })
 
-test('not while records of an earlier epoch are not committed: their acks are unknown', () => {
+test('not while records of its own earlier epoch are not committed: their acks are unknown', () => {
   const stage = alone()
   stage.image({ isr: [1], elr: [2, 3], leaderEpoch: 2, partitionEpoch: 3 })
   expect(handsOverAfter(stage)).toBe(false)
+})
+
+test('one that was handed the lead with uncommitted records can hand it back', () => {
+  const stage = alone()
+  stage.image({ leader: 2, isr: [2], elr: [1, 3], leaderEpoch: 2, partitionEpoch: 3 })
+  stage.image({ isr: [1], elr: [2, 3], leaderEpoch: 3, partitionEpoch: 4 })
+  expect(handsOverAfter(stage)).toBe(true)
 })

@@ -23,9 +23,10 @@ async function cutOffLeader(stage: BrokerStage) {
     links.cut(stage.node(leader).host, stage.node(follower).host)
     links.cut(stage.node(follower).host, stage.node(leader).host)
   }
-  return { id, leader, followers: replicas.slice(1), heal: () => links.healAll() }
+  return { id, leader, followers: replicas.slice(1) }
 }
 
+// Container seed 26122605.6.
 test('it hands over, and the others take records without it', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
     const { id, leader, followers } = await cutOffLeader(stage)
@@ -42,13 +43,25 @@ test('it hands over, and the others take records without it', async () => {
 
 test.each([0, 1] as const)('it stays while it alone has a record of acks=%i', async (acks) => {
   const work = async (stage: BrokerStage): Promise<void> => {
-    const { id, leader, heal } = await cutOffLeader(stage)
+    const { id, leader } = await cutOffLeader(stage)
     await stage.produce(leader, id, { acks })
     await stage.sleep(5 * lagMsMax)
     expect(await stage.describe('t')).toMatchObject({ leader, isr: [leader] })
-    heal()
+    stage.cluster.network.links.healAll()
     await stage.until(() => stage.replica(leader, 't')?.state.highWatermark() === 2)
     expect(offsetsOf(await stage.fetch(leader, id))).toEqual([0, 1])
+  }
+  await onBrokers(4, work, settings)
+})
+
+test('it takes no record of acks=1 once it has asked for another leader', async () => {
+  const work = async (stage: BrokerStage): Promise<void> => {
+    const { id, leader } = await cutOffLeader(stage)
+    await stage.produce(leader, id, { timeoutMs: 500 })
+    const leading = present(stage.replica(leader, 't')?.state.leader(), 'a leader')
+    while (!leading.isHandingOver()) await stage.sleep(0.1)
+    const { error } = await stage.produce(leader, id, { acks: 1 })
+    expect(error).toMatchObject({ message: 't-0 is getting another leader' })
   }
   await onBrokers(4, work, settings)
 })

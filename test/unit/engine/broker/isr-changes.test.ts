@@ -24,8 +24,7 @@ test('the late answer to one resignation does not settle the next one of the sam
   let leaderEpoch = 0
   const leader = { registration: () => ({ leaderEpoch, partitionEpoch: leaderEpoch, isr: [] }) }
   const place = { topicId: 't', partition: 0 } as never as PartitionId
-  const state = { ...leader, leader: () => undefined }
-  const hosted = { ...place, key: partitionKey(place), isDropped: () => false, state }
+  const hosted = { ...place, key: partitionKey(place), isDropped: () => false, state: leader }
   for (leaderEpoch of [1, 2]) {
     changes.resign(hosted as never, leader as never, false)
     await nextTurn()
