@@ -58,9 +58,10 @@ export class TransactionalWriter {
   async commit(offsets: OffsetSource): Promise<void> {
     if (this.#open === undefined && offsets.forTransaction().isEmpty()) return
     await this.#orUndone(async () => {
-      const open = this.#open ?? (await this.#begin())
-      this.#open = undefined
+      const open = (this.#open ??= await this.#begin())
+      // One that could not begin throws here, and has to be aborted like any other.
       open.transaction.commitOffsets(offsets)
+      this.#open = undefined
       open.commit()
       await open.ended
     })
