@@ -150,4 +150,12 @@ export const streamsMutants: readonly Mutant[] = [
     find: 'if (this.#rows.get(text) === undefined) ',
     replacement: '',
   },
+  {
+    ...found,
+    name: 'a commit forgets a transaction that could not begin',
+    stagedIn: 'test/unit/engine/streams/transactional-writer.test.ts',
+    file: 'src/engine/streams/transactional-writer.ts',
+    find: '(this.#open ??= await this.#begin())',
+    replacement: 'this.#open ?? (await this.#begin())',
+  },
 ]

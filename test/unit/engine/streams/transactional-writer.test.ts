@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest'
+import { refuse } from '../../../../src/core/api/error-code.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
+import {
+  TransactionalWriter,
+  TransactionUndone,
+} from '../../../../src/engine/streams/transactional-writer.ts'
+import { clientBehind, startCluster } from '../client/start-cluster.ts'
+
+// Seed 179830492992485 of streams: the process never began a transaction again.
+test.each(['offsets', 'records'])(
+  'after a transaction that could not begin with its %s, the next one commits',
+  async (first) => {
+    await using cluster = await startCluster(1)
+    let isRefused = false
+    const client = clientBehind(cluster, async (api, ask) =>
+      isRefused && api === 'init-producer-id' ? refuse('INVALID_REQUEST', 'not now') : ask(),
+    )
+    for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })
+    await client.producer().send('in', { value: 'v' })
+    const consumer = client.consumer({ group: 'g', from: 'earliest' })
+    for await (const record of consumer.subscribe('in')) if (record.offset === 0) break
+    const writer = new TransactionalWriter(client.producer({ transactionalId: 'x' }))
+    const write = async (): Promise<void> =>
+      writer.sendMany(topic('out'), [{ value: new Uint8Array(1) }])
+    isRefused = true
+    const failing = first === 'offsets' ? writer.commit(consumer) : write()
+    await expect(failing).rejects.toThrow(TransactionUndone)
+    isRefused = false
+    await write()
+    await writer.commit(consumer)
+    const ends = await client.admin.listOffsets('out', { type: 'latest' })
+    expect(ends[0]?.offset).toBeGreaterThan(0)
+    expect(writer.isOpen).toBe(false)
+  },
+)
