@@ -154,4 +154,12 @@ export const storageMutants: readonly Mutant[] = [
     find: 'if (range === undefined) throw cause',
     replacement: 'if (range === undefined) return (state.skipTo(this.#log.endOffset()), true)',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/reopen.test.ts',
+    name: 'records that were cut off are settled without their cut',
+    file: 'src/engine/storage/log/log-state.ts',
+    find: ' && group > (cut?.group ?? -1)',
+    replacement: '',
+  },
 ]

@@ -228,3 +228,23 @@ test('a log whose creation failed on a full disk is not there when the disk has 
     })
   }
 })
+
+// `cluster` seed 179830719844999: the older of them were settled alone, and the replay began in the middle.
+test('records that were cut off are no damage at the next start, however far apart they came', async () => {
+  const world = new StorageWorld({ seed: 11, host })
+  await world.scheduler.run(async () => {
+    await world.format()
+    const policy = { ...plainPolicy('ack', 1_000_000), segmentMs: 20 }
+    const log = await (await world.open()).createLog({ topicId: topicOf(0), partition, policy })
+    for (const tag of ['kept', 'old']) await appendTo(log, tag)
+    await world.pass(21)
+    await appendTo(log, 'young')
+    await log.truncateTo(offset(1))
+    await appendTo(log, 'next')
+    await world.pass(2000)
+    const before = concatBytes(await readAll(log))
+    world.kill()
+    const again = present((await world.open()).logs()[0], 'the log')
+    expect(equalBytes(concatBytes(await readAll(again)), before)).toBe(true)
+  })
+})
