@@ -25,7 +25,8 @@ export class FaultSchedule {
   readonly #brittle: ClusterNode | undefined
   readonly #rotRandom: Random
   readonly #clocks: ClockJumps
-  #rottedAtMs = -Infinity
+  /** Since when the brittle node runs without faults, and in which life: only then does its scrubber keep time. */
+  #scrubbing: { readonly life: number; readonly sinceMs: number } | undefined
   #isHealed = false
   /** Nodes that were told to stop in an orderly way, which cannot be taken back, and the life in which that was. */
   readonly #stopping = new Map<ClusterNode, number>()
@@ -77,18 +78,27 @@ export class FaultSchedule {
       this.#cluster.start(node)
     }
     this.#replaceBroken()
+    this.#scrubbedMs()
   }
 
-  /** True when all damaged records have been read again since the last bit flipped. */
+  /** After `heal`: true when the node whose bits flipped has run long enough to read all its records again. */
   isRotFound(): boolean {
     const { rot } = this.#shape
-    const { scheduler } = this.#cluster
-    return rot === undefined || scheduler.nowMs() > this.#rottedAtMs + 3 * rot.scrubMs
+    return rot === undefined || this.#scrubbedMs() > 3 * rot.scrubMs
   }
 
   /** True while a node is stopping in an orderly way. */
   isStopping(): boolean {
     return [...this.#stopping].some(([node, life]) => node.life === life)
+  }
+
+  /** How long the brittle node has run since it was first seen running after `heal`. */
+  #scrubbedMs(): number {
+    const node = this.#brittle
+    if (node?.node === undefined) return 0
+    const nowMs = this.#cluster.scheduler.nowMs()
+    if (this.#scrubbing?.life !== node.life) this.#scrubbing = { life: node.life, sinceMs: nowMs }
+    return nowMs - this.#scrubbing.sinceMs
   }
 
   /** Flips bits on the brittle disk, in records that were written a while ago. */
@@ -113,7 +123,6 @@ export class FaultSchedule {
     // The newest bytes are spared: damage together with a crash is not promised to be mended above the commit mark.
     const position = segmentHeaderBytes + this.#rotRandom.below(Math.floor(entry.inode.size / 2))
     disk.flipBit(path, position, this.#rotRandom.below(8))
-    this.#rottedAtMs = this.#cluster.scheduler.nowMs()
     this.#counts.set('rot', (this.#counts.get('rot') ?? 0) + 1)
     this.#cluster.telemetry.note(node.host, `fault: rot in ${path} at ${position}`)
   }
