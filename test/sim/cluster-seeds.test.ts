@@ -14,6 +14,12 @@ test('8 seeds of whole clusters lose nothing, reorder nothing and heal', async (
     expect(verdict.counts[rare]).toBeGreaterThan(0)
 })
 
+test('replicas are compared only when the node with rot has run long enough to find it', async () => {
+  const seeds = { firstSeed: 179830814270720, seedCount: 1 }
+  const verdict = await runSeeds(runClusterSeed, seeds, openSimHost())
+  expect(verdict.broken).toBeUndefined()
+})
+
 test('a seed gives the same history again, also without the fast microtask checkpoint', async () => {
   const fast = await runClusterSeed({ seed: 1, host: openSimHost() })
   const slow = await runClusterSeed({ seed: 1, host: openSimHost({ isFast: false }) })

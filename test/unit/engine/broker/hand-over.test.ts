@@ -54,6 +54,19 @@ test.each([0, 1] as const)('it stays while it alone has a record of acks=%i', as
   await onBrokers(4, work, settings)
 })
 
+test('it stays below metadata.version 4, where a controller may not know a hand-over', async () => {
+  const work = async (stage: BrokerStage): Promise<void> => {
+    const updates = [{ name: 'metadata.version', level: 3, mayLower: true }]
+    const lowered = await stage.ask(1, 'update-features', { updates, validateOnly: false })
+    expect(lowered.ok).toBe(true)
+    const { id, leader } = await cutOffLeader(stage)
+    await stage.produce(leader, id, { timeoutMs: 3 * lagMsMax })
+    await stage.sleep(2 * lagMsMax)
+    expect(await stage.describe('t')).toMatchObject({ leader, leaderEpoch: 0, isr: [leader] })
+  }
+  await onBrokers(4, work, settings)
+})
+
 test('it takes no record of acks=1 once it has asked for another leader', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
     const { id, leader } = await cutOffLeader(stage)

@@ -1,9 +1,29 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../src/core/api/alter-partition.ts'
 import { type PartitionId, partitionKey } from '../../../../src/core/replica/fetch-plan.ts'
 import { IsrChanges } from '../../../../src/engine/broker/isr-changes.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
+
+test.each([
+  { damagedFrom: undefined, resignCount: 1 },
+  { damagedFrom: 7, resignCount: 0 },
+])(
+  'only a leader whose log is whole hands over: damaged from $damagedFrom',
+  ({ damagedFrom, resignCount }) => {
+    const changes = new IsrChanges({
+      clock: { nowMs: () => 0 },
+      mayHandOver: () => true,
+      telemetry: { log: () => undefined },
+    } as never)
+    const resign = vi.spyOn(changes, 'resign').mockReturnValue()
+    const none = (): undefined => undefined
+    const leader = { proposal: none, decideIsr: none, decideHandOver: () => true }
+    const hosted = { state: { leader: () => leader }, log: { damagedFrom: () => damagedFrom } }
+    changes.consider(hosted as never)
+    expect(resign).toHaveBeenCalledTimes(resignCount)
+  },
+)
 
 // Seed 179826479372010 of the scenario queues.
 test('the late answer to one resignation does not settle the next one of the same partition', async () => {

@@ -29,8 +29,9 @@ test.each(['offsets', 'records'])(
     isRefused = false
     await write()
     await writer.commit(consumer)
-    const ends = await client.admin.listOffsets('out', { type: 'latest' })
-    expect(ends[0]?.offset).toBeGreaterThan(0)
+    const reader = client.consumer({ from: 'earliest', isolation: 'committed' })
+    const read = await reader.subscribe('out')[Symbol.asyncIterator]().next()
+    expect(read.value).toMatchObject({ offset: 0 })
     expect(writer.isOpen).toBe(false)
   },
 )
