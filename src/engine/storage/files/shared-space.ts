@@ -37,6 +37,8 @@ export class SharedSpace {
   readonly #closed = new Set<number>()
   /** True when bytes have died since `wasteful` was last asked. */
   #mayWaste = true
+  /** True when `wasteful` has answered for a full disk, and no file has changed since. */
+  #isFullAnswered = false
   /** During a replay the journal may name bytes that have no row yet: no file is removed. */
   #isReplaying = true
 
@@ -90,6 +92,7 @@ export class SharedSpace {
   close(fileId: number): void {
     this.#of(fileId).isOpen = false
     this.#closed.add(fileId)
+    this.#isFullAnswered = false
   }
 
   /**
@@ -105,12 +108,15 @@ export class SharedSpace {
 
   /**
    * The files to evacuate: those that are at least half dead, once they waste a whole file together, or any
-   * waste when the disk is full.
+   * waste when the disk is full. They are named again only after a change: an evacuation may find nothing to
+   * move, as when the rows of deleted records are still to go, and must then wait.
    */
   wasteful(isDiskFull: boolean): ReadonlySet<number> {
     const found = new Set<number>()
-    if (this.#isReplaying || (!this.#mayWaste && !isDiskFull)) return found
+    const isDue = isDiskFull ? !this.#isFullAnswered : this.#mayWaste
+    if (this.#isReplaying || !isDue) return found
     this.#mayWaste = false
+    this.#isFullAnswered = isDiskFull
     let waste = 0
     for (const [fileId, file] of this.#files) {
       if (file.isOpen || file.pending > 0 || !isMostlyDead(file) || file.live <= file.stuck)
@@ -153,6 +159,7 @@ export class SharedSpace {
       }
     }
     this.#mayWaste ||= removed.size > 0 || this.#closed.size > 0
+    this.#isFullAnswered = false
     if (!this.#isReplaying) this.#closed.clear()
     return { operations, doomed }
   }
