@@ -162,4 +162,12 @@ export const storageMutants: readonly Mutant[] = [
     find: ' && group > (cut?.group ?? -1)',
     replacement: '',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/shared-files.test.ts',
+    name: 'with a full disk an evacuation that moved nothing begins again at once',
+    file: 'src/engine/storage/files/shared-space.ts',
+    find: 'isDiskFull ? !this.#isFullAnswered : this.#mayWaste',
+    replacement: 'isDiskFull || this.#mayWaste',
+  },
 ]

@@ -7,6 +7,7 @@ import {
   partition,
 } from '../../../../src/sim/storage/storage-world.ts'
 import { SharedSpace } from '../../../../src/engine/storage/files/shared-space.ts'
+import { SharedTally } from '../../../../src/engine/storage/files/shared-tally.ts'
 import { wrongSharedRows } from '../../../../src/sim/storage/shared-rows.ts'
 import { expectWhole, inWorld, segmentBytes, Writer } from '../../../sim/storage-matrix.ts'
 
@@ -40,6 +41,23 @@ test('a file that is mostly dead waits for others, unless the disk is full', () 
   space.replayIsOver()
   expect(space.wasteful(false)).toEqual(new Set())
   expect(space.wasteful(true)).toEqual(new Set([7]))
+})
+
+// Seeds 179831010248222 and 179831010128099 of cluster: the node asked for ever, and did nothing else.
+test('with a full disk too, a file that an evacuation went through is named again only after a change', () => {
+  const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
+  space.replayIsOver()
+  const evacuate = (): readonly number[] => {
+    const fileIds = space.wasteful(true)
+    space.evacuated(fileIds, new Map())
+    return [...fileIds]
+  }
+  expect([evacuate(), evacuate()]).toEqual([[7], []])
+  space.plan(new SharedTally())
+  expect([evacuate(), evacuate()]).toEqual([[7], []])
+  space.open(7)
+  space.close(7)
+  expect([evacuate(), evacuate()]).toEqual([[7], []])
 })
 
 test('a process goes on in the last file of the one before, unless that is mostly dead', () => {
