@@ -138,7 +138,8 @@ export class GroupSession implements MemberHost {
     else if (!isSame) {
       this.#member.talk.subscribe(topicNames)
       this.#member.membership.reportAll()
-      this.#reconcile() // no loop could take the fetched records of a topic that is given up
+      this.#reconcile() // no loop could take the fetched records of a topic that is given up,
+      this.#arrange() // nor those of its partitions that a commit has lost
     }
   }
 

@@ -6,7 +6,7 @@ import { type GroupEvent } from '../../../../src/engine/client/group/group-optio
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
-import { startCluster } from './start-cluster.ts'
+import { clientBehind, startCluster } from './start-cluster.ts'
 
 /** A client on a host of its own, and the line to it: `cut` breaks its connections and keeps it from making others, until `mend`. */
 function onWeakLine(cluster: TestCluster) {
@@ -139,3 +139,33 @@ test.each(['partition', 'key'] as const)(
     await running
   },
 )
+
+test('a member that has lost its partitions by a commit goes on to another topic, past what it had fetched', async () => {
+  await using cluster = await startCluster(1)
+  let isOut = false
+  const heard = Promise.withResolvers<undefined>()
+  const client = clientBehind(cluster, async (api, ask) => {
+    if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return ask()
+    if (api === 'consumer-group-heartbeat') await heard.promise
+    return refuse('UNKNOWN_MEMBER_ID', 'its session has ended')
+  })
+  for (const name of ['a', 'b']) {
+    await client.admin.createTopic(name, { partitions: 1 })
+    for (const value of ['x', 'y']) await client.producer().send(name, { value })
+  }
+  await using consumer = client.consumer({ group: 'g', from: 'earliest' })
+  for await (const record of consumer.subscribe('a')) {
+    record.done()
+    break
+  }
+  isOut = true
+  const committing = consumer.commit().catch(() => undefined)
+  await cluster.waitUntil(() => consumer.assignment().length === 0)
+  const next = consumer.subscribe('b')[Symbol.asyncIterator]().next()
+  // The loop waits, and lets other work go on.
+  for (let count = 0; count < 5; count++) await client.admin.listOffsets('b', { type: 'latest' })
+  isOut = false
+  heard.resolve(undefined)
+  await committing
+  expect((await next).value).toMatchObject({ topic: 'b', offset: 0 })
+})
