@@ -6,6 +6,7 @@ import { type GroupEvent } from '../../../../src/engine/client/group/group-optio
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
+import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { clientBehind, startCluster } from './start-cluster.ts'
 
 /** A client on a host of its own, and the line to it: `cut` breaks its connections and keeps it from making others, until `mend`. */
@@ -143,10 +144,10 @@ test.each(['partition', 'key'] as const)(
 test('a member that has lost its partitions by a commit goes on to another topic, past what it had fetched', async () => {
   await using cluster = await startCluster(1)
   let isOut = false
-  const heard = Promise.withResolvers<undefined>()
+  const heard = new Bell()
   const client = clientBehind(cluster, async (api, ask) => {
     if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return ask()
-    if (api === 'consumer-group-heartbeat') await heard.promise
+    if (api === 'consumer-group-heartbeat') await heard.wait()
     return refuse('UNKNOWN_MEMBER_ID', 'its session has ended')
   })
   for (const name of ['a', 'b']) {
@@ -165,7 +166,7 @@ test('a member that has lost its partitions by a commit goes on to another topic
   // The loop waits, and lets other work go on.
   for (let count = 0; count < 5; count++) await client.admin.listOffsets('b', { type: 'latest' })
   isOut = false
-  heard.resolve(undefined)
+  heard.ring()
   await committing
   expect((await next).value).toMatchObject({ topic: 'b', offset: 0 })
 })
