@@ -126,6 +126,8 @@ class OwnState {
   #restCount = 0
   /** The greatest `supersededBy` of the leaders from which records were fetched. */
   #fetchedUnder = offset(0)
+  /** Its row says `unclean` for no other reason than a damaged range that this life has found. */
+  #isUncleanByDamage = false
 
   constructor({ row, table, producers, quarantined, pool, sharedRoom, life }: LogParts) {
     this.logId = row.logId
@@ -209,6 +211,13 @@ class OwnState {
   /** Changes fields of its row; who calls it has the row written. */
   change(fields: Partial<LogRow>): void {
     this.row = { ...this.row, ...fields }
+    if ('unclean' in fields) this.#isUncleanByDamage = false
+  }
+
+  /** The row of a range is missing: the log is unclean until that range is gone. Who calls it has the row written. */
+  lostRow(): void {
+    this.#isUncleanByDamage ||= this.row.unclean === undefined
+    this.row = { ...this.row, unclean: 'corrupt' }
   }
 
   /** Takes over what can be changed at once; the flush mode cannot. */
@@ -422,11 +431,14 @@ class OwnState {
     this.#fetchedUnder = at
   }
 
-  /** Keeps the damaged ranges for which `isKept` is true; without any the log is clean again. */
+  /**
+   * Keeps the damaged ranges for which `isKept` is true. Without any the log is clean again, unless it was unclean
+   * at the open: records may be missing at its end too, and the controller has to hear of that.
+   */
   #keepDamage(isKept: (range: DamagedRange) => boolean): void {
     if (this.damaged.length === 0) return
     this.damaged = this.damaged.filter(isKept)
-    if (this.damaged.length === 0) this.change({ unclean: undefined })
+    if (this.damaged.length === 0 && this.#isUncleanByDamage) this.change({ unclean: undefined })
   }
 }
 

@@ -21,8 +21,8 @@ export async function quarantine(
   if (guard.isWritable()) {
     const value = extent === undefined ? new Uint8Array(0) : extentRow(logId, extent).value
     table.enqueue({ rows: [put({ key: extentKey('quarantine', logId, next - 1), value })] })
-    const written =
-      extent === undefined ? table.change([log], { unclean: 'corrupt' }) : table.flush()
+    if (extent === undefined) log.lostRow()
+    const written = extent === undefined ? table.change([log], {}) : table.flush()
     await written.catch(() => undefined) // a failed write is the directory's failure, told there
   }
   if (layout === log.layout) log.foundDamage(range)
