@@ -25,6 +25,7 @@ import { markerName, markFailed, writeMarker, type DirectoryMarker } from './dir
 import { type OpenLog } from './log/open-log.ts'
 import { PartitionLog, type DirectoryState } from './partition-log.ts'
 import { recover, type Recovered } from './recovery/recovery.ts'
+import { type Losses } from './recovery/replay.ts'
 import { type LogRole, type LogRow, type ScrubCursor, type UncleanReason } from './table/rows.ts'
 
 const reopenPauseMs = 1000
@@ -382,25 +383,26 @@ export class LogDirectory {
   async #reopenWhenRoomy(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.ports
     const over = new Bell()
+    const losses: Losses = { logIds: new Set(), isTableHoled: false } // of all tries
     let mayTryAtOnce = await this.#disk.releaseBallast()
     for (let isOver = false; !isOver; mayTryAtOnce = false) {
       if (!mayTryAtOnce) await sleep(clock, reopenPauseMs, signal)
       if (signal.aborted) break
       if (!(await this.#disk.hasRoomToOpen())) continue
       this.reopening ??= over.wait({ timeout: { clock, ms: readsWaitMaxMs } })
-      isOver = await this.#reopen()
+      isOver = await this.#reopen(losses)
     }
     this.reopening = undefined
     over.ring()
   }
 
-  async #reopen(): Promise<boolean> {
+  async #reopen(losses: Losses): Promise<boolean> {
     const { telemetry } = this.#options.ports
     const { path } = this.#options
     try {
       await this.#life.close()
-      const recovered = await recover(this.#options, this.#disk)
-      await this.#carryOver(recovered)
+      const recovered = await recover(this.#options, this.#disk, losses)
+      await this.#carryOver(recovered, losses)
       this.#adopt(recovered)
       telemetry.log('info', 'directory-reopened', { path })
       await this.#disk.look()
@@ -422,19 +424,20 @@ export class LogDirectory {
    * and copy number that did not reach the disk when it failed, before anybody appends here: otherwise the copy in
    * another directory may have the greater number, and would win at the next start.
    */
-  async #carryOver({ life }: Recovered): Promise<void> {
+  async #carryOver({ life }: Recovered, losses: Losses): Promise<void> {
     try {
       for (const log of this.#logs.values()) {
         const [before, now] = [this.#life, life].map((each) =>
           each.find(log.topicId, log.partition),
         )
-        if (before === undefined || now === undefined) continue
-        const { row, policy } = before.state
-        now.state.adopt(policy)
-        if (now.state.row.unclean !== undefined && row.unclean === undefined) {
+        if (before === undefined) continue
+        if (losses.isTableHoled || losses.logIds.has(before.state.logId)) {
           const next = 'start the node again, and the leader gives them to it'
           throw new StorageFault('corrupt', `${nameOf(log)} has lost records: ${next}`)
         }
+        if (now === undefined) continue
+        const { row, policy } = before.state
+        now.state.adopt(policy)
         const { role, copy } = row
         if (copy > now.state.row.copy) await life.table.change([now.state], { role, copy })
       }

@@ -170,4 +170,37 @@ export const storageMutants: readonly Mutant[] = [
     find: 'isDiskFull ? !this.#isFullAnswered : this.#mayWaste',
     replacement: 'isDiskFull || this.#mayWaste',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/scrubber.test.ts',
+    name: 'a cut of damage makes a log clean, whatever made it unclean',
+    file: 'src/engine/storage/log/log-state.ts',
+    find: ' && this.#isUncleanByDamage) this.change',
+    replacement: ') this.change',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/losses.test.ts',
+    name: 'a broken log is cut in the table before it is marked',
+    file: 'src/engine/storage/recovery/replay.ts',
+    find: '  if (broken.size > 0) await parts',
+    replacement:
+      '  for (const state of broken) await leaveBehind(state, image, parts)\n  if (broken.size > 0) await parts',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/losses.test.ts',
+    name: 'a recovery in place takes only a new mark for a loss',
+    file: 'src/engine/storage/log-directory.ts',
+    find: 'losses.logIds.has(before.state.logId)',
+    replacement: '(now?.state.row.unclean !== undefined && before.state.row.unclean === undefined)',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/losses.test.ts',
+    name: 'a replayed cut makes a log longer',
+    file: 'src/engine/storage/recovery/replay.ts',
+    find: "entry.kind === 'truncate' && entry.offset > state.end",
+    replacement: 'false',
+  },
 ]

@@ -21,7 +21,7 @@ import { type LifeParts } from '../directory/life-parts.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { readRing, type RingImage } from './read-journal.ts'
 import { readTable, type TableImage, type TableLog } from './read-table.ts'
-import { replay } from './replay.ts'
+import { type Losses, replay } from './replay.ts'
 import { logRow, type LogRow } from '../table/rows.ts'
 import { isRun } from '../log/run.ts'
 import { type FoundGroup } from './scan-journal.ts'
@@ -47,13 +47,18 @@ interface OpeningDirectory {
   readonly hasFailed: boolean
   /** Segment files that were there before anything was made. */
   readonly foundFiles: readonly number[]
+  readonly losses: Losses
 }
 
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const syncsAtOnce = 8
 
-/** Recovers what is in a directory on `disk`; the caller holds its lock. */
-export async function recover(options: OpenLogDirectory, disk: DirectorySpace): Promise<Recovered> {
+/** Recovers what is in a directory on `disk`; the caller holds its lock. It adds to `losses` also if it fails. */
+export async function recover(
+  options: OpenLogDirectory,
+  disk: DirectorySpace,
+  losses: Losses = { logIds: new Set(), isTableHoled: false },
+): Promise<Recovered> {
   const { ports, path } = options
   const marker = await readMarker(ports.files, path)
   assertOurs(marker, options)
@@ -100,7 +105,7 @@ export async function recover(options: OpenLogDirectory, disk: DirectorySpace): 
     }
     const image = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
     const foundFiles = await files.list()
-    const seen = { wasClean, isOtherBoot, hasFailed, foundFiles }
+    const seen = { wasClean, isOtherBoot, hasFailed, foundFiles, losses }
     const opening: OpeningDirectory = { parts, directoryId, image, rings: [], ...seen }
     closers.push(async () => closeRings(opening.rings))
     for (const mode of modes) opening.rings.push(await readMode(mode, opening))
@@ -218,12 +223,14 @@ function filesNamedBy(rings: readonly RingImage[]): ReadonlySet<number> {
 
 /** Starts fresh journal lives, then puts logs and journals together. */
 async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promise<void> {
-  const { image, rings, parts } = opening
+  const { image, rings, parts, losses } = opening
   const { mark, telemetry } = parts
   const logs = image.logs.map((log) => ({ ...log, row: judged(log, opening) }))
   // Written before anything is cut for good: a crash from here on must not forget which logs are unclean.
   const unclean = logs.filter(({ row }, index) => row !== image.logs[index]?.row)
   tellDamage(opening, unclean.length)
+  for (const { row } of unclean) losses.logIds.add(row.logId)
+  losses.isTableHoled ||= image.isHoled
   const operations = [...image.repairs, ...unclean.map(({ row }) => put(logRow(row)))]
   life.table.enqueue({ rows: operations })
   await life.table.flush()
@@ -236,9 +243,8 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
   const { table, settler, shared } = life
   const byId = new Map(logs.map((log) => [log.row.logId, life.addLog(log)]))
   for (const each of opened) {
-    const replaying = { logs: byId, table, settler, shared, telemetry }
-    const broken = await replay(each.image, each.ring, replaying)
-    if (broken.size > 0) await table.change([...broken], { unclean: 'corrupt' })
+    const replaying = { logs: byId, table, settler, shared, telemetry, losses }
+    await replay(each.image, each.ring, replaying)
   }
   await table.flush()
   for (const { ring } of opened) mark.noteRing(ring.mode, { answered: ring.lastGroup() })

@@ -15,7 +15,15 @@ import { type Settler } from '../upkeep/settler.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { viewShareMin } from '../log/tail.ts'
 
+/** What a recovery itself finds to be lost, noted before anything is written. Rows also tell of earlier losses. */
+export interface Losses {
+  readonly logIds: Set<number>
+  /** Whole logs may be gone. */
+  isTableHoled: boolean
+}
+
 export interface ReplayParts {
+  readonly losses: Losses
   readonly logs: ReadonlyMap<number, OpenLog>
   readonly table: SegmentTable
   readonly settler: Settler
@@ -23,12 +31,12 @@ export interface ReplayParts {
   readonly telemetry: Telemetry
 }
 
-/** Replays one ring; the logs whose chain broke are returned. */
+/** Replays one ring; the logs whose chain broke end there, and are unclean. */
 export async function replay(
   image: RingImage,
   ring: JournalRing,
   parts: ReplayParts,
-): Promise<ReadonlySet<LogState>> {
+): Promise<void> {
   const lives = new Map(ring.lives().map((life) => [life.file.path, life]))
   const broken = new Set<LogState>()
   const needsBody = (entry: JournalEntry, group: FoundGroup): boolean =>
@@ -52,9 +60,11 @@ export async function replay(
       parts.telemetry.log('error', 'log-damaged-in-journal', where)
     }
   }
+  for (const { logId } of broken) parts.losses.logIds.add(logId)
+  // Marked first: once a log is cut in the table, no later open can see that it was broken.
+  if (broken.size > 0) await parts.table.change([...broken], { unclean: 'corrupt' })
   for (const state of broken) await leaveBehind(state, image, parts)
   for (const log of parts.logs.values()) leaveGap(log, image)
-  return broken
 }
 
 /**
@@ -127,7 +137,7 @@ function byLog(
   return shares
 }
 
-/** False when an entry does not go on where the log ends, or its bytes are damaged. */
+/** False when an entry does not go on where the log ends, cuts it beyond that, or its bytes are damaged. */
 async function replayEntries(
   entries: readonly JournalEntry[],
   log: OpenLog,
@@ -145,6 +155,7 @@ async function replayEntries(
     } else if (entry.kind === 'start') {
       log.replayStart(entry.offset, at.life)
     } else if (state.phase !== 'dropped') {
+      if (entry.kind === 'truncate' && entry.offset > state.end) return false
       at.life.ring.hold(at.life)
       state.hold({ life: at.life, group: at.group, entry: undefined, bytes: 0 })
       await log.replay(entry, at.group)

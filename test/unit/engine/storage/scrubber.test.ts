@@ -45,6 +45,16 @@ function flipBody(world: StorageWorld, at: number): void {
   world.machine.disk.flipBit(path, position + length - 2000)
 }
 
+/** Damages the row of the first extent of the first log. */
+function loseFirstRow(world: StorageWorld): void {
+  const table = world.machine.disk.find(`${world.path}/table`)
+  if (table?.type !== 'database') throw new Error('no table')
+  const key = table.database.rows
+    .map(({ entry }) => entry.key)
+    .find((each) => each[0] === extentKey('extent', 1, 0)[0] && each[4] === 1)
+  table.database.flipBit(key ?? new Uint8Array(0), 77)
+}
+
 test('the scrubber finds a flipped bit in a body within its period, and nobody reads it any more', async () => {
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
@@ -116,17 +126,46 @@ test('a restart goes on where the scrubber was', async () => {
 
 test('a row that is gone is found, and the log says so at the next start', async () => {
   await withLogs(async (world, _, [log]) => {
-    const table = world.machine.disk.find(`${world.path}/table`)
-    if (table?.type !== 'database') throw new Error('no table')
-    const key = table.database.rows
-      .map(({ entry }) => entry.key)
-      .find((each) => each[0] === extentKey('extent', 1, 0)[0] && each[4] === 1)
-    table.database.flipBit(key ?? new Uint8Array(0), 77)
+    loseFirstRow(world)
     await world.pass(intervalMs)
     expect(log?.damagedFrom()).toBe(0)
     world.powerOff()
     expect((await world.open()).report.uncleanLogs).toMatchObject([
       { topicId: topicOf(0), reason: 'corrupt' },
     ])
+  })
+})
+
+test('a log whose missing row was cut off is clean again', async () => {
+  await withLogs(async (world, directory) => {
+    const log = await makeLog(directory, 0)
+    loseFirstRow(world)
+    await world.pass(intervalMs)
+    expect(log.damagedFrom()).toBe(0)
+    await log.truncateTo(offset(0))
+    await directory.close()
+    world.kill()
+    expect((await world.open()).report.uncleanLogs).toEqual([])
+  })
+})
+
+// Seed 179831077988877 of cluster: a replica stayed in the ELR without its last records.
+test('after a failed write a log is unclean, also if the replay cuts its damage off', async () => {
+  await withLogs(async (world, directory) => {
+    const log = await makeLog(directory, 0)
+    flipBody(world, 7)
+    await world.pass(intervalMs)
+    const { faults } = world.machine.disk
+    await log.truncateTo(offset(7))
+    faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: `${world.path}/journal` })
+    await expect(appendTo(log, 'x')).rejects.toMatchObject({ code: 'io' })
+    await world.pass(1000)
+    expect(directory.state()).toBe('offline')
+    world.kill()
+    faults.clear()
+    const { uncleanLogs } = (await world.open()).report
+    expect(uncleanLogs).toContainEqual(
+      expect.objectContaining({ topicId: topicOf(0), reason: 'corrupt', endOffset: 7 }),
+    )
   })
 })

@@ -1,0 +1,132 @@
+/** Whatever a log has lost is told: by the report of an open, or by a directory that stays offline. */
+import { expect, test } from 'vitest'
+import { offset } from '../../../../src/base/id.ts'
+import { type KeyValueStore } from '../../../../src/engine/ports/key-value-store.ts'
+import { extentKey } from '../../../../src/engine/storage/table/keys.ts'
+import {
+  appendTo,
+  makeLog,
+  readAll,
+  type StorageWorld,
+} from '../../../../src/sim/storage/storage-world.ts'
+import { inWorld } from '../../../sim/storage-matrix.ts'
+
+const mib = 1024 * 1024
+const inJournal = { settings: { settleBytes: mib, unsettledBytesMax: mib } }
+
+function flipInJournal(world: StorageWorld, text: string): void {
+  for (const [name, bytes] of world.asItLies().journals) {
+    const at = Buffer.from(bytes).indexOf(text)
+    if (at < 0) continue
+    world.machine.disk.flipBit(`${world.path}/journal/${name}`, at)
+    return
+  }
+  throw new Error(`no journal has ${text}`)
+}
+
+/** An open whose process ends before the table takes more than so many batches. */
+async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> {
+  let left = batchCount
+  const ending = (store: KeyValueStore): KeyValueStore => {
+    const batch = store.batch.bind(store)
+    store.batch = async (...all) => (left-- > 0 ? batch(...all) : Promise.reject(new Error('end')))
+    return store
+  }
+  await world
+    .open(undefined, ({ files, stores }) => ({
+      files,
+      stores: { ...stores, open: async (path, how) => ending(await stores.open(path, how)) },
+    }))
+    .catch(() => undefined)
+  world.kill()
+}
+
+test.each([0, 1, 2, 3, 4, 5])(
+  'logs that broke in the journal are reported, also after an open that ended at batch %i',
+  async (batchCount) => {
+    const work = async (world: StorageWorld): Promise<void> => {
+      const directory = await world.open()
+      const logs = [await makeLog(directory, 0), await makeLog(directory, 1)]
+      for (let count = 0; count < 3; count++)
+        for (const [index, log] of logs.entries()) await appendTo(log, `<${index}:${count}>`)
+      await world.pass(200)
+      world.kill()
+      flipInJournal(world, '<0:1>')
+      flipInJournal(world, '<1:1>')
+      await openUpTo(world, batchCount)
+      const { uncleanLogs } = (await world.open()).report
+      expect(uncleanLogs).toMatchObject([{ endOffset: 1 }, { endOffset: 1 }])
+    }
+    await inWorld('broken', work, inJournal)
+  },
+)
+
+test.each(['ack', 'interval'] as const)(
+  'a loss that is found after a full disk keeps the directory offline, be the log clean before or not: %s',
+  async (flush) => {
+    const work = async (world: StorageWorld): Promise<void> => {
+      await makeLog(await world.open(), 0, flush)
+      world.powerOff()
+      const directory = await world.open()
+      const log = await makeLog(directory, 0, flush)
+      expect(directory.report.uncleanLogs).toHaveLength(flush === 'ack' ? 0 : 1)
+      for (let count = 0; count < 5; count++) await appendTo(log, `<${count}>`)
+      await world.pass(200)
+      flipInJournal(world, '<2>')
+      world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
+      await appendTo(log, 'x').catch(() => undefined)
+      await world.pass(5000)
+      expect(directory.state()).toBe('offline')
+      world.kill()
+      expect((await world.open()).report.uncleanLogs).toHaveLength(1)
+    }
+    await inWorld('lost in place', work, inJournal)
+  },
+)
+
+test('a full disk while old marks are taken off is no loss', async () => {
+  await inWorld('marks', async (world) => {
+    await makeLog(await world.open(), 0, 'interval')
+    world.powerOff()
+    const directory = await world.open()
+    await world.pass(200)
+    const pathPrefix = `${world.path}/table`
+    world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0, pathPrefix })
+    await expect(directory.reportIsTaken()).rejects.toMatchObject({ code: 'no-space' })
+    await world.pass(5000)
+    expect(directory.state()).toBe('online')
+  })
+})
+
+test.each([0, 2])(
+  'a replayed cut beyond a missing row does not make the log longer, with %i appends after it',
+  async (appendCount) => {
+    const work = async (world: StorageWorld): Promise<void> => {
+      const open = async () => {
+        const directory = await world.open()
+        return { directory, log: await makeLog(directory, 0, 'ack', mib) }
+      }
+      const first = await open()
+      for (let count = 0; count < 10; count++) {
+        await appendTo(first.log, `${count} `, { bytes: 5000 })
+        await world.pass(100)
+      }
+      await first.directory.close()
+      world.kill()
+      const { log } = await open()
+      const table = world.machine.disk.find(`${world.path}/table`)
+      if (table?.type !== 'database') throw new Error('no table')
+      table.database.flipBit(extentKey('extent', 1, 3), 7)
+      await expect(readAll(log)).rejects.toMatchObject({ code: 'corrupt' })
+      await log.truncateTo(offset(8))
+      for (let count = 0; count < appendCount; count++) await appendTo(log, 'x')
+      world.kill()
+      const last = await open()
+      expect(last.directory.report.uncleanLogs).toMatchObject([{ endOffset: 3 }])
+      await appendTo(last.log, 'y', { bytes: 5000 })
+      await readAll(last.log)
+      expect(await last.directory.close()).toBeUndefined()
+    }
+    await inWorld('cut beyond', work, { settings: { tailCacheBytes: 0, settleBytes: 1 } })
+  },
+)
