@@ -203,4 +203,20 @@ export const storageMutants: readonly Mutant[] = [
     find: "entry.kind === 'truncate' && entry.offset > state.end",
     replacement: 'false',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/losses.test.ts',
+    name: 'a shortened append is settled without its cuts',
+    file: 'src/engine/storage/log/log-state.ts',
+    find: 'entry?.isGone !== false)',
+    replacement: 'entry?.isGone === true)',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/storage/losses.test.ts',
+    name: 'a hole in the journal stays after the open that told it',
+    file: 'src/engine/storage/recovery/recovery.ts',
+    find: 'await settler.settle(holding)',
+    replacement: 'await settler.settle([])',
+  },
 ]

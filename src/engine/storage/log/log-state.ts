@@ -299,14 +299,13 @@ class OwnState {
 
   /**
    * Takes out what the journal holds, all of it or the groups that were written within so many ms of the first: it is
-   * being placed, or was cut off. Records that were cut off go together with their cut: a replay that began between
-   * them would find records that do not follow on the log's end, and take that for damage.
+   * being placed, or was cut off. All that came before a cut goes together with it: a replay that began between them
+   * would find records, or an earlier cut, that do not fit the log's end, and take that for damage.
    */
   takeHeld(withinMs = Infinity): readonly HeldEntry[] {
     const all = this.#held
     const firstAtMs = all[0]?.atMs ?? Infinity
-    const isCut = all.some(({ entry }) => entry?.isGone === true)
-    const cut = isCut ? all.findLast(({ entry }) => entry?.isGone !== false) : undefined
+    const cut = all.findLast(({ entry }) => entry?.isGone !== false)
     const late = all.findIndex(
       ({ atMs = 0, group }) => atMs - firstAtMs > withinMs && group > (cut?.group ?? -1),
     )

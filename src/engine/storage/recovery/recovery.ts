@@ -246,6 +246,9 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
     const replaying = { logs: byId, table, settler, shared, telemetry, losses }
     await replay(each.image, each.ring, replaying)
   }
+  // A hole is told once: with nothing held, the journal's files that have it retire.
+  const holding = life.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
+  if (rings.some(({ isHoled }) => isHoled)) await settler.settle(holding)
   await table.flush()
   for (const { ring } of opened) mark.noteRing(ring.mode, { answered: ring.lastGroup() })
   await mark.writeBoth()

@@ -1,10 +1,12 @@
-/** Whatever a log has lost is told: by the report of an open, or by a directory that stays offline. */
+/** Whatever a log has lost is told: by the report of an open, or by a directory that stays offline. Nothing else is. */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { type KeyValueStore } from '../../../../src/engine/ports/key-value-store.ts'
+import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { extentKey } from '../../../../src/engine/storage/table/keys.ts'
 import {
   appendTo,
+  makeBatch,
   makeLog,
   readAll,
   type StorageWorld,
@@ -14,11 +16,13 @@ import { inWorld } from '../../../sim/storage-matrix.ts'
 const mib = 1024 * 1024
 const inJournal = { settings: { settleBytes: mib, unsettledBytesMax: mib } }
 
-function flipInJournal(world: StorageWorld, text: string): void {
+/** Flips a bit of a record with this text, or of the header of its group. */
+function flipInJournal(world: StorageWorld, text: string, where = 'record'): void {
   for (const [name, bytes] of world.asItLies().journals) {
     const at = Buffer.from(bytes).indexOf(text)
     if (at < 0) continue
-    world.machine.disk.flipBit(`${world.path}/journal/${name}`, at)
+    const position = where === 'record' ? at : at - (at % 4096) + 20
+    world.machine.disk.flipBit(`${world.path}/journal/${name}`, position)
     return
   }
   throw new Error(`no journal has ${text}`)
@@ -130,3 +134,44 @@ test.each([0, 2])(
     await inWorld('cut beyond', work, { settings: { tailCacheBytes: 0, settleBytes: 1 } })
   },
 )
+
+test('two cuts within one append that is older than a segment may be are no loss', async () => {
+  const work = async (world: StorageWorld): Promise<void> => {
+    const directory = await world.open()
+    const [log, other] = [await makeLog(directory, 0), await makeLog(directory, 1)]
+    await log.configure({ ...plainPolicy('ack', mib), segmentMs: 1000 })
+    await log.append(Buffer.concat([0, 1, 2, 3, 4].map((base) => makeBatch({ base, tag: 'a' }))))
+    for (const tag of ['x', 'y']) await appendTo(other, tag)
+    await world.pass(2000)
+    await other.truncateTo(offset(1)) // keeps the settler busy
+    await log.truncateTo(offset(4))
+    await log.truncateTo(offset(2))
+    await appendTo(log, 'b')
+    await world.pass(300)
+    world.kill()
+    const again = await world.open()
+    expect(again.report.uncleanLogs).toEqual([])
+    expect((await makeLog(again, 0)).endOffset()).toBe(3)
+  }
+  await inWorld('two cuts', work, inJournal)
+})
+
+test('a hole in the journal that an open has told is no new loss after a full disk', async () => {
+  const work = async (world: StorageWorld): Promise<void> => {
+    const first = await world.open()
+    const log = await makeLog(first, 0)
+    await appendTo(await makeLog(first, 1), 'held')
+    for (let count = 0; count < 3; count++) await appendTo(log, `<${count}>`)
+    await world.pass(200)
+    world.kill()
+    flipInJournal(world, '<1>', 'header')
+    const directory = await world.open()
+    expect(directory.report.uncleanLogs).toHaveLength(2)
+    await world.pass(2000)
+    world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
+    await expect(appendTo(await makeLog(directory, 0), 'x')).rejects.toThrow('takes no writes')
+    await world.pass(5000)
+    expect(directory.state()).toBe('online')
+  }
+  await inWorld('old hole', work, inJournal)
+})

@@ -158,7 +158,7 @@ test('after a failed write a log is unclean, also if the replay cuts its damage 
     const { faults } = world.machine.disk
     await log.truncateTo(offset(7))
     faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: `${world.path}/journal` })
-    await expect(appendTo(log, 'x')).rejects.toMatchObject({ code: 'io' })
+    await expect(appendTo(log, 'x')).rejects.toThrow('takes no writes')
     await world.pass(1000)
     expect(directory.state()).toBe('offline')
     world.kill()
