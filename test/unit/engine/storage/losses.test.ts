@@ -32,9 +32,10 @@ function flipInJournal(world: StorageWorld, text: string, where = 'record'): voi
 async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> {
   let left = batchCount
   const ending = (store: KeyValueStore): KeyValueStore => {
-    const batch = store.batch.bind(store)
-    store.batch = async (...all) => (left-- > 0 ? batch(...all) : Promise.reject(new Error('end')))
-    return store
+    const write = store.batch.bind(store)
+    const batch: KeyValueStore['batch'] = async (...all) =>
+      left-- > 0 ? write(...all) : Promise.reject(new Error('the process ends'))
+    return Object.assign(store, { batch })
   }
   await world
     .open(undefined, ({ files, stores }) => ({

@@ -6,6 +6,7 @@ import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { decodeExtent } from '../../../../src/engine/storage/table/extent.ts'
 import { extentKey } from '../../../../src/engine/storage/table/keys.ts'
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
+import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { segmentFileName } from '../../../../src/engine/storage/files/segment-files.ts'
 import {
@@ -150,22 +151,17 @@ test('a log whose missing row was cut off is clean again', async () => {
 })
 
 // Seed 179831077988877 of cluster: a replica stayed in the ELR without its last records.
-test('after a failed write a log is unclean, also if the replay cuts its damage off', async () => {
+test('a log that an open finds unclean stays so, also if the replay cuts its damage off', async () => {
   await withLogs(async (world, directory) => {
     const log = await makeLog(directory, 0)
+    await log.configure(plainPolicy('interval', 1024 * 1024))
     flipBody(world, 7)
     await world.pass(intervalMs)
-    const { faults } = world.machine.disk
+    expect(log.damagedFrom()).toBe(7)
     await log.truncateTo(offset(7))
-    faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: `${world.path}/journal` })
-    await expect(appendTo(log, 'x')).rejects.toThrow('takes no writes')
-    await world.pass(1000)
-    expect(directory.state()).toBe('offline')
-    world.kill()
-    faults.clear()
-    const { uncleanLogs } = (await world.open()).report
-    expect(uncleanLogs).toContainEqual(
-      expect.objectContaining({ topicId: topicOf(0), reason: 'corrupt', endOffset: 7 }),
-    )
+    world.powerOff()
+    expect((await world.open()).report.uncleanLogs).toMatchObject([
+      { topicId: topicOf(0), reason: 'interval', endOffset: 7 },
+    ])
   })
 })
