@@ -72,7 +72,8 @@ export class RaftDamage {
       restart(victim, 20)
       disk.damageSnapshots(Infinity)
       operator.noteDamage(victim)
-    } else if (sound.length > 1 || start === 0) {
+    } else if ((sound.length > 1 || start === 0) && disk.snapshots().at(-2)?.isDamaged !== true) {
+      // Only the two newest stay: a sound one before them may be about to go.
       count('snapshots damaged')
       disk.damageSnapshots(1)
     }
