@@ -21,3 +21,7 @@ test('a node may cut its own entries beside a snapshot that came too late to be 
 test('a node that was away for all faults has the time to catch up', async () => {
   expect((await runRaftSeed({ seed: 179827044982756 })).violations).toEqual([])
 })
+
+test('faults leave one of the two snapshots that a node keeps sound', async () => {
+  expect((await runRaftSeed({ seed: 179831852046155 })).violations).toEqual([])
+})
