@@ -25,3 +25,7 @@ test('a node that was away for all faults has the time to catch up', async () =>
 test('faults leave one of the two snapshots that a node keeps sound', async () => {
   expect((await runRaftSeed({ seed: 179831852046155 })).violations).toEqual([])
 })
+
+test('a node that a commit did not count may cut those entries for a leader that is deposed', async () => {
+  expect((await runRaftSeed({ seed: 179831875613983 })).violations).toEqual([])
+})

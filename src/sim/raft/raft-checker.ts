@@ -52,6 +52,8 @@ export class RaftChecker {
   readonly #prefixes = new Map<string, number>()
   /** The committed batches, in order; they are the same for all nodes. */
   readonly #committed: SimBatch[] = []
+  /** The epoch of the leader that committed each of them. */
+  readonly #committedIn = new Map<SimBatch, number>()
   /** How many copies of each committed batch a broken disk has lost; they count as if they were there. */
   readonly #excused = new Map<number, number>()
   #highestActiveEpoch = -1
@@ -118,7 +120,7 @@ export class RaftChecker {
     if (status.role === 'leader' && status.highWatermark > (before?.highWatermark ?? 0)) {
       this.#leaderCommits(node, status, before)
     }
-    if (status.highWatermark > life.applied) this.#applies(node, life, status.highWatermark)
+    if (status.highWatermark > life.applied) this.#applies(node, life, status)
   }
 
   /**
@@ -196,6 +198,9 @@ export class RaftChecker {
     }
     const lost = this.#committed.find((batch) => batch.endOffset > endOffset)
     if (lost === undefined) return
+    // A node that is still in an epoch before that of the commit was not counted for it, and may obey a deposed leader.
+    const epoch = this.#lifeOf(node).status?.leader.epoch ?? Infinity
+    if (epoch < (this.#committedIn.get(lost) ?? 0)) return
     const own = node.log().find((batch) => batch.baseOffset === lost.baseOffset)
     // A leader's snapshot that came too late to be installed stands beside the entries. It stays when they are cut.
     const { start, batches } = node.entries()
@@ -335,22 +340,23 @@ export class RaftChecker {
    * The node's state machine applies all batches up to its high watermark. They must be the same for all
    * nodes (R12), and a majority must have them (R5).
    */
-  #applies(node: WatchedNode, life: CheckedLife, highWatermark: number): void {
+  #applies(node: WatchedNode, life: CheckedLife, { highWatermark, leader }: RaftStatus): void {
     const log = node.log()
     const from = log.findIndex((batch) => batch.endOffset > life.applied)
     for (const batch of from < 0 ? [] : log.slice(from)) {
       if (batch.endOffset > highWatermark) break
-      this.#applyOne(node, batch)
+      this.#applyOne(node, batch, leader.epoch)
       life.applied = batch.endOffset
     }
   }
 
-  #applyOne(node: WatchedNode, batch: SimBatch): void {
+  #applyOne(node: WatchedNode, batch: SimBatch, epoch = 0): void {
     const end = this.committedEnd()
     if (batch.baseOffset >= end) {
       if (batch.baseOffset > end) this.#broken('R12', `a gap before ${batch.baseOffset}`)
       this.#mustBeHeld(node, batch)
       this.#committed.push(batch)
+      this.#committedIn.set(batch, epoch)
       return
     }
     const known = this.#committed.find((one) => one.endOffset === batch.endOffset)
