@@ -29,3 +29,7 @@ test('faults leave one of the two snapshots that a node keeps sound', async () =
 test('a node that a commit did not count may cut those entries for a leader that is deposed', async () => {
   expect((await runRaftSeed({ seed: 179831875613983 })).violations).toEqual([])
 })
+
+test('faults spare the only snapshot of a node that is installing it', async () => {
+  expect((await runRaftSeed({ seed: 179831909323279 })).violations).toEqual([])
+})

@@ -62,7 +62,8 @@ export class RaftDamage {
     const victim = nodes[random.below(Math.max(1, nodes.length))]
     if (victim === undefined) return
     const disk = victim.disk()
-    const { start } = disk.contents()
+    // The node may have moved the start, as for a leader's snapshot, and the disk be about to follow.
+    const start = Math.max(disk.contents().start, victim.raft()?.status().logStartOffset ?? 0)
     const sound = disk.snapshots().filter((one) => !one.isDamaged && one.id.endOffset >= start)
     if (sound.length === 0) return
     if (mayLoseState && !this.#hasLostState && start > 0 && operator.canSpareOne()) {
