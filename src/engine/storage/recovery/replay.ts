@@ -15,7 +15,10 @@ import { type Settler } from '../upkeep/settler.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { viewShareMin } from '../log/tail.ts'
 
-/** What a recovery itself finds to be lost, noted before anything is written. Rows also tell of earlier losses. */
+/**
+ * The logs in which a recovery finds records missing. The recovery adds a log here before it writes that log's mark
+ * `unclean`; the mark alone does not tell a new loss from an earlier one.
+ */
 export interface Losses {
   readonly logIds: Set<number>
   /** Whole logs may be gone. */
