@@ -58,6 +58,8 @@ export interface Registration {
 export class Clerk {
   readonly alive = new Set<NodeId>()
   readonly unsettled = new Set<NodeId>()
+  /** The incarnations of which the controller remembers that they were registered. */
+  readonly remembered = new Set<string>()
   controllers: readonly FollowingController[] = []
   readonly #controller: Controller
   readonly #incarnations = new Map<number, number>()
@@ -71,7 +73,7 @@ export class Clerk {
       facts: {
         clusterId: clusterId(idOf('cluster')),
         isAlive: (id) => this.alive.has(id),
-        wasRegistered: () => false,
+        wasRegistered: (_, incarnation) => this.remembered.has(incarnation),
         appliedOffsetOf: () => this.image().offset,
         isSettled: (id) => !this.unsettled.has(id),
         newTopicId: () => topicId(idOf(`topic${++this.#topicCount}`)),

@@ -90,4 +90,23 @@ export const controllerMutants: readonly Mutant[] = [
     firstSeed: 26,
     seedCountMax: 5,
   },
+  {
+    name: 'a leader that resigns for a full disk counts as unclean',
+    file: 'src/core/controller/replication/alter-partition.ts',
+    find: "alteration.hasAll === true ? 'whole' : 'unclean'",
+    replacement: "'unclean'",
+    scenario: 'counters',
+    seedCountMax: 1,
+    stagedIn: 'test/golden/controller/controller.test.ts',
+  },
+  {
+    name: 'a process that a namesake has replaced is refused as late, and tries for ever',
+    file: 'src/core/controller/cluster/register.ts',
+    find: 'facts.isAlive(before.id) && ',
+    replacement:
+      'facts.isAlive(before.id) && (before.isFenced || !facts.wasRegistered(before.id, request.incarnationId)) && ',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/core/controller/registration.test.ts',
+  },
 ]

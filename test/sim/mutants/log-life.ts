@@ -3,7 +3,7 @@ import { type Mutant } from './mutant.ts'
 
 const found = { scenario: 'cluster', seedCountMax: 20 } as const
 
-/** Edits of `engine/broker`. */
+/** Edits of the broker, of its storage, and of the copies that a mirror keeps. */
 export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
@@ -183,5 +183,96 @@ export const logLifeMutants: readonly Mutant[] = [
     file: 'src/engine/broker/replicas.ts',
     find: ', ...directories.arriving()]',
     replacement: ']',
+  },
+  {
+    ...found,
+    name: 'a log whose creation failed on a full disk is there when the disk has room again',
+    file: 'src/engine/storage/log-directory.ts',
+    find: 'await this.#dropNeverMade(life)',
+    replacement: '',
+    stagedIn: 'test/unit/engine/storage/reopen.test.ts',
+  },
+  {
+    ...found,
+    name: 'a new log gets no greater number than the one that a failed directory keeps',
+    file: 'src/engine/storage/log-directories.ts',
+    find: 'home.createLog({ ...what, copy })',
+    replacement: 'home.createLog(what)',
+    stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
+  },
+  {
+    ...found,
+    name: 'of two logs of a partition a start takes the greater number, whatever it lacks',
+    file: 'src/engine/storage/log-directories.ts',
+    find: '[first, ...rivals].toSorted(byRecords)[0] ?? first',
+    replacement: 'first',
+    stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
+  },
+  {
+    ...found,
+    name: 'a new log is made of the arriving copy of an earlier one',
+    file: 'src/engine/storage/log-directory.ts',
+    find: "opened.state.row.role !== 'current' && this.find(topicId, partition) === undefined",
+    replacement: 'false',
+    stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
+  },
+  {
+    ...found,
+    name: 'a failed directory still gives out a dropped log, which is dropped again without end',
+    file: 'src/engine/storage/log-directories.ts',
+    find: 'directory.forgetLog({ topicId, partition })',
+    replacement: 'continue',
+    stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
+  },
+  {
+    ...found,
+    name: 'a replica that comes back keeps its log if the topic is compacted only since it left',
+    file: 'src/engine/broker/replicas.ts',
+    find: ' || isCompacted(config)',
+    replacement: '',
+    stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
+  },
+  {
+    ...found,
+    name: 'a replica that comes back keeps its log in a failed directory',
+    file: 'src/engine/broker/replicas.ts',
+    find: "log.home().state() === 'offline' || (isCleaned",
+    replacement: '(isCleaned',
+    stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
+  },
+  {
+    ...found,
+    name: 'records far apart in time go into one segment, which is never compacted',
+    file: 'src/engine/storage/upkeep/settler.ts',
+    find: 'log.takeHeld(log.policy.segmentMs)',
+    replacement: 'log.takeHeld()',
+    stagedIn: 'test/unit/engine/broker/compaction.test.ts',
+  },
+  {
+    name: 'a clock that is an hour ahead for a while stops the copy of a compacted topic',
+    file: 'src/engine/mirror/led-copy.ts',
+    find: 'wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady',
+    replacement: '{ nowMs: steady.nowMs, wallMs }',
+    scenario: 'mirror',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
+  },
+  {
+    name: 'a clock that is set back hides for how long a compacted copy is behind',
+    file: 'src/core/mirror/progress.ts',
+    find: 'Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)',
+    replacement: 'now.wallMs - at.wallMs',
+    scenario: 'mirror',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
+  },
+  {
+    name: 'the note of a compacted copy keeps a time that lies ahead of the clock',
+    file: 'src/core/mirror/progress.ts',
+    find: 'Math.abs(currentAtMs - (noted.currentAtMs ?? -Infinity))',
+    replacement: 'currentAtMs - (noted.currentAtMs ?? -Infinity)',
+    scenario: 'mirror',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
   },
 ]

@@ -65,4 +65,12 @@ export const snapshotMutants: readonly Mutant[] = [
     find: 'this.#voters = new VoterHistory([voterSetAt(snapshot, voters)])',
     replacement: 'voterSetAt(snapshot, voters)',
   },
+  {
+    ...found,
+    name: 'the state that came last is installed, whichever snapshot is named',
+    file: 'src/engine/quorum/snapshot-receiver.ts',
+    find: ' && isSameSnapshot(last.id, id)',
+    replacement: '',
+    stagedIn: 'test/unit/engine/quorum/snapshots.test.ts',
+  },
 ]

@@ -1,7 +1,7 @@
 /** Planted bugs of the loop on which every coordinator runs: counters on a compacted partition show them. */
 import { type Mutant } from './mutant.ts'
 
-/** Edits of `engine/term` and of what it needs of a partition. */
+/** Edits of `engine/term`, of its users, and of what it needs of a partition and of `engine/runtime`. */
 export const termMutants: readonly Mutant[] = [
   {
     name: 'a read is answered before the commit of what it was decided from',
@@ -56,5 +56,41 @@ export const termMutants: readonly Mutant[] = [
     scenario: 'counters',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/term/records-back.test.ts',
+  },
+  {
+    name: 'a follower with a full disk confirms no reads',
+    file: 'src/engine/partitions/hosted-partition.ts',
+    find: "this.log.home().state() === 'full' && isCompacted(this.config()) && !this.#isDropped",
+    replacement: 'false',
+    scenario: 'counters',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
+  },
+  {
+    name: 'a list of groups waits for a follower that hangs',
+    file: 'src/engine/coordinator/group-coordinator.ts',
+    find: 'const listed = await desk.value.askUnconfirmed(',
+    replacement: 'const listed = await desk.value.ask(',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/lists.test.ts',
+  },
+  {
+    name: 'a list of transactions waits for a follower that hangs',
+    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    find: '        mayBeOld: true,\n',
+    replacement: '',
+    scenario: 'transactions',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/lists.test.ts',
+  },
+  {
+    name: 'a work that comes late to a gate begins before one that waited',
+    file: 'src/engine/runtime/gate.ts',
+    find: 'this.#work(work).then(',
+    replacement: 'Promise.resolve().then(() => this.#work(work)).then(',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/runtime/mailbox.test.ts',
   },
 ]

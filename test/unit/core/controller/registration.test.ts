@@ -121,3 +121,17 @@ test('a broker without an online directory gets no replicas', () => {
     value: { topics: [{ error: { code: 'INVALID_REPLICATION_FACTOR' } }] },
   })
 })
+
+// A process ends on DUPLICATE_BROKER_REGISTRATION. On STALE_BROKER_EPOCH it would register again for ever.
+test('a process that a namesake has replaced is told so, and a late request from the same directory is stale', () => {
+  const clerk = new Clerk()
+  const earlier = { incarnation: 'earlier', directories: ['first'] }
+  clerk.register(1, earlier)
+  clerk.remembered.add(idOf(earlier.incarnation))
+  clerk.register(1, { directories: ['second'] })
+  clerk.heartbeat(1)
+  clerk.alive.add(nodeId(1))
+  expect(clerk.register(1, earlier)).toMatchObject({ code: 'DUPLICATE_BROKER_REGISTRATION' })
+  const late = { ...earlier, directories: ['second'] }
+  expect(clerk.register(1, late)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
+})

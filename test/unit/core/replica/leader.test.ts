@@ -170,6 +170,7 @@ test('a replica may cut off what is damaged only when nobody counts on it, by wh
   expect(mayRebuild()).toBe(false)
 })
 
+// Seed 979632497 of the scenario `transactions`.
 test('a damaged replica that may lead is given up and built anew, though nobody knows yet what is committed', () => {
   const stage = new Stage()
   stage.log.append(10, 1)

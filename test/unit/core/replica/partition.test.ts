@@ -33,6 +33,7 @@ test('an incarnation does not lead an epoch that an earlier one was given', () =
   expect(stage.partition.leader()).toBeDefined()
 })
 
+// Seed 3091598627 of the scenario `groups`.
 test('a replica follows nobody by an image from before its process registered', () => {
   const stage = new Stage(2)
   stage.image({}, { isPresent: false })

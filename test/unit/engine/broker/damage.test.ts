@@ -210,6 +210,7 @@ test('a single replica with damage leads again after a restart: all but the dama
   )
 })
 
+// Seed 979632497 of the scenario `transactions`.
 test('a damaged replica is healed that may lead by the metadata, after a restart of all brokers', async () => {
   await onBrokers(
     3,

@@ -6,7 +6,9 @@ import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
-import { onBrokers, type BrokerStage } from './stage.ts'
+import { manifestAt, prefixOf } from '../../../../src/sim/tiered/stored-batches.ts'
+import { storeSettings } from '../tiered/tiered-stage.ts'
+import { alter, batchOf, onBrokers, type BrokerStage } from './stage.ts'
 
 const settings = { 'log.tail.cache.bytes': '1000000' }
 
@@ -47,12 +49,14 @@ function rot(stage: BrokerStage, batch: Uint8Array): void {
   }
 }
 
-/** Broker 1 leads an aborted and a committed transaction of one producer, and has skipped the marker between them. */
-async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () => Promise<void>) {
-  const topicId = await stage.topic('t', replicas, { 'min.insync.replicas': `${replicas.length}` })
-  const abort = marker(false, 1)
-  await lead(stage, [record('aborted', 0), abort, record('committed', 1), marker(true, 2)])
-  // The follower gets those from memory; the large records then push them out of it.
+/** Damages a marker on the disk of broker 1, which then loads its producers without it. */
+async function skip(
+  stage: BrokerStage,
+  abort: Uint8Array,
+  beforeRot?: () => Promise<void>,
+): Promise<void> {
+  const { topicId } = present(stage.replica(1, 't'), 'a replica')
+  // The follower gets the batches so far from memory; the large records then push them out of it.
   for (const length of [1, 600_000, 600_000]) {
     await stage.produce(1, topicId, { values: ['x'.repeat(length)] })
     await stage.sleep(1500)
@@ -65,7 +69,15 @@ async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () 
   producers.invalidate()
   await producers.load()
   snapshots.mockRestore()
-  expect(log.damagedFrom()).toBe(1)
+}
+
+/** Broker 1 leads an aborted and a committed transaction of one producer, and has skipped the marker between them. */
+async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () => Promise<void>) {
+  const topicId = await stage.topic('t', replicas, { 'min.insync.replicas': `${replicas.length}` })
+  const abort = marker(false, 1)
+  await lead(stage, [record('aborted', 0), abort, record('committed', 1), marker(true, 2)])
+  await skip(stage, abort, beforeRot)
+  expect(stage.replica(1, 't')?.log.damagedFrom()).toBe(1)
   return async (id: number, from = 0): Promise<string> => {
     const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
     const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
@@ -115,3 +127,33 @@ test.each([
     )
   },
 )
+
+// The index of an object names its aborted transactions for good.
+test('uploads end before a transaction whose marker may lie in damage', async () => {
+  await onBrokers(
+    1,
+    async (stage) => {
+      await stage.topic('t', [1])
+      const abort = marker(false, 1)
+      // This record fills an object, so an upload of it does not come to read the damage.
+      const aborted = record('aborted'.padEnd(5000), 0)
+      await lead(stage, [
+        batchOf(['plain']),
+        aborted,
+        abort,
+        record('committed', 1),
+        marker(true, 2),
+      ])
+      await skip(stage, abort)
+      expect(stage.replica(1, 't')?.log.damagedFrom()).toBe(2)
+      await alter(stage, 1, 't', { key: 'retention.ms', value: '-1' })
+      await alter(stage, 1, 't', { key: 'remote.storage.enable', value: 'true' })
+      await stage.sleep(10_000)
+      const { objectStore } = stage.cluster
+      const prefix = prefixOf(objectStore, present(stage.replica(1, 't'), 'a replica'))
+      const manifest = manifestAt(objectStore, present(prefix, 'a manifest'))
+      expect(manifest?.objects.at(-1)?.next).toBe(1)
+    },
+    { ...settings, ...storeSettings, 'log.retention.check.interval.ms': '300000' },
+  )
+})

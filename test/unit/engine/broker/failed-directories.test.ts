@@ -170,3 +170,16 @@ test('a replica that comes back to a broker gets a log in a sound directory, not
     { 'log.dirs': '/data,/more' },
   )
 })
+
+// Seed 731001 of the scenario `counters`: the next leader lost bytes, and nobody could lead.
+test('a leader that resigns for a full disk stays eligible', async () => {
+  await onBrokers(3, async (stage) => {
+    const t = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
+    await stage.produce(1, t)
+    const fault = { code: 'no-space', afterCount: 0, isLasting: true, pathPrefix: '/data' } as const
+    stage.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
+    await stage.produce(1, t, { timeoutMs: 2000 })
+    await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
+    expect(stage.replica(2, 't')?.state.registration()).toMatchObject({ isr: [2], elr: [1] })
+  })
+})

@@ -1,10 +1,13 @@
 /** Partitions that move to other brokers: what becomes of the logs. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type DescribedLog } from '../../../../src/core/api/log-directories.ts'
 import { keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
+import { LogDirectories } from '../../../../src/engine/storage/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { alter, type BrokerStage, offsetsOf, onBrokers } from './stage.ts'
+
+const dropCountMax = 10
 
 async function ask(stage: BrokerStage, on: number, replicas: readonly number[]): Promise<void> {
   const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
@@ -27,6 +30,24 @@ function logIdOn(stage: BrokerStage, id: number): number | undefined {
   const home = log?.home()
   const copies = home instanceof LogDirectory ? home.copies() : []
   return copies.find(({ state }) => state.topicId === log?.topicId)?.state.row.logId
+}
+
+/**
+ * Counts the drops of logs, and holds those beyond `dropCountMax` for good. A drop in a failed directory does no I/O: a broker that
+ * repeats it would never let the test end.
+ */
+function countDrops(): () => number {
+  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with its object below
+  const { dropLog } = LogDirectories.prototype
+  let count = 0
+  vi.spyOn(LogDirectories.prototype, 'dropLog').mockImplementation(async function (
+    this: LogDirectories,
+    ...what
+  ) {
+    count += 1
+    return count > dropCountMax ? new Promise(() => undefined) : dropLog.apply(this, what)
+  })
+  return () => count
 }
 
 /** Writes more than a starting node replays at once, so that it sees the image of this moment again. */
@@ -97,7 +118,10 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
     if (!isFailed) await alter(stage, leader, 't', { key: 'cleanup.policy', value: 'compact' })
     await ask(stage, leader, replicas)
     await stage.sleep(100)
+    const dropCount = countDrops()
     links.heal(from, to)
+    await stage.sleep(5000)
+    expect(dropCount(), 'drops of the log').toBeLessThan(dropCountMax)
     await stage.until(() => stage.replica(leader, 't')?.state.registration()?.isr.length === 3)
     const after = stage.replica(away, 't')?.log.home().path
     expect([after, logIdOn(stage, away)]).not.toEqual(before)
@@ -135,6 +159,7 @@ test('a replica that left and came back keeps its log over a restart, which repl
   })
 })
 
+// Seed 3091598627 of the scenario `groups`.
 test('nobody counts on the log of a compacted topic that a replica had before it left and came back', async () => {
   await onBrokers(4, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3], { 'cleanup.policy': 'compact' })
@@ -158,6 +183,7 @@ test('nobody counts on the log of a compacted topic that a replica had before it
   })
 })
 
+// Seed 6 of the scenario `counters`: the broker dropped the log and found it again, without a pause.
 test('a broker goes on though a compacted partition comes back whose old log lies in a directory that failed', async () => {
   await onBrokers(
     3,
@@ -175,7 +201,10 @@ test('a broker goes on though a compacted partition comes back whose old log lie
       await stage.until(() => home?.state() === 'offline')
       await ask(stage, 1, [1, 2])
       await stage.until(() => stage.replica(3, 't') === undefined)
+      const dropCount = countDrops()
       await ask(stage, 1, [1, 2, 3])
+      await stage.sleep(1000)
+      expect(dropCount(), 'drops of the log').toBeLessThan(dropCountMax)
       await stage.until(() => stage.replica(3, 't') !== undefined)
       expect(await produce('three')).toMatchObject({ baseOffset: 2 })
     },

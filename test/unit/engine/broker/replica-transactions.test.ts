@@ -5,6 +5,7 @@ import { epoch, offset, partitionIndex, type TopicId } from '../../../../src/bas
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
+import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { onBrokers, type BrokerStage } from './stage.ts'
 
 /** Appends a step of a producer's transaction to topic `t`, without a coordinator, and one plain record behind it. */
@@ -79,5 +80,25 @@ test('a follower forgets an open transaction that an unclean election lost, also
     cluster.network.links.healAll()
     await stage.until(() => stage.replica(2, 't')?.state.registration()?.isr.length === 2)
     expect(stage.replica(1, 't')?.producers.openTransactions()).toEqual([])
+  })
+})
+
+test('a follower forgets transactions that have ended, though no reader asks it', async () => {
+  await onBrokers(3, async (stage) => {
+    const id = await stage.topic('t', [1, 2])
+    for (let count = 0; count < 5; count++) {
+      await write(stage, 1, 'record')
+      await write(stage, 1, 'abort')
+    }
+    await stage.sleep(3000)
+    // A snapshot shows what the follower remembers. It takes a new one only of a longer log.
+    await stage.produce(1, id)
+    const { log, producers } = present(stage.replica(2, 't'), 'a follower')
+    producers.save()
+    const { bytes, endOffset } = present(log.producersSnapshot(), 'a snapshot')
+    const state = present(decodeProducers(bytes, { endOffset, nowMs: 0 }), 'its producers')
+    const { aborted, ended } = state.transactions.entries()
+    expect(aborted).toHaveLength(5)
+    expect(ended).toEqual([])
   })
 })

@@ -73,6 +73,7 @@ const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>
 }
 
 const waits: readonly Wait[] = [
+  // Container seed 22845.1: the clocks came back from 244 s ahead, and a transaction stayed open as long.
   {
     name: 'a transaction whose producer is gone',
     ms: 10_000,

@@ -58,6 +58,7 @@ async function moveWith(
   })
 }
 
+// Seed 10828995502 of the scenario `cluster`.
 test('the log of a partition that leaves the broker while it is copied is not handed over', async () => {
   await moveWith(
     'delete',

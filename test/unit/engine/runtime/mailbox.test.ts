@@ -118,6 +118,7 @@ test('pauses double up to their bound, keep at least half, and start over after 
   expect(backoff.nextMs()).toBe(50)
 })
 
+// Seed 179791572844605 of the scenario `groups`.
 test('works begin in the order in which they came to a gate, whenever others end', async () => {
   for (let turns = 0; turns < 8; turns++) {
     const gate = new Gate({ widthMax: 2, queueCountMax: 9 })

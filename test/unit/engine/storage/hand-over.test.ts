@@ -204,6 +204,8 @@ async function comesBack(of: {
   readonly countBefore: number
   readonly countAfter: number
   readonly isKnown: boolean
+  /** How often the log in `/a` had moved between directories. Default 0. */
+  readonly moveCount?: number
 }): Promise<unknown> {
   const world = new StorageWorld({ seed: 1, host })
   return world.scheduler.run(async () => {
@@ -216,8 +218,9 @@ async function comesBack(of: {
       for (let base = 0; base < count; base++)
         await log.append(makeBatch({ base, tag: 'a record', epoch }))
     }
-    await fill(await makeLog(present(a, '/a'), 0), of.countBefore, 1)
     const what = { topicId: topicOf(0), partition, policy }
+    const earlier = await present(a, '/a').createLog({ ...what, copy: of.moveCount ?? 0 })
+    await fill(earlier, of.countBefore, 1)
     const home = present(b, '/b')
     // A directory that was not open when the log was made has told no number.
     const log = await (of.isKnown ? directories.createLog(home, what) : home.createLog(what))
@@ -240,6 +243,11 @@ test('the log of a replica that came back counts, not the one that a failed dire
   expect(await comesBack({ countBefore, countAfter, isKnown: true })).toEqual([['/b', 2]])
   const unsure = await comesBack({ countBefore, countAfter, isKnown: false })
   expect(unsure).toEqual([['/b', 2, 'interval']])
+})
+
+test('the log with the newest records counts, though the one from before had moved more often', async () => {
+  const found = await comesBack({ countBefore: 3, countAfter: 2, isKnown: false, moveCount: 2 })
+  expect(found).toEqual([['/b', 2, 'interval']])
 })
 
 test('a log without records takes no trust from another one of its partition', async () => {

@@ -207,6 +207,7 @@ test('a directory that lost answered records does not come back from a full disk
   })
 })
 
+// Seed 3305460177 of the scenario `groups`.
 test('a log whose creation failed on a full disk is not there when the disk has room again', async () => {
   for (let afterCount = 0; afterCount < 4; afterCount++) {
     const world = new StorageWorld({ seed: afterCount, host })

@@ -1,0 +1,35 @@
+/** Lists of groups and of transactions may be old, so they need no confirmation by the followers. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { onBrokers } from '../broker/stage.ts'
+
+const settings = {
+  'offsets.topic.num.partitions': '3',
+  'transaction.state.log.num.partitions': '3',
+}
+
+test.each([
+  { api: 'list-groups', type: 'group', topic: '__consumer_offsets' },
+  { api: 'list-transactions', type: 'transaction', topic: '__transaction_state' },
+] as const)('$api is answered at once while a follower hangs', async ({ api, type, topic }) => {
+  await onBrokers(
+    3,
+    async (stage) => {
+      await stage.ask(1, 'find-coordinator', { type, keys: ['any'] })
+      await stage.sleep(2000)
+      const leader = await stage.leaderOf(topic)
+      const { isr } = await stage.describe(topic)
+      expect(await stage.ask(leader, api, {})).toMatchObject({ ok: true })
+      const follower = present(
+        isr.find((id) => id !== leader),
+        'a follower in sync',
+      )
+      present(stage.node(follower).machine.process(), 'its process').pause()
+      const fromMs = stage.nowMs()
+      const outcome = await stage.ask(leader, api, {})
+      expect(stage.nowMs() - fromMs).toBeLessThan(100)
+      expect(outcome).toMatchObject({ ok: true })
+    },
+    settings,
+  )
+})
