@@ -9,6 +9,7 @@ import { type Mutant } from './mutant.ts'
 import { queueMutants } from './queues.ts'
 import { raftMutants } from './raft.ts'
 import { replicaMutants } from './replica.ts'
+import { scenarioMutants } from './scenarios.ts'
 import { serviceMutants } from './service.ts'
 import { snapshotMutants } from './snapshots.ts'
 import { storageMutants } from './storage.ts'
@@ -37,4 +38,5 @@ export const mutants: readonly Mutant[] = [
   ...streamsMutants,
   ...tieredMutants,
   ...laterMutants,
+  ...scenarioMutants,
 ]

@@ -1,0 +1,42 @@
+/** A transaction that goes from one coordinator to the next, on nodes whose wall clocks differ. */
+import { expect, test } from 'vitest'
+import { transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
+import { onCluster } from './cluster.ts'
+
+const transactionTimeoutMs = 10_000
+
+// Seed 5257178412 of the streams: a killed process left a transaction open, and the clock of the next coordinator was
+// 17 s behind the one by which it had begun. It stayed open for that much longer, and hid all results behind it.
+test('a transaction whose producer is gone ends in time under a new coordinator whose clock is behind', async () => {
+  await onCluster(
+    3,
+    async ({ cluster, newClient, sleep, leaderOf }) => {
+      await using client = newClient()
+      await client.admin.createTopic('ledger', { partitions: 1, replicationFactor: 3 })
+      const { machine, ports } = cluster.clientMachine()
+      const producer = newClient({}, ports).producer({ transactionalId: 't', transactionTimeoutMs })
+      await new Promise<void>((resolve, reject) => {
+        const open = producer.transaction(async (transaction) => {
+          await transaction.send('ledger', { value: 'half' })
+          resolve()
+          return new Promise<never>(() => undefined)
+        })
+        open.catch(reject)
+      })
+      machine.kill()
+      const stableOffset = async (): Promise<number | undefined> => {
+        const how = { isolation: 'committed' } as const
+        return (await client.admin.listOffsets('ledger', { type: 'latest' }, how))[0]?.offset
+      }
+
+      const coordinator = await leaderOf(client, transactionsTopic, 0)
+      for (const node of cluster.nodes) if (node !== coordinator) node.machine.wallSkewMs = -60_000
+      cluster.stop(coordinator, 'kill')
+      await sleep(transactionTimeoutMs / 2)
+      expect(await stableOffset()).toBe(0)
+      await sleep(transactionTimeoutMs)
+      expect(await stableOffset()).toBeGreaterThan(0)
+    },
+    { wallSkewMsMax: 0, settings: { 'transaction.state.log.num.partitions': '1' } },
+  )
+})

@@ -1,0 +1,87 @@
+/** The end of a seed of the streams: when its application may be stopped. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { sleep } from '../../../../src/engine/runtime/sleep.ts'
+import { HistoryChecker } from '../../../../src/sim/checker/history-checker.ts'
+import { keepingShape } from '../../../../src/sim/cluster/cluster-shape.ts'
+import { ClusterWatch } from '../../../../src/sim/cluster/cluster-watch.ts'
+import { type SimCluster } from '../../../../src/sim/sim-cluster.ts'
+import { lefts } from '../../../../src/sim/streams/planned-topology.ts'
+import { type StreamsPlan, StreamsWork } from '../../../../src/sim/streams/streams-work.ts'
+import { wrapRequests } from '../../../../src/sim/wrap-requests.ts'
+import { onCluster } from '../../engine/client/cluster.ts'
+
+const plan: StreamsPlan = {
+  operators: {
+    window: 'tumbling',
+    sends: 'changes',
+    sizeMs: 1000,
+    graceMs: 0,
+    results: ['windows'],
+  },
+  isExact: true,
+  hasDisk: false,
+  standbyReplicas: 0,
+  commitIntervalMs: 200,
+  partitionCount: 1,
+  processCount: 1,
+  stayMsMax: 1000,
+  sendPauseMs: 10,
+  isCramped: false,
+}
+
+// Seeds 5257178315 and 5257178316 of the streams: no task knew of a record that it had not read, and the results were
+// those of the input that the scenario had read so far. So it stopped the application, and the last records were in no result.
+test('the application is stopped only when it has read all of its input, however late that reaches its readers', async () => {
+  await onCluster(1, async (stage) => {
+    const { cluster } = stage
+    await using client = stage.newClient()
+    const { admin } = client
+    const { id } = await admin.createTopic(lefts.name, { partitions: 1 })
+    holdFetches(cluster, { topicId: present(id, 'an id'), untilMs: stage.nowMs() + 10_000 })
+    const work = newWork(cluster)
+    for (const { name } of work.topics)
+      if (name !== lefts.name) await admin.createTopic(name, { partitions: 1 })
+
+    work.start()
+    await stage.sleep(100)
+    work.finish()
+    await stage.until(() => work.missing() === undefined)
+
+    const [end] = await admin.listOffsets(lefts.name, { type: 'latest' })
+    expect(end?.offset).toBeGreaterThan(0)
+    const { partitions } = await admin.groups.describe('app')
+    expect(partitions).toMatchObject([{ topic: lefts.name, committed: end?.offset }])
+    expect(await work.close()).toEqual([])
+  })
+})
+
+/** Clients that are made from now on get no answer to a fetch of this topic before `untilMs`. */
+function holdFetches(
+  cluster: SimCluster,
+  { topicId, untilMs }: { readonly topicId: string; readonly untilMs: number },
+): void {
+  const clientMachine = cluster.clientMachine.bind(cluster)
+  cluster.clientMachine = (known) => {
+    const { machine, ports } = clientMachine(known)
+    const transport = wrapRequests(ports.transport, (channel) => async (api, request, options) => {
+      const outcome = await channel.request(api, request, options)
+      if (api === 'fetch' && JSON.stringify(request).includes(topicId))
+        await sleep(ports.clock, Math.max(0, untilMs - ports.clock.nowMs()), options.signal)
+      return outcome
+    })
+    return { machine, ports: { ...ports, transport } }
+  }
+}
+
+/** Of its place, the work uses only the cluster. */
+function newWork(cluster: SimCluster): StreamsWork {
+  const place = {
+    cluster,
+    shape: keepingShape(cluster.scheduler.random.fork('shape')),
+    watch: new ClusterWatch(() => undefined),
+    history: new HistoryChecker({ tombstonesStay: true }),
+    count: () => undefined,
+  }
+  return new StreamsWork(place, plan)
+}
