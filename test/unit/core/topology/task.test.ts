@@ -157,6 +157,7 @@ test('a crash within a commit takes no record from a session', () => {
   }
 })
 
+// Seed 179823886304542 of the scenario streams.
 test('a crash between any two rows leaves no window without its final result', () => {
   const builder = new StreamsBuilder()
   const out = topic('out', {
@@ -190,6 +191,7 @@ test('a crash between any two rows leaves no window without its final result', (
   }
 })
 
+// Seeds 24188082366, 24188082378 and 24188082438 of the scenario streams.
 test('a session that outlived a crash takes its records again, though the stream time was not written', () => {
   const topology = countedSessions()
   const written: Row[] = []
@@ -200,7 +202,8 @@ test('a session that outlived a crash takes its records again, though the stream
   const second = start(topology, 0, new Map([['counts', outlived]]))
   second.task.process('words', record('a', 9), 0)
   expect(second.written.map(({ value }) => value && serde.int64.deserialize(value))).toEqual([
-    ...[undefined, 6],
+    undefined,
+    6,
   ])
 })
 

@@ -2,12 +2,13 @@
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { type GroupEvent } from '../../../../src/engine/client/group/group-options.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { type Between, clientBehind, startCluster, transportBehind } from './start-cluster.ts'
 
 /** A client on a host of its own, and the line to it: `cut` breaks its connections and keeps it from making others, until `mend`. */
 function onWeakLine(cluster: TestCluster) {
@@ -95,6 +96,18 @@ test.each([0, 100, 300, 500])(
   },
 )
 
+/** A client whose clock is `stoodStillMs()` ahead of the cluster's, and whose requests pass through `between`. */
+function standingStill(cluster: TestCluster, stoodStillMs: () => number, between: Between): Client {
+  const parts = cluster.parts()
+  const { clock, transport, ...ports } = parts.clientPorts()
+  const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+  const nowMs = (): number => clock.nowMs() + stoodStillMs()
+  return new Client(
+    { bootstrap },
+    { ...ports, clock: { ...clock, nowMs }, transport: transportBehind(transport, between) },
+  )
+}
+
 test.each(['partition', 'key'] as const)(
   'by %s, a member that stood still for longer than its session gets no record before it has heard what became of it',
   async (by) => {
@@ -107,23 +120,16 @@ test.each(['partition', 'key'] as const)(
       Array.from({ length: 10 }, () => ({ value: 'x' })),
     )
     await producer.flush()
-    const parts = cluster.parts()
-    const { clock, transport, ...ports } = parts.clientPorts()
     let stoodStillMs = 0
-    const connect: Transport['connect'] = (to) => {
-      const channel = transport.connect(to)
-      const request: Channel['request'] = async (api, body, how) => {
-        const isOut = api === 'consumer-group-heartbeat' && stoodStillMs > 0 && events.length === 0
-        return isOut
-          ? refuse('UNKNOWN_MEMBER_ID', 'its session has ended')
-          : channel.request(api, body, how)
-      }
-      return { ...channel, request }
-    }
-    const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    const nowMs = (): number => clock.nowMs() + stoodStillMs
-    const late = { ...ports, clock: { ...clock, nowMs }, transport: { ...transport, connect } }
-    await using client = new Client({ bootstrap }, late)
+    await using client = standingStill(
+      cluster,
+      () => stoodStillMs,
+      async (api, ask) => {
+        const isOut =
+          api === 'consumer-group-heartbeat' && stoodStillMs > 6000 && events.length === 0
+        return isOut ? refuse('UNKNOWN_MEMBER_ID', 'its session has ended') : ask()
+      },
+    )
     const events: string[] = []
     const onEvent = ({ type }: GroupEvent): void => {
       if (type === 'lost') events.push(`lost after ${seen.length}`)
@@ -131,7 +137,9 @@ test.each(['partition', 'key'] as const)(
     const consumer = client.consumer({ group: 'g', from: 'earliest', onEvent })
     const seen: number[] = []
     const handler = ({ offset }: { readonly offset: number }): void => {
-      if (seen.push(offset) === 3) stoodStillMs = 9000
+      // The first takes long enough for a rest, so by key all others rest together.
+      if (seen.push(offset) === 1) stoodStillMs = 500
+      if (seen.length === 3) stoodStillMs = 9000
     }
     const running = consumer.run('t', handler, { concurrency: { by } })
     await cluster.waitUntil(() => events.length === 1)
@@ -141,7 +149,70 @@ test.each(['partition', 'key'] as const)(
   },
 )
 
+// Seed 7720002 of the scenario groups.
+test('a record that comes while others wait for the answer of the group waits too', async () => {
+  const settings = { 'group.consumer.session.timeout.ms': 6000 }
+  await using cluster = await startCluster(1, { settings })
+  await cluster.client().admin.createTopic('t', { partitions: 2 })
+  const producer = cluster.client().producer()
+  for (const value of ['x', 'y']) await producer.send('t', { partition: 0, value })
+  const line = { stoodStillMs: 0, isHeld: false, isBack: new Bell() }
+  await using client = standingStill(
+    cluster,
+    () => line.stoodStillMs,
+    async (api, ask) => {
+      if (api === 'consumer-group-heartbeat') await line.isBack.until(() => !line.isHeld)
+      return ask()
+    },
+  )
+  const consumer = client.consumer({ group: 'g', from: 'earliest' })
+  const seen: string[] = []
+  const running = consumer.run('t', ({ partition, offset }) => {
+    if (seen.push(`${partition}:${offset}`) > 1) return
+    line.stoodStillMs = 9000
+    line.isHeld = true
+  })
+  await cluster.waitUntil(() => line.isHeld)
+  await cluster.advance(100)
+  await producer.send('t', { partition: 1, value: 'z' })
+  await cluster.advance(1000)
+  const seenUnasked = [...seen]
+  line.isHeld = false
+  line.isBack.ring()
+  await cluster.waitUntil(() => seen.length === 3)
+  expect(seenUnasked).toEqual(['0:0'])
+  expect(seen).toEqual(['0:0', '0:1', '1:0'])
+  await consumer.close()
+  await running
+})
+
 test('a member that has lost its partitions by a commit goes on to another topic, past what it had fetched', async () => {
+  // A loop that spins lets no timer end the test. `batches` looks at its signal in each turn, so it comes first.
+  await goOnToOtherTopic(async (consumer) => {
+    for await (const batch of consumer.batches('b', { signal: signalThatEndsSpinning() }))
+      return [...batch][0]
+    return undefined
+  })
+  await goOnToOtherTopic(async (consumer) => {
+    for await (const record of consumer.subscribe('b')) return record
+    return undefined
+  })
+})
+
+/** A signal that never aborts, and throws at the 1000th look at it. */
+function signalThatEndsSpinning(): AbortSignal {
+  let lookCount = 0
+  const get = (): boolean => {
+    if (++lookCount === 1000) throw new Error('the loop spins')
+    return false
+  }
+  return Object.defineProperty(new AbortController().signal, 'aborted', { get })
+}
+
+/** Lets a member lose topic `a` by a commit, with a record in memory. `firstOf` must then get the first record of `b`. */
+async function goOnToOtherTopic(
+  firstOf: (consumer: GroupConsumer) => Promise<unknown>,
+): Promise<void> {
   await using cluster = await startCluster(1)
   let isOut = false
   const heard = new Bell()
@@ -162,11 +233,11 @@ test('a member that has lost its partitions by a commit goes on to another topic
   isOut = true
   const committing = consumer.commit().catch(() => undefined)
   await cluster.waitUntil(() => consumer.assignment().length === 0)
-  const next = consumer.subscribe('b')[Symbol.asyncIterator]().next()
+  const next = firstOf(consumer)
   // The loop waits, and lets other work go on.
   for (let count = 0; count < 5; count++) await client.admin.listOffsets('b', { type: 'latest' })
   isOut = false
   heard.ring()
   await committing
-  expect((await next).value).toMatchObject({ topic: 'b', offset: 0 })
-})
+  expect(await next).toMatchObject({ topic: 'b', offset: 0 })
+}

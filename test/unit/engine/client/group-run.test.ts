@@ -134,6 +134,7 @@ test('without a word on failures, run ends with the error, and the record is rea
   await expect(missing).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_OR_PARTITION' })
 })
 
+// Seed 3305459932 of the scenario groups.
 test('a record that waits for a free handler while its partition is lost is not begun: whoever has the partition reads it', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()

@@ -11,6 +11,7 @@ const talk: MemberTalk = {
   lost: () => undefined,
 }
 
+// Container seed 22845.1.
 test('whoever waits for an answer of the group keeps the program alive, and only so long', async () => {
   const scheduler = new SimScheduler({ seed: 1, host: openSimHost() })
   const { ports } = new SimMachine(scheduler, 'client').start()

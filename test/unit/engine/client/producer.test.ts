@@ -432,6 +432,7 @@ test('what is no record, or no list of records, is refused in a sentence', async
   })
 })
 
+// Seed 5257178506 of the scenario streams.
 test('a producer that is closed without any time left sends nothing more', async () => {
   await using cluster = await startCluster(1)
   const line = { sentCount: 0, cut: new AbortController() }

@@ -4,6 +4,7 @@ import { serde } from '../../../../src/engine/client/serde.ts'
 import { onTestCluster } from './start-cluster.ts'
 import { valuesOf } from './values-of.ts'
 
+// Seeds 29 and 750033 of the scenario transactions.
 test.each(['closes', 'gives its partition away'])(
   'a member that %s in the middle of a transaction leaves the records that it has not begun to the next one',
   async (how) => {

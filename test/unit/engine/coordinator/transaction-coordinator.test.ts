@@ -86,6 +86,15 @@ test('no marker is written before its decision is committed, though an earlier c
   })
 })
 
+test('the list of transactions waits for no follower that hangs', async () => {
+  await onCoordinator(async ({ stage, coordinator, followers, lines }) => {
+    await stage.sleep(50)
+    lines('cut', followers, [coordinator])
+    const listed = await stage.ask(coordinator, 'list-transactions', {}, { timeoutMs: 300 })
+    expect(listed).toMatchObject({ ok: true, value: { transactions: [{ transactionalId }] } })
+  })
+})
+
 test('a coordinator that was moved away, unheard of, lets no transaction begin', async () => {
   await onCoordinator(async (play) => {
     const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play

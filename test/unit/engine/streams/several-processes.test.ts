@@ -106,12 +106,13 @@ test('a paused application keeps its tasks and processes nothing until it goes o
   await app.close()
 })
 
+// Found in the history of seed 5257178506 of the scenario streams.
 test('a process that the group has given up while it writes the rows of its stores writes no more of them', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('sales', { partitions: 1 })
   const { topology, byMinute } = countedByMinute()
-  let phase: 'before' | 'writing' | 'given up' | 'back' = 'before'
+  let phase: 'before' | 'writing' | 'given up' | 'without tasks' | 'back' = 'before'
   const changed = new Bell()
   const enter = (next: typeof phase): void => {
     phase = next
@@ -124,13 +125,14 @@ test('a process that the group has given up while it writes the rows of its stor
       await changed.until(() => phase !== 'writing')
       throw new TransportFault('disconnected', 'the line was cut')
     }
-    if (api === 'produce' && phase === 'given up') lateCount += 1
-    if (api !== 'streams-group-heartbeat' || phase === 'back') return ask()
-    if (phase === 'given up') {
-      const answer = await ask()
-      enter('back')
-      return answer
+    const hasNoTask = (): boolean => phase === 'given up' || phase === 'without tasks'
+    if (api === 'produce' && hasNoTask()) lateCount += 1
+    // The process is a member again, and its producer may write. Its task does not begin without its offsets.
+    if (api === 'fetch-offsets' && hasNoTask()) {
+      enter('without tasks')
+      await changed.until(() => phase === 'back')
     }
+    if (api !== 'streams-group-heartbeat' || phase === 'back' || hasNoTask()) return ask()
     const answer = await Promise.race([ask(), changed.until(() => phase === 'writing')])
     if (answer !== true && answer !== false) return answer
     enter('given up')
@@ -139,7 +141,10 @@ test('a process that the group has given up while it writes the rows of its stor
   const app = new StreamsApp(line, topology, { applicationId: 'shop' })
   await app.start()
   await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
-  await cluster.waitUntil(() => phase === 'back' && app.taskIds().length === 1)
+  await cluster.waitUntil(() => phase === 'without tasks')
+  await cluster.advance(1000)
+  enter('back')
+  await cluster.waitUntil(() => app.taskIds().length === 1)
   await cluster.waitUntil(() => app.metrics().every(({ recordCount }) => recordCount === 1))
   expect(await app.store(byMinute).get('oslo', 60_000)).toBe(1)
   expect(lateCount).toBe(0)
@@ -147,6 +152,7 @@ test('a process that the group has given up while it writes the rows of its stor
   await line.close()
 })
 
+// Seed 5257178506 of the scenario streams.
 test('a process that was cut off sends nothing again before the group has said that it is still in it', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()

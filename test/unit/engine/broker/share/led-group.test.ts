@@ -1,0 +1,72 @@
+/** The leader of a partition claims a share group's state, and hears of the answer late. */
+import { expect, test } from 'vitest'
+import { offset, partitionIndex } from '../../../../../src/base/id.ts'
+import { shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
+import { type Acknowledgement } from '../../../../../src/core/api/share-groups.ts'
+import { Bell } from '../../../../../src/engine/runtime/bell.ts'
+import { type Between, transportBehind } from '../../client/start-cluster.ts'
+import { type BrokerStage, onBrokers } from '../stage.ts'
+
+const groupId = 'g'
+const partition = partitionIndex(0)
+
+// Seed 179823146026302 of the scenario queues.
+test('a claim that is answered after its partition has moved away brings no accepted record back', async () => {
+  const line = { isSlow: false, holdsAnswer: false, isBack: new Bell() }
+  const between: Between = async (api, ask) => {
+    const outcome = await ask()
+    if (api !== 'claim-share-state' || !line.isSlow || !outcome.ok) return outcome
+    line.isSlow = false
+    line.holdsAnswer = true
+    await line.isBack.wait()
+    return outcome
+  }
+  const play = async (stage: BrokerStage): Promise<void> => {
+    const move = async (topic: string, id: number): Promise<void> => {
+      const partitions = [{ topic, partition, replicas: [stage.node(id).planned.id] as never }]
+      await stage.ask(1, 'alter-reassignments', { partitions })
+      await stage.sleep(500)
+    }
+    const topicId = await stage.topic('jobs', [2])
+    const otherId = await stage.topic('other', [1])
+    const fetch = async (
+      id: number,
+      acknowledgements: readonly Acknowledgement[] = [],
+      of = topicId,
+    ) => {
+      const partitions = [{ topicId: of, partition, acknowledgements, from: 'earliest' as const }]
+      const limits = { waitMsMax: 0, bytesMax: 1e6, recordCountMax: 10 }
+      const request = { groupId, memberId: 'ann', partitions, ...limits }
+      const outcome = await stage.ask(id, 'share-fetch', request)
+      return outcome.ok ? outcome.value.partitions.flatMap(({ acquired }) => acquired) : outcome
+    }
+    await stage.produce(2, topicId, { values: ['0', '1', '2'] })
+    await stage.ask(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    await stage.sleep(200)
+    for (const id of [1, 2]) await stage.ask(id, 'alter-share-offsets', { groupId, partitions: [] })
+    await stage.sleep(200)
+    await move(shareStateTopic, 2)
+    expect(await fetch(2)).toMatchObject([{ first: 0, last: 2 }])
+    await fetch(2, [{ type: 'accept', first: offset(0), last: offset(2) }])
+    await move('jobs', 1)
+    line.isSlow = true
+    const late = fetch(1)
+    await stage.until(() => line.holdsAnswer)
+    await move('jobs', 2)
+    expect(stage.replica(1, 'jobs')).toBeUndefined()
+    line.isBack.ring()
+    await late
+    await fetch(1, [], otherId) // the former leader saves all states of the group that are due
+    await stage.sleep(500)
+    await stage.produce(2, topicId, { values: ['3'] })
+    expect(await fetch(2)).toMatchObject([{ first: 3, last: 3 }])
+  }
+  const settings = {
+    'offsets.topic.num.partitions': '1',
+    'share.coordinator.state.topic.num.partitions': '1',
+  }
+  await onBrokers(2, play, settings, (_, __, ports) => ({
+    ...ports,
+    transport: transportBehind(ports.transport, between),
+  }))
+})
