@@ -118,4 +118,12 @@ export const queueMutants: readonly Mutant[] = [
     replacement: 'false',
     stagedIn: 'test/unit/engine/broker/share/share-keeper.test.ts',
   },
+  {
+    ...found,
+    name: 'a former leader cuts a state to the end of its dropped log when its claim is answered',
+    stagedIn: 'test/unit/engine/broker/share/led-group.test.ts',
+    file: 'src/engine/broker/share/led-group.ts',
+    find: 'if (hosted.state.leader() !== leader || hosted.isDropped()) continue',
+    replacement: '',
+  },
 ]
