@@ -1,0 +1,84 @@
+/** The session of a member ends while the coordinator's log takes no records, so its removal has to wait. */
+import { expect, test } from 'vitest'
+import { epoch, partitionIndex } from '../../../../src/base/id.ts'
+import { refuse } from '../../../../src/core/api/error-code.ts'
+import { type GroupConfig } from '../../../../src/core/config/group-settings.ts'
+import { type Groups } from '../../../../src/core/coordinator/group/groups.ts'
+import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
+import { GroupDesk } from '../../../../src/engine/coordinator/group-desk.ts'
+import { GroupHistory } from '../../../../src/engine/coordinator/group-history.ts'
+import { type Ports } from '../../../../src/engine/ports/ports.ts'
+import { Lifecycle } from '../../../../src/engine/runtime/lifecycle.ts'
+import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
+import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
+import { type Seat } from '../../../../src/engine/term/seat.ts'
+import { GroupClerk } from '../../core/coordinator/group-clerk.ts'
+import { onBrokers } from '../broker/stage.ts'
+
+const sessionTimeoutMs = 6000
+const context = { principal: 'User:u', listener: 'l', clientId: 'c', peer: 'h' }
+
+/** Opens a desk on the clerk's groups. Decisions with records are refused while `log.isRefusing`. */
+async function openDesk(
+  ports: Ports,
+  clerk: GroupClerk,
+  log: { readonly isRefusing: boolean },
+): Promise<GroupDesk> {
+  const { clock, telemetry } = ports
+  const background = new Lifecycle(telemetry)
+  const seat: Seat<Groups, GroupRecord> = {
+    partition: partitionIndex(0),
+    epoch: epoch(1),
+    signal: background.signal,
+    ask: async (decide) => {
+      await Promise.resolve()
+      return clerk.do(({ groups }) => {
+        const decision = decide(groups)
+        const isRefused = log.isRefusing && decision.ok && decision.records.length > 0
+        return isRefused ? refuse('NOT_ENOUGH_REPLICAS', 'The followers are away.') : decision
+      })
+    },
+  }
+  const topics = () => clerk.view().topics
+  const opened = await GroupDesk.open(seat, {
+    ports,
+    background,
+    topics,
+    time: new SteadyTime(clock),
+    wheel: new TimerWheel({ clock, slotMs: 10 }),
+    settings: clerk.settings,
+    configOf: () => ({ 'consumer.session.timeout.ms': sessionTimeoutMs }) as GroupConfig,
+    authorizer: undefined,
+    history: new GroupHistory({ clock, topics }),
+    makeTopics: () => Promise.resolve(undefined),
+  })
+  if (!opened.ok) throw new Error(opened.message)
+  return opened.value
+}
+
+test('a silent member that speaks again before its removal is written stays in the group', async () => {
+  await onBrokers(1, async (stage) => {
+    const clerk = new GroupClerk()
+    const log = { isRefusing: false }
+    const desk = await openDesk(stage.cluster.clientPorts(), clerk, log)
+    const heartbeat = async (memberId: string, memberEpoch: number): Promise<number> => {
+      const joining = memberEpoch === 0 && { rebalanceTimeoutMs: 60_000, topicNames: ['a'] }
+      const outcome = await desk.consumerGroupHeartbeat(
+        { groupId: 'g', memberId, memberEpoch, ...joining },
+        { ...context, deadlineAtMs: Infinity },
+      )
+      if (!outcome.ok) throw new Error(outcome.message)
+      return outcome.value.memberEpoch
+    }
+    const members = () => [...(clerk.groups.group('g')?.members.keys() ?? [])]
+    await heartbeat('dead', 0)
+    const memberEpoch = await heartbeat('back', 0)
+    log.isRefusing = true
+    await stage.sleep(sessionTimeoutMs + 500)
+    expect(members()).toHaveLength(2)
+    await heartbeat('back', memberEpoch)
+    log.isRefusing = false
+    await stage.sleep(2000)
+    expect(members()).toEqual(['back'])
+  })
+})
