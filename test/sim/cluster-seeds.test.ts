@@ -12,6 +12,9 @@ test('8 seeds of whole clusters lose nothing, reorder nothing and heal', async (
   expect(verdict.counts['compactions']).toBeGreaterThan(20)
   for (const rare of ['retentions', 'deletions', 'log moves', 'rebuilds', 'reassignments'])
     expect(verdict.counts[rare]).toBeGreaterThan(0)
+  for (const change of ['moves cancelled', 'growths refused', 'voter changes', 'clock jumps'])
+    expect(verdict.counts[change]).toBeGreaterThan(0)
+  expect(verdict.counts['snapshots']).toBeGreaterThan(0)
 })
 
 test('replicas are compared only when the node with rot has run long enough to find it', async () => {

@@ -3,26 +3,22 @@
  * cluster has them, by the plan of its seed.
  */
 import { type Random } from '../../base/random.ts'
-import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type ClusterShape } from './cluster-shape.ts'
+import { coordinatorGrowth } from './coordinator-growth.ts'
 import { LogMoves } from './log-moves.ts'
 import { Reassignments } from './reassignments.ts'
-import { type SideJob, SideWork } from './side-work.ts'
+import { type Onlooker, type SideJob, SideWork } from './side-work.ts'
 import { TopicChurn } from './topic-churn.ts'
 import { VoterChanges } from './voter-changes.ts'
 import { type WorkTopic } from './workload.ts'
 
-export interface OperatedCluster {
+export interface OperatedCluster extends Onlooker {
   readonly cluster: SimCluster
   readonly shape: ClusterShape
-  /** The newest committed image. */
-  readonly image: () => MetadataImage | undefined
   /** Topics whose logs go from one directory to another. */
   readonly movable: readonly WorkTopic[]
-  readonly count: (name: string) => void
 }
 
 /** The work of all operators in this seed. */
@@ -41,7 +37,7 @@ export function operatorWorks(
   if (directories.length > 1)
     add('moves', 1000, (random) => new LogMoves(client, random, { shape, topics: movable }))
   if (shape.hasReassignments)
-    add('reassignments', 800, (random) => new Reassignments(client, random, image))
+    add('reassignments', 800, (random) => new Reassignments(client, random, { image, count }))
   if (shape.hasVoterChanges) {
     const controllers = nodes
       .filter(({ roles }) => roles.includes('controller'))
@@ -52,17 +48,7 @@ export function operatorWorks(
     const place = { clock: cluster.clock, controllers, changed }
     add('voters', 1500, (random) => new VoterChanges(client, random, place))
   }
-  if (shape.hasGrowth) add('growth', 3000, (random) => coordinatorGrowth(client, random))
+  if (shape.hasGrowth)
+    add('growth', 3000, (random) => coordinatorGrowth(client, random, { image, count }))
   return works
-}
-
-/** Asks for more partitions of the topics that keep the state of coordinators: then nothing may get lost. */
-function coordinatorGrowth({ admin }: ClusterClient, random: Random): SideJob {
-  return {
-    act: async () => {
-      const topic = random.chance(0.5) ? offsetsTopic : transactionsTopic
-      const { partitions } = await admin.describeTopic(topic, { timeoutMs: 1000 })
-      await admin.createPartitions(topic, partitions.length + 1, { timeoutMs: 1000 })
-    },
-  }
 }

@@ -9,7 +9,7 @@ import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { partitionsOf } from './final-state.ts'
-import { type SideJob } from './side-work.ts'
+import { type Onlooker, type SideJob } from './side-work.ts'
 
 const timeoutMs = 1000
 const cancelShare = 0.15
@@ -20,24 +20,25 @@ const replicaCountMax = 4
 export class Reassignments implements SideJob {
   readonly #client: ClusterClient
   readonly #random: Random
-  readonly #image: () => MetadataImage | undefined
+  readonly #onlooker: Onlooker
 
-  constructor(client: ClusterClient, random: Random, image: () => MetadataImage | undefined) {
+  constructor(client: ClusterClient, random: Random, onlooker: Onlooker) {
     this.#client = client
     this.#random = random
-    this.#image = image
+    this.#onlooker = onlooker
   }
 
   /** Moves one partition, or cancels its move. */
   async act(): Promise<void> {
     const { reassignments } = this.#client.admin
-    const image = this.#image()
+    const image = this.#onlooker.image()
     const places = partitionsOf(image)
     const place = places[this.#random.below(Math.max(1, places.length))]
     if (image === undefined || place === undefined) return
     const { topic, partition } = place
     if (this.#random.chance(cancelShare)) {
-      await reassignments.cancel([{ topic, partition }], { timeoutMs })
+      const [moved] = await reassignments.cancel([{ topic, partition }], { timeoutMs })
+      if (moved?.error === undefined) this.#onlooker.count('moves cancelled')
       return
     }
     const brokers = [...image.brokers.keys()]

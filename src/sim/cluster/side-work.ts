@@ -3,16 +3,24 @@
  * act may fail with any error of the SDK; only its effects on the cluster matter.
  */
 import { type Random } from '../../base/random.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 
 /** The work that is repeated. */
 export interface SideJob {
-  /** Does the work once. Rejects with `SluiceError` only. */
+  /** Does the work once. Rejects with `SluiceError`; any other error counts as a broken rule. */
   readonly act: () => Promise<void>
   /** Called after the last act. */
   readonly close?: () => Promise<void>
+}
+
+/** What a job may see of the cluster without asking it, and where it counts what it did. */
+export interface Onlooker {
+  /** The newest committed image. */
+  readonly image: () => MetadataImage | undefined
+  readonly count: (name: string) => void
 }
 
 export interface SideWorkOptions {

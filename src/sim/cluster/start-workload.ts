@@ -96,6 +96,7 @@ export class Workload {
     await Promise.all(this.#producers.map(async (producer) => producer.close()))
     await this.#consumer.close()
     await this.#running
+    if (this.#failure !== undefined) throw this.#failure.cause
     await Promise.all(this.#clients.map(async (client) => client.close()))
   }
 }

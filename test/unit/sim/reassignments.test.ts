@@ -33,7 +33,10 @@ test('a throttled move ends at once when the operator stops, though his first tr
       await using operator = newClient({ connectTimeoutMs: 1000 }, ports)
       for (const { host } of cluster.nodes) cluster.network.links.cut(machine.name, host)
       const random = cluster.scheduler.random.fork('reassignments')
-      const job = new Reassignments(operator, random, () => undefined)
+      const job = new Reassignments(operator, random, {
+        image: () => undefined,
+        count: () => undefined,
+      })
       const work = new SideWork(job, { random, pauseMsMax: 0 })
       work.stop()
       const stopped = work.run(cluster.clock)

@@ -1,0 +1,44 @@
+/**
+ * Plays an operator who asks for more partitions of the topics that keep the state of coordinators. Their number says
+ * where a group or a transaction is kept, so the cluster must refuse.
+ */
+import { type Random } from '../../base/random.ts'
+import {
+  offsetsTopic,
+  scheduledTopic,
+  shareStateTopic,
+  transactionsTopic,
+} from '../../core/api/internal-topics.ts'
+import { type ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { partitionsOf } from './final-state.ts'
+import { type Onlooker, type SideJob } from './side-work.ts'
+
+const topics = [offsetsTopic, transactionsTopic, shareStateTopic, scheduledTopic]
+const timeoutMs = 1000
+
+/** Asks for one of those that the cluster has; for any of them while it has none. An act that succeeds ends the seed. */
+export function coordinatorGrowth(
+  { admin }: ClusterClient,
+  random: Random,
+  { image, count }: Onlooker,
+): SideJob {
+  return {
+    act: async () => {
+      const partitions = partitionsOf(image())
+      const sizeOf = (name: string): number =>
+        partitions.filter(({ topic }) => topic === name).length
+      const present = topics.filter((name) => sizeOf(name) > 0)
+      const choice = present.length > 0 ? present : topics
+      const topic = choice[random.below(choice.length)] ?? offsetsTopic
+      try {
+        await admin.createPartitions(topic, sizeOf(topic) + 1, { timeoutMs })
+      } catch (cause) {
+        if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_TOPIC_EXCEPTION') throw cause
+        count('growths refused')
+        return
+      }
+      throw new Error(`${topic} got more partitions: what it keeps is not found any more`)
+    },
+  }
+}
