@@ -54,6 +54,7 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
     const open = shares.filter(({ begunCount }) => begunCount < seedCount)
     return open.toSorted((one, other) => one.ms - other.ms)[0]
   }
+  const replays: string[] = []
   const lane = async (): Promise<void> => {
     let worker: ChildProcess | undefined
     for (let share = next(); share !== undefined; share = next()) {
@@ -71,11 +72,13 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       if (answer.broken.length === 0) continue
       share.brokenCount += 1
       print(`${scenario} ${seed} breaks ${answer.broken.join('\n  ')}`)
-      print(`  replay: npm run sim -- --scenario ${scenario} --seed ${seed}`)
+      const rule = answer.broken[0]?.split(':')[0] ?? ''
+      replays.push(`${rule}, replay: npm run sim -- --scenario ${scenario} --seed ${seed}`)
     }
     worker?.disconnect()
   }
   await Promise.all(Array.from({ length: availableParallelism() }, lane))
+  for (const replay of replays) print(replay)
   for (const { scenario, endedCount, eventCount, brokenCount } of shares)
     print(`sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${told(brokenCount)}`)
   const sum = (of: (share: Share) => number): number =>

@@ -34,8 +34,10 @@ test('fresh seeds go on after a failure, and end with how many ran and how to re
     env,
   })
   expect(status).toBe(1)
+  const ending = stdout.slice(stdout.lastIndexOf(' breaks '))
   const seeds = [...stdout.matchAll(/^raft (\d+) breaks (\w+): /gmu)].map(([, seed, rule]) => {
-    expect(stdout).toContain(`replay: npm run sim -- --scenario raft --seed ${seed ?? ''}\n`)
+    const replay = `npm run sim -- --scenario raft --seed ${seed ?? ''}`
+    expect(ending).toContain(`\n${rule ?? ''}, replay: ${replay}\n`)
     return [Number(seed) % 4, rule]
   })
   expect(seeds.toSorted()).toEqual([
