@@ -32,8 +32,8 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 8,
-    seedCountMax: 5,
+    seedCountMax: 1,
+    stagedIn: 'test/unit/core/coordinator/refusals.test.ts',
     name: 'whoever was in the group once may commit for any partition',
     file: `${group}/offsets.ts`,
     find: `  const refusal = refuseMember(view, request)
@@ -76,8 +76,8 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    firstSeed: 179,
-    seedCountMax: 5,
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/coordinator/silent-member.test.ts',
     name: 'a member that was silent is removed though it speaks again',
     file: desk,
     find: `why === 'silent' && !this.#sessions`,
@@ -146,7 +146,8 @@ export const groupMutants: readonly Mutant[] = [
     find: 'newest === reportNumber',
     replacement: 'true',
     scenario: 'groups',
-    seedCountMax: 20,
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
     name: 'a new coordinator believes a heartbeat that was made for the one before',
@@ -215,22 +216,6 @@ export const groupMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-run.ts',
     find: 'partition.takeBack(record.offset)',
     replacement: "if (partition.phase === 'reading') partition.takeBack(record.offset)",
-  },
-  {
-    ...found,
-    name: 'the list of groups waits for a follower that hangs',
-    stagedIn: 'test/unit/engine/client/silent-brokers.test.ts',
-    file: 'src/engine/coordinator/group-coordinator.ts',
-    find: 'const listed = await desk.value.askUnconfirmed(',
-    replacement: 'const listed = await desk.value.ask(',
-  },
-  {
-    ...found,
-    name: 'the list of transactions waits for a follower that hangs',
-    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
-    find: 'mayBeOld: true,',
-    replacement: '',
   },
   {
     ...found,

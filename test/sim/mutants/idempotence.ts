@@ -18,6 +18,8 @@ export const idempotenceMutants: readonly Mutant[] = [
     for (let at = 0; at < blank.length; at += 12 + new DataView(blank.buffer).getInt32(at + 8))
       blank.fill(255, at + 43, at + 51)
     this.producers.appended(blank)`,
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
   },
   {
     ...found,

@@ -21,7 +21,7 @@ export interface Mutant {
    */
   readonly firstSeed?: number
   /**
-   * For a bug that shows in one seed of a thousand: the test file that stages its history, and must fail. No seeds are run
+   * For a bug that few seeds show, or none: the test file that stages its history, and must fail. No seeds are run
    * then, so other histories do not hide it.
    */
   readonly stagedIn?: string

@@ -50,7 +50,7 @@ async function openDesk(
     configOf: () => ({ 'consumer.session.timeout.ms': sessionTimeoutMs }) as GroupConfig,
     authorizer: undefined,
     history: new GroupHistory({ clock, topics }),
-    makeTopics: () => Promise.resolve(undefined),
+    makeTopics: async () => Promise.resolve(undefined),
   })
   if (!opened.ok) throw new Error(opened.message)
   return opened.value
