@@ -17,28 +17,39 @@ import { type Onlooker, type SideJob } from './side-work.ts'
 const topics = [offsetsTopic, transactionsTopic, shareStateTopic, scheduledTopic]
 const timeoutMs = 1000
 
-/** Asks for one of those that the cluster has; for any of them while it has none. An act that succeeds ends the seed. */
+/** Asks for one of those that the cluster has; for any of them while it has none. A topic that has grown ends the seed. */
 export function coordinatorGrowth(
   { admin }: ClusterClient,
   random: Random,
   { image, count }: Onlooker,
 ): SideJob {
+  const sizes = new Map<string, number>()
+  // The image tells, since the answer may get lost.
+  const look = (): void => {
+    const partitions = partitionsOf(image())
+    for (const name of topics) {
+      const size = partitions.filter(({ topic }) => topic === name).length
+      if (size > (sizes.get(name) ?? size))
+        throw new Error(`${name} got more partitions: what it keeps is not found any more`)
+      if (size > 0) sizes.set(name, size)
+    }
+  }
   return {
     act: async () => {
-      const partitions = partitionsOf(image())
-      const sizeOf = (name: string): number =>
-        partitions.filter(({ topic }) => topic === name).length
-      const present = topics.filter((name) => sizeOf(name) > 0)
+      look()
+      const present = topics.filter((name) => sizes.has(name))
       const choice = present.length > 0 ? present : topics
       const topic = choice[random.below(choice.length)] ?? offsetsTopic
       try {
-        await admin.createPartitions(topic, sizeOf(topic) + 1, { timeoutMs })
+        await admin.createPartitions(topic, (sizes.get(topic) ?? 0) + 1, { timeoutMs })
       } catch (cause) {
         if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_TOPIC_EXCEPTION') throw cause
         count('growths refused')
-        return
       }
-      throw new Error(`${topic} got more partitions: what it keeps is not found any more`)
+    },
+    close: async () => {
+      look()
+      return Promise.resolve()
     },
   }
 }

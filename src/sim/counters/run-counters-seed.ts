@@ -145,6 +145,7 @@ async function live(run: CountersRun): Promise<readonly Violation[]> {
     client,
   )
   const operating = Promise.all(operators.map(async (work) => work.run(cluster.clock)))
+  operating.catch(() => undefined) // awaited when the faults are over
   cluster.network.resetChance = shape.resetChance
   cluster.slowDisks(shape.diskSlowness)
   await faults.run()
