@@ -6,14 +6,15 @@ import { IsrChanges } from '../../../../src/engine/broker/isr-changes.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 
 test.each([
-  { damagedFrom: undefined, resignCount: 1 },
-  { damagedFrom: 7, resignCount: 0 },
+  { damagedFrom: undefined, mayHandOver: true, resignCount: 1 },
+  { damagedFrom: 7, mayHandOver: true, resignCount: 0 },
+  { damagedFrom: undefined, mayHandOver: false, resignCount: 0 },
 ])(
-  'only a leader whose log is whole hands over: damaged from $damagedFrom',
-  ({ damagedFrom, resignCount }) => {
+  'a leader hands over only with a whole log and controllers that allow it: damaged from $damagedFrom, allowed $mayHandOver',
+  ({ damagedFrom, mayHandOver, resignCount }) => {
     const changes = new IsrChanges({
       clock: { nowMs: () => 0 },
-      mayHandOver: () => true,
+      mayHandOver: () => mayHandOver,
       telemetry: { log: () => undefined },
     } as never)
     const resign = vi.spyOn(changes, 'resign').mockReturnValue()

@@ -101,6 +101,41 @@ const waits: readonly Wait[] = [
     },
   },
   {
+    name: 'a transactional id that nobody uses',
+    ms: 20_000,
+    more: { 'transactional.id.expiration.ms': '20000' },
+    begin: async (client) => {
+      await client.admin.createTopic('ledger', { partitions: 1 })
+      const producer = client.producer({ transactionalId: 'transfers' })
+      await producer.transaction(async (transaction) =>
+        transaction.send('ledger', { value: 'all' }),
+      )
+      return async () => (await client.admin.transactions.list()).length > 0
+    },
+  },
+  {
+    name: 'the least lag of compaction',
+    ms: 20_000,
+    more: { 'log.cleaner.backoff.ms': '500' },
+    begin: async (client, stage) => {
+      const config = {
+        'cleanup.policy': 'compact',
+        'message.timestamp.type': 'LogAppendTime',
+        'min.cleanable.dirty.ratio': '0',
+        'min.compaction.lag.ms': '20000',
+        'segment.ms': '500',
+      }
+      await client.admin.createTopic('prices', { partitions: 1, config })
+      const producer = client.producer()
+      await producer.send('prices', { key: 'tea', value: 'old' })
+      await stage.sleep(1000) // the next record begins a segment, and the first one may be compacted
+      await producer.send('prices', { key: 'tea', value: 'new' })
+      const parts = stage.cluster.partsOf(await stage.leaderOf(client, 'prices', 0))
+      const hosted = [...(parts?.hosted() ?? [])].find(({ topicName }) => topicName === 'prices')
+      return async () => Promise.resolve(hosted?.log.cleanedTo() === 0)
+    },
+  },
+  {
     name: 'the offsets of a group without members',
     ms: minuteMs,
     begin: async (client) => {

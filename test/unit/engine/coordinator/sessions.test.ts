@@ -3,35 +3,56 @@ import { expect, test } from 'vitest'
 import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
+/** Makes the topic `shared`, and returns the coordinator of the group `g`. */
+async function findCoordinator(stage: BrokerStage): Promise<number> {
+  await stage.ask(1, 'create-topics', {
+    topics: [{ name: 'shared', partitionCount: 2, replicationFactor: 1, configs: {} }],
+    validateOnly: false,
+  })
+  await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+  await stage.sleep(500)
+  return stage.leaderOf(offsetsTopic)
+}
+
+/** Returns the partitions that the member gets, or the code of the refusal. */
+async function join(
+  stage: BrokerStage,
+  coordinator: number,
+  memberId: string,
+  reportNumber: number,
+): Promise<unknown> {
+  const wishes = { topicNames: ['shared'], owned: [], rebalanceTimeoutMs: 60_000 }
+  const request = { groupId: 'g', memberId, memberEpoch: 0, reportNumber, ...wishes }
+  const outcome = await stage.ask(coordinator, 'consumer-group-heartbeat', request)
+  if (!outcome.ok) return outcome.code
+  return outcome.value.assignment?.flatMap(({ partitions }) => partitions)
+}
+
 // Seed 179827842279230 of the scenario groups.
 test('a join that a newer one has overtaken gives no partition away while the newer one waits for its commit', async () => {
   const play = async (stage: BrokerStage): Promise<void> => {
-    await stage.ask(1, 'create-topics', {
-      topics: [{ name: 'shared', partitionCount: 2, replicationFactor: 1, configs: {} }],
-      validateOnly: false,
-    })
-    await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
-    await stage.sleep(500)
-    const coordinator = await stage.leaderOf(offsetsTopic)
+    const coordinator = await findCoordinator(stage)
     const { links } = stage.cluster.network
     for (const { host } of stage.cluster.nodes.filter(({ planned }) => planned.id !== coordinator))
       links.cut(host, stage.node(coordinator).host)
-    const join = async (memberId: string, reportNumber: number) => {
-      const wishes = { topicNames: ['shared'], owned: [], rebalanceTimeoutMs: 60_000 }
-      const request = { groupId: 'g', memberId, memberEpoch: 0, reportNumber, ...wishes }
-      const outcome = await stage.ask(coordinator, 'consumer-group-heartbeat', request)
-      if (!outcome.ok) return outcome.code
-      return outcome.value.assignment?.flatMap(({ partitions }) => partitions)
-    }
     // Ann's first join comes after her second. It says that she owns nothing, so Bob's second would get a partition of hers.
     const arrivals = [['ann', 2], ['bob', 1], ['ann', 1], ['bob', 2]] as const // prettier-ignore
     const answers = []
     for (const [memberId, reportNumber] of arrivals) {
-      answers.push(join(memberId, reportNumber))
+      answers.push(join(stage, coordinator, memberId, reportNumber))
       await stage.sleep(10)
     }
     links.healAll()
     expect(await Promise.all(answers)).toEqual([[0, 1], [], 'STALE_MEMBER_EPOCH', []])
+  }
+  await onBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
+})
+
+test('a join that a newer one has overtaken is refused, also before the next heartbeat of its member', async () => {
+  const play = async (stage: BrokerStage): Promise<void> => {
+    const coordinator = await findCoordinator(stage)
+    expect(await join(stage, coordinator, 'ann', 2)).toEqual([0, 1])
+    expect(await join(stage, coordinator, 'ann', 1)).toBe('STALE_MEMBER_EPOCH')
   }
   await onBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
 })

@@ -124,6 +124,28 @@ test('a coordinator that was moved away, unheard of, lets no transaction begin',
   })
 })
 
+test('a new coordinator asks the partitions for a next transaction only when the old one can let none begin', async () => {
+  await onCoordinator(async (play) => {
+    const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play
+    await stage.topic('debits', [other])
+    await stage.sleep(50)
+    const topics = topicsOf('debits')
+    await stage.ask(old, 'add-partitions-to-transaction', { ...producer, topics })
+    lines('cut', [controller], [old])
+    lines('cut', [old], [other])
+    await stage.ask(old, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: true })
+    const markerCount = () =>
+      stage.served.filter(({ api }) => api === 'write-transaction-markers').length
+    const moving = move(followers)
+    await stage.until(() => markerCount() > 0)
+    await stage.sleep(200) // the old one needs no confirmation for 250 ms
+    expect(markerCount()).toBe(1)
+    await stage.sleep(200)
+    expect(markerCount()).toBe(2) // the same marker again is the question
+    await moving
+  })
+})
+
 // Kafka's clients before KIP-890 keep their epoch, so a partition cannot tell their transactions apart.
 test('neither the new coordinator nor the old one ends the next transaction of a producer that keeps its epoch', async () => {
   await onCoordinator(async (play) => {

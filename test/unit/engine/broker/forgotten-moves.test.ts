@@ -1,0 +1,43 @@
+/** A move between directories ends with the stay of its replica on the broker. */
+import { expect, test } from 'vitest'
+import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
+import { type BrokerStage, onBrokers } from './stage.ts'
+
+const place = { topic: 't', partition: partitionIndex(0) }
+const slow = {
+  'log.dirs': '/data,/more',
+  'replica.alter.log.dirs.io.max.bytes.per.second': '4096',
+}
+
+async function reassign(stage: BrokerStage, ids: readonly number[]): Promise<void> {
+  const partitions = [{ ...place, replicas: ids.map((id) => nodeId(id)) }]
+  await stage.ask(1, 'alter-reassignments', { partitions })
+  await stage.until(
+    () => stage.replica(1, 't')?.state.registration()?.replicas.join() === ids.join(),
+  )
+}
+
+test('a move whose copy went with its stray log does not begin again when the partition comes back', async () => {
+  const play = async (stage: BrokerStage): Promise<void> => {
+    const { cluster } = stage
+    const node = stage.node(3)
+    const id = await stage.topic('t', [1, 3])
+    for (let count = 0; count < 20; count++)
+      await stage.produce(1, id, { values: ['v'.repeat(6000)] })
+    const path = stage.replica(3, 't')?.log.home().path === '/data' ? '/more' : '/data'
+    await stage.ask(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
+    await stage.sleep(1000)
+    cluster.stop(node, 'kill')
+    await reassign(stage, [1])
+    cluster.start(node)
+    await stage.sleep(90_000) // `file.delete.delay.ms` is a minute
+    const startCount = (): number =>
+      cluster.telemetry.lines().filter(({ event }) => event === 'log-move-started').length
+    const countBefore = startCount()
+    await reassign(stage, [1, 3])
+    await stage.sleep(3000)
+    expect(stage.replica(3, 't')?.log.endOffset()).toBe(20)
+    expect(startCount()).toBe(countBefore)
+  }
+  await onBrokers(3, play, slow)
+})
