@@ -1,4 +1,5 @@
 /** Every planted bug. */
+import { clockMutants } from './clocks.ts'
 import { controllerMutants } from './controller.ts'
 import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
@@ -38,5 +39,6 @@ export const mutants: readonly Mutant[] = [
   ...streamsMutants,
   ...tieredMutants,
   ...laterMutants,
+  ...clockMutants,
   ...scenarioMutants,
 ]

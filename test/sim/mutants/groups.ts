@@ -241,4 +241,22 @@ export const groupMutants: readonly Mutant[] = [
     find: 'while (reading.isRestDue() && !isGivenUp())',
     replacement: 'if (reading.isRestDue() && !isGivenUp())',
   },
+  {
+    name: 'a handler that sends its consumer elsewhere in a transaction gets the rest of its batch',
+    file: 'src/engine/client/group/transactional-run.ts',
+    find: 'if (!owner.isCurrent()) return',
+    replacement: '',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
+  },
+  {
+    name: 'the session of a member that has joined does not get the number of its join',
+    file: 'src/engine/coordinator/sessions.ts',
+    find: 'session.reportNumber = Math.max(session.reportNumber, this.#joining.get(key) ?? 0)',
+    replacement: '{}',
+    scenario: 'groups',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/coordinator/sessions.test.ts',
+  },
 ]

@@ -122,4 +122,22 @@ export const laterMutants: readonly Mutant[] = [
     find: 'const doubtMs = 30_000',
     replacement: 'const doubtMs = 0',
   },
+  {
+    name: 'a record whose topic was deleted after a try without an answer counts as not arrived',
+    file: 'src/engine/schedule/deliver.ts',
+    find: 'withDoubt(goneReason(image, topic), mayHaveArrived)',
+    replacement: 'goneReason(image, topic)',
+    scenario: 'later',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
+  },
+  {
+    name: 'a second death forgets that a dead letter may have arrived',
+    file: 'src/core/schedule/round.ts',
+    find: 'withDoubt(cause, isInDoubt(entry))',
+    replacement: 'cause',
+    scenario: 'later',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
+  },
 ]

@@ -275,4 +275,42 @@ export const logLifeMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
   },
+  {
+    name: 'the old log of a move is described as a replica',
+    file: 'src/engine/broker/handlers/log-dirs.ts',
+    find: ' || directory.hasLeft(row)',
+    replacement: '',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+  },
+  {
+    name: 'moves resume by old images, before the broker serves',
+    file: 'src/engine/broker/broker.ts',
+    find: `standing.changed.until(() => standing.isServing(), { signal }))
+      await moves.run`,
+    replacement: `true)
+      await moves.run`,
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+  },
+  {
+    name: 'a start serves the old log of a move while the new directory is not open',
+    file: 'src/engine/storage/log-directories.ts',
+    find: 'if (isLeaving && !isHere && !areAllOpen)',
+    replacement: 'if (false)',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
+  },
+  {
+    name: 'a move whose copy went with its stray log is tried for ever',
+    file: 'src/engine/partitions/log-moves.ts',
+    find: ' || !hasCopy()',
+    replacement: '',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/forgotten-moves.test.ts',
+  },
 ]

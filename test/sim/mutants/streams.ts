@@ -232,4 +232,13 @@ export const streamsMutants: readonly Mutant[] = [
     find: 'this.#producer.close({ signal: this.#dropping.signal })',
     replacement: 'this.#producer.close()',
   },
+  {
+    name: 'the entry of an open window is deleted before its final result is safe',
+    file: 'src/core/topology/stores/window-store.ts',
+    find: 'this.#closed.add(text)',
+    replacement: 'this.#open.delete(text)',
+    scenario: 'streams',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/core/topology/task.test.ts',
+  },
 ]

@@ -93,4 +93,14 @@ export const termMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/runtime/mailbox.test.ts',
   },
+  {
+    name: 'records that a reopening brings back are not committed before the next append',
+    file: 'src/engine/broker/replicas.ts',
+    find: `leader.advance()
+      this.#parts.announcer.moved(hosted)`,
+    replacement: '',
+    scenario: 'counters',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/term/records-back.test.ts',
+  },
 ]

@@ -109,4 +109,13 @@ export const tieredMutants: readonly Mutant[] = [
     replacement: '{ ...known, open }',
     stagedIn: 'test/unit/engine/backup/restore.test.ts',
   },
+  {
+    name: 'a restore is told that the log has kept batches that it refused',
+    file: 'src/engine/broker/handlers/restore-records.ts',
+    find: 'appender.committed(hosted, landed, ',
+    replacement: 'appender.committed(hosted, { ...landed, endOffset: log.endOffset() }, ',
+    scenario: 'tiered',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/broker/refused-appends.test.ts',
+  },
 ]

@@ -308,4 +308,13 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'hosted.lastStableOffset()',
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
+  {
+    name: 'a new coordinator asks the partitions while the one before may still let a transaction begin',
+    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    find: 'await sleep(ports.clock, leaseMs, seat.signal)',
+    replacement: '',
+    scenario: 'transactions',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+  },
 ]
