@@ -94,4 +94,22 @@ export const clockMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
+  {
+    name: 'the metadata log stays uncut for as long as the clock was ahead when it began',
+    file: 'src/engine/quorum/snapshot-keeper.ts',
+    find: "ageOf('oldest', oldest.firstTimestampMs)",
+    replacement: 'clock.wallMs() - oldest.firstTimestampMs',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/quiet-log-clocks.test.ts',
+  },
+  {
+    name: 'a quiet compacted log stays in the journal for as long as the clock was ahead',
+    file: 'src/engine/partitions/compactions.ts',
+    find: 'ageMs > logPolicy(',
+    replacement: 'this.#parts.ports.clock.wallMs() - segment.firstTimestampMs > logPolicy(',
+    scenario: 'cluster',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/client/quiet-log-clocks.test.ts',
+  },
 ]

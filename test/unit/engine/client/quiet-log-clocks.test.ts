@@ -1,0 +1,83 @@
+/** Logs that take few records are cut and compacted in time, though their first records carry a time that lies ahead. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { onCluster, type Stage } from './cluster.ts'
+
+const hourMs = 3_600_000
+
+test('the metadata log is cut in time though the clocks were an hour ahead when it began', async () => {
+  const settings = {
+    'metadata.log.max.record.bytes.between.snapshots': '100',
+    'metadata.max.retention.bytes': '0',
+  }
+  const byAge = { 'metadata.max.retention.bytes': '-1', 'metadata.max.retention.ms': '20000' }
+  const play = async (stage: Stage): Promise<void> => {
+    const { cluster } = stage
+    setClocks(stage, hourMs)
+    await using client = stage.newClient()
+    const { leaderId } = await client.admin.describeQuorum()
+    const node = present(
+      cluster.nodes.find(({ planned }) => planned.id !== leaderId),
+      'a follower',
+    )
+    let topicCount = 0
+    /** A log is cut only after a snapshot, and each new topic causes one. */
+    const causeSnapshots = async (): Promise<void> => {
+      for (let count = 0; count < 4; count++) {
+        await client.admin.createTopic(`topic-${topicCount++}`, { assignments: [[leaderId]] })
+        await stage.sleep(100)
+      }
+    }
+    const start = (): number =>
+      present(cluster.partsOf(node), 'a running node').metadataLog.startOffset()
+    // The record at offset 0 has no time of day. So the follower falls behind, and begins its log at a snapshot of the leader.
+    cluster.stop(node, 'kill')
+    await stage.sleep(10_000)
+    await causeSnapshots()
+    Object.assign(node, { settings: { ...node.settings, ...byAge } })
+    cluster.start(node)
+    await stage.sleep(2000)
+    const begunAt = start()
+    expect(begunAt).toBeGreaterThan(0)
+    await causeSnapshots()
+    setClocks(stage, 0)
+    await stage.sleep(10_000)
+    await causeSnapshots()
+    expect(start()).toBe(begunAt)
+    await stage.sleep(11_000)
+    await causeSnapshots()
+    expect(start()).toBeGreaterThan(begunAt)
+  }
+  await onCluster(3, play, { settings })
+})
+
+test('a quiet log is compacted in time though the clock was an hour ahead at its first record', async () => {
+  const config = {
+    'cleanup.policy': 'compact',
+    'message.timestamp.type': 'LogAppendTime',
+    'min.cleanable.dirty.ratio': '0',
+    'segment.ms': '5000',
+  }
+  const play = async (stage: Stage): Promise<void> => {
+    const node = present(stage.cluster.nodes[0], 'a node')
+    setClocks(stage, hourMs)
+    await using client = stage.newClient()
+    await client.admin.createTopic('prices', { partitions: 1, config })
+    await using producer = client.producer()
+    await producer.send('prices', { key: 'tea', value: 'old' })
+    setClocks(stage, 0)
+    // The first record is settled after 5 s, and its segment takes records for 5 s more.
+    await stage.sleep(12_000)
+    // This record begins a segment once it is settled, and then the first one may be compacted.
+    await producer.send('prices', { key: 'tea', value: 'new' })
+    await stage.sleep(7000)
+    const { hosted } = present(stage.cluster.partsOf(node), 'a running node')
+    const prices = [...hosted()].find(({ topicName }) => topicName === 'prices')
+    expect(prices?.log.cleanedTo()).toBe(1)
+  }
+  await onCluster(1, play, { settings: { 'log.cleaner.backoff.ms': '500' } })
+})
+
+function setClocks({ cluster }: Stage, aheadMs: number): void {
+  for (const { machine } of cluster.nodes) machine.wallSkewMs = aheadMs
+}
