@@ -313,4 +313,30 @@ export const logLifeMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/forgotten-moves.test.ts',
   },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/move-back.test.ts',
+    name: 'a move back begins before the controller has heard of the move there',
+    file: 'src/engine/partitions/log-moves.ts',
+    find: 'if (!(await placed(hosted, signal))) return true',
+    replacement: '',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+    name: 'the old log of a move stays for good, as its drop is tried before the broker serves',
+    file: 'src/engine/broker/broker.ts',
+    find: 'this.#moveLogs(signal))',
+    replacement: 'this.#parts.moves.run(signal))',
+  },
+  {
+    ...found,
+    stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
+    name: 'a repeated request for a move cancels the drop of its old log after a restart',
+    file: 'src/engine/partitions/log-moves.ts',
+    // The drop is a wanted move to where the log is, which `request` gives up.
+    find: 'await this.#dropHandedOver(signal)',
+    replacement: `for (const log of this.#parts.directories.handedOver())
+      if (!this.#met.has(partitionKey(log))) this.#wanted.set(partitionKey(log), log.home().directoryId)`,
+  },
 ]

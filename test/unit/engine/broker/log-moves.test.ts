@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { offset, partitionIndex } from '../../../../src/base/id.ts'
+import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type DescribedLogDir } from '../../../../src/core/api/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { keyedBatch, keyedRecordsOf, valuesByKey } from '../../../../src/sim/storage/keyed-log.ts'
@@ -346,10 +346,16 @@ test('the old log of a move goes after a restart, although the move is asked for
       const node = stage.node(3)
       const topic = await stage.topic('t', [3])
       const to = otherThan(await moveUnheard(stage))
+      const own = () => cluster.partsOf(node)?.metadata.current().brokers.get(nodeId(3))
+      const before = own()?.incarnationId
       cluster.stop(node, 'kill')
       cluster.network.links.healAll()
       cluster.start(node)
-      while ((await move(stage, 3, 't', to)) !== 'taken on') await stage.sleep(5)
+      // The request comes when the broker is registered, and does not serve yet.
+      while ((own()?.incarnationId ?? before) === before) await stage.sleep(0.1)
+      for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
+      expect([await move(stage, 3, 't', to), own()?.isFenced]).toEqual(['taken on', true])
+      cluster.network.links.healAll()
       await stage.sleep(3000)
       expect(await countCopies(stage, 3, topic)).toBe(1)
     },
