@@ -1,4 +1,4 @@
-/** Planted bugs at the end of a seed, when the faults are over: each makes a scenario report results or replicas as missing. */
+/** Planted bugs of the simulator's faults, checkers and waits: each makes a scenario report a violation where there is none. */
 import { type Mutant } from './mutant.ts'
 
 const ofStreams = {
@@ -12,6 +12,11 @@ const ofMoves = {
   seedCountMax: 1,
   stagedIn: 'test/unit/sim/reassignments.test.ts',
   file: 'src/sim/cluster/reassignments.ts',
+} as const
+const ofRaft = {
+  scenario: 'raft',
+  seedCountMax: 1,
+  stagedIn: 'test/sim/raft-seeds.test.ts',
 } as const
 
 /** Planted into the scenarios themselves, and one into a wait that outlasts their patience. */
@@ -48,5 +53,38 @@ export const scenarioMutants: readonly Mutant[] = [
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'nowMs - known.startedAtMs >= known.timeoutMs',
+  },
+  {
+    scenario: 'cluster',
+    seedCountMax: 1,
+    name: 'the scenario counts the time in which a node with rot was down as time to find it',
+    stagedIn: 'test/sim/cluster-seeds.test.ts',
+    file: 'src/sim/cluster/fault-schedule.ts',
+    find: 'disk.flipBit(path, position, this.#rotRandom.below(8))',
+    replacement: `disk.flipBit(path, position, this.#rotRandom.below(8))
+      const { scheduler } = this.#cluster
+      const foundAtMs = scheduler.nowMs() + 3 * this.#shape.rot.scrubMs
+      this.isRotFound = () => scheduler.nowMs() > foundAtMs`,
+  },
+  {
+    ...ofRaft,
+    name: 'the scenario damages both snapshots that a raft node keeps',
+    file: 'src/sim/raft/raft-damage.ts',
+    find: ' && disk.snapshots().at(-2)?.isDamaged !== true',
+    replacement: '',
+  },
+  {
+    ...ofRaft,
+    name: 'the scenario damages the only snapshot of a raft node that is installing it',
+    file: 'src/sim/raft/raft-damage.ts',
+    find: 'victim.raft()?.status().logStartOffset ?? 0',
+    replacement: '0',
+  },
+  {
+    ...ofRaft,
+    name: 'the checker blames a raft node that no commit counted for obeying a deposed leader',
+    file: 'src/sim/raft/raft-checker.ts',
+    find: 'if (epoch < (this.#committedIn.get(lost) ?? 0)) return',
+    replacement: '',
   },
 ]
