@@ -23,3 +23,8 @@ test('a copy is judged only when flipped bits in its records were found and mend
   const { violations } = await runMirrorSeed({ seed: 179826682168257, host: openSimHost() })
   expect(violations).toEqual([])
 })
+
+test('the logs of a copy are read only when no node is about to close them', async () => {
+  const { violations } = await runMirrorSeed({ seed: 179832960792905, host: openSimHost() })
+  expect(violations).toEqual([])
+})

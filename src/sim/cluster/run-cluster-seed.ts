@@ -129,7 +129,7 @@ function prepare<S extends ClusterShape>(
     },
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
-  const place = { cluster, shape, watch, history, count }
+  const place = { cluster, shape, watch, history, count, isStopping: () => faults.isStopping() }
   const present = guests?.(place, shape)
   return { ...place, faults, counts, guests: present }
 }

@@ -24,6 +24,8 @@ export interface WorkloadPlace {
   readonly history: HistoryChecker
   /** Counts something that happens in few seeds only. */
   readonly count: (name: string) => void
+  /** True while a node stops in an orderly way: its logs may close under a rule that reads them. */
+  readonly isStopping: () => boolean
 }
 
 /** The clients of one seed. */

@@ -233,7 +233,7 @@ export class MirrorWork implements Guests {
 
   /** Waits until all replicas of a topic run and end at the same offset. */
   async #replicated(topic: string, partitionCount: number): Promise<void> {
-    const { cluster, watch } = this.#place
+    const { cluster, watch, isStopping } = this.#place
     const isEven = (_: unknown, partition: number): boolean => {
       const replicas = replicasOf(cluster, topic, partition)
       const end = watch.highWatermarkOf(topic, partition)
@@ -245,8 +245,9 @@ export class MirrorWork implements Guests {
     }
     // Bits may have flipped where nobody has read since. A read finds them, and that replica is built anew.
     do {
-      await this.#until(`the replicas of ${topic}`, () =>
-        Array.from({ length: partitionCount }).every(isEven),
+      await this.#until(
+        `the replicas of ${topic}`,
+        () => !isStopping() && Array.from({ length: partitionCount }).every(isEven),
       )
     } while (await hasFoundRot(cluster, topic, partitionCount))
   }

@@ -87,4 +87,13 @@ export const scenarioMutants: readonly Mutant[] = [
     find: 'if (epoch < (this.#committedIn.get(lost) ?? 0)) return',
     replacement: '',
   },
+  {
+    name: 'the rules of copies read the logs of a node that is stopping',
+    file: 'src/sim/mirror/mirror-work.ts',
+    find: '!isStopping() && ',
+    replacement: '',
+    scenario: 'mirror',
+    seedCountMax: 1,
+    stagedIn: 'test/sim/mirror.test.ts',
+  },
 ]

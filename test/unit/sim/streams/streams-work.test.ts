@@ -81,6 +81,7 @@ function newWork(cluster: SimCluster): StreamsWork {
     shape: keepingShape(cluster.scheduler.random.fork('shape')),
     watch: new ClusterWatch(() => undefined),
     history: new HistoryChecker({ tombstonesStay: true }),
+    isStopping: () => false,
     count: () => undefined,
   }
   return new StreamsWork(place, plan)
