@@ -16,7 +16,7 @@ export interface SideJob {
   readonly close?: () => Promise<void>
 }
 
-/** What a job may see of the cluster without asking it, and where it counts what it did. */
+/** Lets the job of an operator read the metadata without a request, and add to the counts of its seed. */
 export interface Onlooker {
   /** The newest committed image. */
   readonly image: () => MetadataImage | undefined
