@@ -63,7 +63,7 @@ const ofCoordinators = Object.entries({
     'transaction describe tx',
     'why transaction tx',
   ],
-  __scheduled: ['queue list', 'queue list all'],
+  __scheduled: ['queue list', 'queue list all', 'scheduled list', 'dlq list all'],
   _schemas: [
     'schema list',
     'schema show s',
@@ -111,6 +111,7 @@ const withoutRow = Object.values({
       'queue retry',
       'queue delete',
     ],
+    ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
   ],

@@ -23,14 +23,25 @@ test('records for later are sent, listed, hurried, deleted and put back', async 
   await admin.createTopic('calls', { partitions: 1 })
   expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
   const { stdout } = await on('queue', 'list', 'calls')
-  expect(stdout).toContain('2 records wait for calls.')
+  expect(stdout).toContain('calls has 2 scheduled records.')
   const [ann = '', bob = ''] = stdout.match(/^\d+-\d+(?= .* call )/gm) ?? []
   expect((await on('queue', 'retry', 'calls', ann)).stdout).toBe('1 record sent again.\n')
   const first = await client.consumer({ from: 'earliest' }).subscribe('calls').next()
   expect(first.value).toMatchObject({ value: new TextEncoder().encode('call ann') })
   const late = await on('queue', 'delete', 'calls', ann, bob)
   expect(late).toMatchObject({ status: 1, stdout: '1 record deleted.\n' })
-  expect(late.stderr).toContain('1 of 2 ids not found')
+  expect(late.stderr).toContain('1 of 2 IDs not found')
+
+  // `dlq` leaves scheduled records alone, and `scheduled` changes them.
+  expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
+  const listed = JSON.parse((await on('scheduled', 'list', 'calls', '--json')).stdout) as {
+    records: { scheduleId: string }[]
+  }
+  const [one = '', other = ''] = listed.records.map(({ scheduleId }) => scheduleId)
+  expect(await on('dlq', 'delete', 'calls', one)).toMatchObject({ status: 1 })
+  expect(await on('dlq', 'retry', 'calls', other)).toMatchObject({ status: 1 })
+  expect((await on('scheduled', 'cancel', 'calls', one)).stdout).toBe('1 record cancelled.\n')
+  expect((await on('scheduled', 'deliver', 'calls', other)).stdout).toBe('1 record due now.\n')
 
   // The deletion has to come first, on a busy machine too. A record of a deleted topic cannot be hurried.
   await client.producer().send('calls', { value: 'too late', delayMs: 8000 })
@@ -45,8 +56,12 @@ test('records for later are sent, listed, hurried, deleted and put back', async 
       letters: [{ value: 'too late' }],
     },
   })
+  expect(JSON.parse((await on('dlq', 'list', 'calls', '--json')).stdout)).toMatchObject({
+    count: 1,
+    letters: [{ value: 'too late' }],
+  })
   const unasked = await on('queue', 'delete', 'calls', '--all')
-  expect(unasked.stderr).toContain('This deletes 1 dead letter of calls: add --yes.')
+  expect(unasked.stderr).toContain('This deletes 1 dead-letter record of calls: add --yes.')
   await admin.createTopic('calls')
   expect((await on('queue', 'retry', 'calls', '--all')).stdout).toBe('1 record sent again.\n')
 })

@@ -48,8 +48,16 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'groups of consumers, their lag and offsets',
     load: async () => import('./group.ts'),
   },
+  scheduled: {
+    summary: 'List, cancel or deliver scheduled (delayed) records',
+    load: async () => import('./scheduled.ts'),
+  },
+  dlq: {
+    summary: 'List, retry or delete dead-letter records',
+    load: async () => import('./dlq.ts'),
+  },
   queue: {
-    summary: 'records that wait for their time, and dead letters',
+    summary: 'Older name for scheduled and dlq together',
     load: async () => import('./queue.ts'),
   },
   schema: {

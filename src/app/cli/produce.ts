@@ -75,7 +75,7 @@ Examples:
   echo 'ann:-' | sluice produce users --key-separator : --null-marker -     deletes the key of a compacted topic
   sluice produce orders a.txt b.txt --compression zstd --rate 1000
   sluice consume orders --format json > dump; sluice produce copy --format json dump
-  echo 'call ann' | sluice produce reminders --delay 10m     until then: sluice queue list reminders
+  echo 'call ann' | sluice produce reminders --delay 10m     until then: sluice scheduled list reminders
   echo '{"value":{"item":"tea"}}' | sluice produce orders --format json     by the latest schema of orders-value
   sluice produce pictures --format file a.png b.png
   sluice produce orders orders.txt --transactional-id import-7     all of the file, or nothing

@@ -1,10 +1,11 @@
 /** The endpoints of users, their rights and their quotas. */
+import { counted } from '../../../base/counted.ts'
 import { aclKey, type Acl } from '../../../core/security/acl.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { entityOf } from '../../../engine/client/quota-admin.ts'
 import { requireRight } from '../survey/seen-survey.ts'
-import { counted, doing, type Handlers } from './handlers.ts'
+import { doing, type Handlers } from './handlers.ts'
 import { settingChanges } from './topics.ts'
 
 export const accessHandlers = {

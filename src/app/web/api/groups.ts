@@ -1,4 +1,5 @@
 /** The endpoints of groups, of applications that process streams, and of transactions. */
+import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
 import { type ChangeView, type GroupView, type TransactionView } from '../../../core/web/views.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
@@ -9,7 +10,7 @@ import { hangingMs } from '../../doctor/gather-cluster.ts'
 import { type Reach } from '../reach.ts'
 import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
 import { Surveyor } from '../survey/surveyor.ts'
-import { counted, doing, type Handlers } from './handlers.ts'
+import { doing, type Handlers } from './handlers.ts'
 
 export const groupHandlers = {
   'GET /groups': async ({ reach }) => {

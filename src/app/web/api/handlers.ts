@@ -39,8 +39,3 @@ export function doing(work: () => Promise<unknown>): PlannedChange['run'] {
     return undefined
   }
 }
-
-/** `1 record`, `2 records`. */
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
-}

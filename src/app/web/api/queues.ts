@@ -1,4 +1,5 @@
 /** The endpoints of records that wait for their time, and of dead letters. */
+import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
 import {
   type DeadLetterChoice,
@@ -7,7 +8,7 @@ import {
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonBytes } from '../../cli/json-record.ts'
 import { type Reach } from '../reach.ts'
-import { type Call, counted, type Handlers, type PlannedChange } from './handlers.ts'
+import { type Call, type Handlers, type PlannedChange } from './handlers.ts'
 
 /** Letters are counted by reading them, on the broker's own thread: so long at most. */
 const countingMsMax = 5000

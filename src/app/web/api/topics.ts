@@ -1,4 +1,5 @@
 /** The endpoints of topics: what they are and hold, their settings, and their records. */
+import { counted } from '../../../base/counted.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { commandLine, shellWord } from '../../../core/web/command-line.ts'
 import { type Takes } from '../../../core/web/endpoints.ts'
@@ -12,7 +13,7 @@ import { topicOf, valueOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
 import { readRecords } from '../records/reading.ts'
 import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
-import { counted, doing, type Handlers } from './handlers.ts'
+import { doing, type Handlers } from './handlers.ts'
 
 type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
 
