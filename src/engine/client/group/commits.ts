@@ -94,7 +94,7 @@ export class Commits {
         topicId: partition.topicId,
         partition: partition.reader.partition,
         offset,
-        metadata: `first ${partition.firstPartitionCount}`,
+        metadata: partition.commitMetadata(),
       }))
       for (const { partition, offset } of due)
         if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset

@@ -18,6 +18,8 @@ export interface PartitionHolder {
   readonly commit: (partition: GroupPartition) => Promise<boolean>
   /** Called when a handler has marked a record as done. */
   readonly marked: () => void
+  /** Replaces the default metadata of committed offsets. */
+  readonly metadata?: () => string
 }
 
 /** The owner of records until reading goes on elsewhere. */
@@ -83,6 +85,11 @@ export class GroupPartition {
   committable(): Offset | undefined {
     if (this.phase === 'lost') return undefined
     return this.unfinished ?? this.reader.position
+  }
+
+  /** The metadata that is committed with its offset. */
+  commitMetadata(): string {
+    return this.#holder.metadata?.() ?? `first ${this.firstPartitionCount}`
   }
 
   /** The owner of the records that are handed over from now until the next seek. */

@@ -73,7 +73,7 @@ export class TransactionalOffsets {
       const partitions = this.#work.map(({ partition, to }) => ({
         ...topicIdPartitionOf(partition),
         offset: to,
-        metadata: `first ${partition.firstPartitionCount}`,
+        metadata: partition.commitMetadata(),
       }))
       const numbered = commits && { commitNumber: commits.nextNumber() }
       const request = { groupId: calls.key, member, transaction, partitions, ...numbered }
