@@ -1,4 +1,4 @@
-/** A setting of Kafka that steers nothing here is taken with a word that says so. */
+/** Commands report settings that are accepted but ignored, and settings that weaken durability. */
 import { expect, test } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
@@ -12,7 +12,13 @@ test('each command that sets one names it, and no other', async () => {
     ['config set cluster num.partitions=2 num.io.threads=4', 'num.io.threads'],
   ] as const) {
     const ended = await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap])
-    const stderr = `Kept for tools of Kafka, and without effect here: ${key}.\n`
+    const stderr = `Accepted for compatibility with Kafka, but ignored: ${key}.\n`
     expect(ended).toMatchObject({ status: 0, stderr })
   }
+  const stderrOf = async (line: string): Promise<string> =>
+    (await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap])).stderr
+  expect(await stderrOf('config set topic t errors.deadletterqueue.group.enable=true')).toBe('')
+  expect(await stderrOf('config set topic t flush.messages=10000')).toContain('can be lost')
+  expect(await stderrOf('config set cluster log.flush=interval')).toContain('can be lost')
+  expect(await stderrOf('config set topic t flush.messages=1')).not.toContain('can be lost')
 })

@@ -1,26 +1,28 @@
-/** Commands that set one of Kafka's settings which steers nothing here, or is kept in another form, say so. */
+/** Tells the user when a setting that was just set has no effect, is stored in another form, or weakens durability. */
+import { ownEntry } from '../../base/own-entry.ts'
 import { isIdleAtRunTime } from '../../core/config/kafka-keys.ts'
 import { topicConfigOf } from '../../core/config/kafka-names.ts'
-import { remoteTopicSettings } from '../../core/config/remote-settings.ts'
-import { idleTopicSettings } from '../../core/config/topic-settings.ts'
+import { idleDoc, idleTopicSettings } from '../../core/config/topic-settings.ts'
 import { type Shell } from './shell.ts'
 
-/** Names the keys among those that were set for a topic, a broker or the cluster. */
+/** Prints a note for each such setting among those set for a topic, a broker or the cluster. */
 export function noteIdleSettings(
   shell: Shell,
   type: string,
   changes: Readonly<Record<string, string | undefined>>,
 ): void {
-  const isIdle = (key: string): boolean =>
-    type === 'topic'
-      ? Object.hasOwn(idleTopicSettings, key) && !Object.hasOwn(remoteTopicSettings, key)
-      : isIdleAtRunTime(key)
-  const keys = Object.keys(changes).filter((key) => changes[key] !== undefined && isIdle(key))
+  const isIgnored = (key: string): boolean =>
+    type === 'topic' ? ownEntry(idleTopicSettings, key)?.doc === idleDoc : isIdleAtRunTime(key)
+  const keys = Object.keys(changes).filter((key) => changes[key] !== undefined && isIgnored(key))
   if (keys.length > 0)
-    shell.note(`Kept for tools of Kafka, and without effect here: ${keys.join(', ')}.`)
-  if (type !== 'topic') return
+    shell.note(`Accepted for compatibility with Kafka, but ignored: ${keys.join(', ')}.`)
   for (const [key, value] of Object.entries(changes)) {
-    const [keptKey, kept] = topicConfigOf(key, value)
-    if (kept !== value) shell.note(`${key}=${value ?? ''} is kept as ${keptKey}=${kept ?? ''}.`)
+    const [storedKey, stored] = type === 'topic' ? topicConfigOf(key, value) : [key, value]
+    if (stored !== value)
+      shell.note(`${key}=${value ?? ''} is stored as ${storedKey}=${stored ?? ''}.`)
+    if (['flush', 'log.flush'].includes(storedKey) && stored === 'interval')
+      shell.note(
+        `Warning: with ${storedKey}=interval, records are acknowledged before they are synced to disk. If all in-sync replicas lose power together, up to log.flush.interval.ms of acknowledged records can be lost. The default is ${storedKey}=ack.`,
+      )
   }
 }

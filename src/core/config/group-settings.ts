@@ -18,18 +18,18 @@ const ofKafka = {
   'consumer.session.timeout.ms': int(
     'dynamic',
     45_000,
-    'Silence after which a member of a consumer group or a streams group is removed, in ms. Members of the classic protocol bring their own.',
+    "Time without a heartbeat after which a member is removed from this consumer group or Streams group, in ms. Members of the classic protocol set their own.",
     { min: 10_000 }, // two heartbeats of the default interval
   ),
   'share.assignment.interval.ms': int(
     'dynamic',
     1000,
-    'Kafka’s setting. It changes nothing here: each member reads all partitions of its topics.',
+    "Accepted for compatibility with Kafka and ignored: every member reads all partitions of its topics.",
   ),
   'share.auto.offset.reset': text(
     'dynamic',
     'latest',
-    'Where Kafka’s share consumers begin in a partition that the group never read: earliest, latest, or by_duration:PT1H.',
+    "Where Kafka share consumers start in a partition that the group has never read: earliest, latest, or by_duration:PT1H.",
   ),
   'share.delivery.count.limit': shareSettings['group.share.delivery.count.limit'],
   'share.heartbeat.interval.ms': shareSettings['group.share.heartbeat.interval.ms'],
@@ -37,14 +37,14 @@ const ofKafka = {
     'dynamic',
     'read_uncommitted',
     ['read_uncommitted', 'read_committed'],
-    'Whether Kafka’s share consumers get records of open and aborted transactions.',
+    "Whether Kafka share consumers receive records of open and aborted transactions.",
   ),
   'share.partition.max.record.locks': shareSettings['group.share.partition.max.record.locks'],
   'share.record.lock.duration.ms': shareSettings['group.share.record.lock.duration.ms'],
   'share.renew.acknowledge.enable': boolean(
     'dynamic',
     true,
-    'Whether Kafka’s share consumers may renew their locks.',
+    "Whether Kafka share consumers may renew their acquisition locks.",
   ),
   'share.session.timeout.ms': shareSettings['group.share.session.timeout.ms'],
 } as const
@@ -57,19 +57,19 @@ const ofLaterKafka = {
     'dynamic',
     'none',
     ['none', 'fixed', 'exponential'],
-    'Whether a record that a share consumer of Kafka released waits, and whether the wait doubles.',
+    "Backoff before a record that a Kafka share consumer released is redelivered: none, fixed, or exponential (doubling).",
   ),
-  'share.release.backoff.ms': int('dynamic', 1000, 'The first such wait, in ms.', waitBounds),
-  'share.release.backoff.max.ms': int('dynamic', 60_000, 'The longest one, in ms.', waitBounds),
+  'share.release.backoff.ms': int('dynamic', 1000, "Initial backoff of a released record, in ms.", waitBounds),
+  'share.release.backoff.max.ms': int('dynamic', 60_000, "Maximum backoff of a released record, in ms.", waitBounds),
   'errors.deadletterqueue.topic.name': text(
     'dynamic',
     '',
-    'Topic for records that Kafka’s share consumers rejected or failed at; it needs errors.deadletterqueue.group.enable=true.',
+    "Dead-letter topic for records that Kafka share consumers rejected or that ran out of delivery attempts. The topic needs errors.deadletterqueue.group.enable=true.",
   ),
   'errors.deadletterqueue.copy.record.enable': boolean(
     'dynamic',
     false,
-    'Whether such a dead letter has the key, value and headers of its record, or only says where it is.',
+    "Whether a dead-letter record includes the original key, value and headers, or only the original topic, partition and offset.",
   ),
 } as const
 

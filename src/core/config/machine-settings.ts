@@ -5,19 +5,19 @@ export const machineSettings = {
   'broker.processes': int(
     'static',
     1,
-    'Brokers that this node runs, each in a process of its own; the further ones have the ids node.id + 1000, + 2000, ….',
+    "Number of broker processes that this node runs, to use several cores. Additional brokers get the IDs node.id + 1000, + 2000 and so on.",
     { min: 1, max: 64 },
   ),
   'broker.processes.port.step': int(
     'static',
     100,
-    'Distance between the ports of one of these brokers and those of the next; 0: the further ones take free ports.',
+    "Port offset from one broker process to the next. 0 gives additional brokers free ports.",
     { min: 0, max: 10_000 },
   ),
   'broker.machine': int(
     'static',
     -1,
-    'For a node that was started by hand beside another: id of the first broker of their machine; -1: this one is.',
+    "ID of the first broker on this host, for a node that was started manually beside another. Brokers on one host count as one failure domain. -1 means this broker.",
     { min: 0, max: 0x7fffffff, also: -1 },
   ),
 } as const

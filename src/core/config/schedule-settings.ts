@@ -7,19 +7,19 @@ export const scheduleSettings = {
   'scheduled.delay.max.ms': int(
     'dynamic',
     366 * dayMs,
-    'Longest time for which a record may be sent ahead.',
+    "Maximum delay of a scheduled record, in ms.",
     { min: 0, max: 36_600 * dayMs },
   ),
   'scheduled.topic.num.partitions': int(
     'static',
     4,
-    'Partitions of the topic that keeps records for later; counts when it is made.',
+    "Number of partitions of __scheduled, which stores scheduled records. Applies only when the topic is created.",
     { min: 1, max: 64 },
   ),
   'scheduled.topic.replication.factor': int(
     'static',
     3,
-    'Replicas of that topic, or as many as there are brokers.',
+    "Replication factor of __scheduled, limited to the number of brokers.",
     { min: 1, max: 32_767 },
   ),
 } as const

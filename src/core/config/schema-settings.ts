@@ -5,12 +5,12 @@ export const schemaSettings = {
   'sluice.schema.validation': boolean(
     'topic',
     false,
-    'Takes only values with the id of a schema of the subject TOPIC-value, and tombstones.',
+    "Whether the broker rejects values that do not carry a schema ID of the subject TOPIC-value. Tombstones are accepted.",
   ),
   'sluice.schema.key.validation': boolean(
     'topic',
     false,
-    'Takes only keys with the id of a schema of the subject TOPIC-key, and records without a key.',
+    "Whether the broker rejects keys that do not carry a schema ID of the subject TOPIC-key. Records without a key are accepted.",
   ),
 } as const
 

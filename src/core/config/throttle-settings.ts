@@ -6,7 +6,7 @@
 import { int, type ListSetting } from './define.ts'
 
 function replicas(end: string): ListSetting {
-  const doc = `Replicas that are slowed down as ${end} besides those on the move, PARTITION:BROKER; *: all.`
+  const doc = `Replicas that are throttled as ${end} in addition to those being reassigned, as PARTITION:BROKER. * means all.`
   const items = { pattern: /^(\*|\d{1,10}:\d{1,10})$/, expected: '* or PARTITION:BROKER' }
   return { type: 'list', scope: 'topic', default: [], doc, items }
 }
@@ -15,13 +15,13 @@ export const throttleSettings = {
   'leader.replication.throttled.rate': int(
     'dynamic',
     -1,
-    'Bytes a second that a broker sends to replicas on the move; -1: no limit.',
+    "Maximum rate at which a leader sends data to throttled replicas, such as those being reassigned, in bytes per second. -1 disables the limit.",
     { min: 1, also: -1 },
   ),
   'follower.replication.throttled.rate': int(
     'dynamic',
     -1,
-    'Bytes a second that a broker fetches for its replicas on the move; -1: no limit.',
+    "Maximum rate at which a broker fetches data for its throttled replicas, such as those being reassigned, in bytes per second. -1 disables the limit.",
     { min: 1, also: -1 },
   ),
   'leader.replication.throttled.replicas': replicas('leaders'),

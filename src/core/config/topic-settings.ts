@@ -32,7 +32,8 @@ export const topicSettings = {
   'follower.replication.throttled.replicas': 'follower.replication.throttled.replicas',
 } as const satisfies Readonly<Record<string, SettingKey>>
 
-const idleDoc = 'Kafka’s setting. It is kept for tools that look for it, and changes nothing here.'
+/** The description of every setting that has no effect. */
+export const idleDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'
 
 /**
  * Kafka's other settings of a topic, those of older releases too, with Kafka's defaults. Tools copy topics with all
@@ -43,7 +44,7 @@ export const idleTopicSettings: Readonly<Record<string, Setting>> = {
   'compression.gzip.level': int('topic', -1, idleDoc, { min: 1, max: 9, also: -1 }),
   'compression.lz4.level': int('topic', 9, idleDoc, { min: 1, max: 17 }),
   'compression.zstd.level': int('topic', 3, idleDoc, { min: -131_072, max: 22 }),
-  'errors.deadletterqueue.group.enable': boolean('topic', false, idleDoc),
+  'errors.deadletterqueue.group.enable': boolean('topic', false, 'Whether brokers may write the dead-letter records of share groups to this topic.'),
   'flush.ms': int('topic', Number.MAX_SAFE_INTEGER, idleDoc),
   'index.interval.bytes': int('topic', 4096, idleDoc, { max: 2_147_483_647 }),
   'message.downconversion.enable': boolean('topic', true, idleDoc),
