@@ -1,7 +1,6 @@
 /**
- * The one union of error codes, in Kafka's names where Kafka has the thing. Each says whether the
- * request was refused (nothing happened) or its outcome is unknown (it may have happened, now or
- * later), and whether the same request may succeed if sent again, after fresh metadata.
+ * All error codes, with Kafka's names where Kafka has the error. Each code says whether the request was rejected or
+ * its outcome is unknown, and whether a retry may succeed. The comment on a code is its entry in the error reference.
  */
 import { forSchemaErrors } from './schema-errors.ts'
 
@@ -16,133 +15,196 @@ const unknown: CodeFacts = { outcome: 'unknown', isRetriable: false }
 const unknownRetriable: CodeFacts = { outcome: 'unknown', isRetriable: true }
 
 const facts = {
+  /** The server failed unexpectedly. The message and the node's log give the cause. */
   UNKNOWN_SERVER_ERROR: unknown,
   ...forSchemaErrors(refused),
+  /** The offset is before the log start offset or after the log end offset, usually because retention deleted it. */
   OFFSET_OUT_OF_RANGE: refused,
+  /** A record batch failed its checksum or is malformed. */
   CORRUPT_MESSAGE: refusedRetriable,
+  /** The topic or partition does not exist, or this broker has not learned of it yet. Topics are not created automatically by default. */
   UNKNOWN_TOPIC_OR_PARTITION: refusedRetriable,
+  /** The partition has no leader, usually during a failover. If it persists, run `sluice doctor`. */
   LEADER_NOT_AVAILABLE: refusedRetriable,
+  /** This broker does not lead the partition. Clients refresh their metadata and retry. */
   NOT_LEADER_OR_FOLLOWER: refusedRetriable,
-  /** The outcome is unknown: the records may be committed later. */
+  /** The broker did not complete the request in time. Produced records may still be committed later. */
   REQUEST_TIMED_OUT: unknownRetriable,
+  /** A broker that the request needs is down or cannot be reached. */
   BROKER_NOT_AVAILABLE: refusedRetriable,
+  /** The record batch is larger than the topic's `max.message.bytes` or a request limit. */
   MESSAGE_TOO_LARGE: refused,
+  /** The topic name is invalid, or the operation is not allowed on this topic. */
   INVALID_TOPIC_EXCEPTION: refused,
+  /** Kafka's error for a batch that is larger than a segment. Sluice brokers do not return it. */
   RECORD_LIST_TOO_LARGE: refused,
-  /** The coordinator still reads what was committed before its time. */
+  /** The coordinator is still loading its state after a failover. */
   COORDINATOR_LOAD_IN_PROGRESS: refusedRetriable,
-  /** No broker can be the coordinator now. */
+  /** No broker can act as the coordinator, because its internal topic partition is missing, has no leader or has too few in-sync replicas. */
   COORDINATOR_NOT_AVAILABLE: refusedRetriable,
+  /** This broker is not the coordinator of the group or transactional ID. Clients find the coordinator again and retry. */
   NOT_COORDINATOR: refusedRetriable,
+  /** The ISR is smaller than `min.insync.replicas`, so a write with `acks=all` was rejected. Bring the missing brokers back. */
   NOT_ENOUGH_REPLICAS: refusedRetriable,
-  /** Written by the leader, not yet by enough replicas; the outcome is unknown. */
+  /** The leader appended the records, but the ISR fell below `min.insync.replicas` before they were committed. */
   NOT_ENOUGH_REPLICAS_AFTER_APPEND: unknownRetriable,
+  /** `acks` is not 0, 1 or all. */
   INVALID_REQUIRED_ACKS: refused,
+  /** The principal lacks an ACL on the cluster resource. */
   CLUSTER_AUTHORIZATION_FAILED: refused,
+  /** The principal lacks an ACL on the topic. */
   TOPIC_AUTHORIZATION_FAILED: refused,
+  /** The principal lacks an ACL on the group. */
   GROUP_AUTHORIZATION_FAILED: refused,
+  /** The principal lacks an ACL on the transactional ID. */
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED: refused,
-  /** There are no access control lists: `authorizer.class.name` is not set. */
+  /** ACLs cannot be managed because `authorizer.class.name` is not set. */
   SECURITY_DISABLED: refused,
+  /** The SASL mechanism is not in `sasl.enabled.mechanisms`. */
   UNSUPPORTED_SASL_MECHANISM: refused,
-  /** A login at the wrong time, or on a listener without logins. */
+  /** A SASL request arrived out of order, or on a listener without SASL. */
   ILLEGAL_SASL_STATE: refused,
-  /** The caller has not logged in, or with a wrong name or password. */
+  /** The client did not authenticate, or its credentials are wrong or expired. */
   SASL_AUTHENTICATION_FAILED: refused,
-  /** No such user. */
+  /** The user or other named resource does not exist. */
   RESOURCE_NOT_FOUND: refused,
   /** One request changes the same user twice. */
   DUPLICATE_RESOURCE: refused,
-  /** The name, or the number of iterations, is none that users may have. */
+  /** The user name or the SCRAM iteration count is not allowed. */
   UNACCEPTABLE_CREDENTIAL: refused,
+  /** A record's timestamp is outside `message.timestamp.after.max.ms` or `message.timestamp.before.max.ms`. */
   INVALID_TIMESTAMP: refused,
+  /** The node does not support this request version, or the feature needs a higher `metadata.version` (`sluice features upgrade`). */
   UNSUPPORTED_VERSION: refused,
+  /** A topic with this name exists. */
   TOPIC_ALREADY_EXISTS: refused,
+  /** The partition count is out of range, or is not higher than the topic's current count. */
   INVALID_PARTITIONS: refused,
+  /** The replication factor is below 1 or above the number of available brokers. */
   INVALID_REPLICATION_FACTOR: refused,
+  /** The replica assignment names unknown or duplicate brokers, or is otherwise inconsistent. */
   INVALID_REPLICA_ASSIGNMENT: refused,
+  /** A setting is unknown, has an invalid value, or cannot be changed at run time. */
   INVALID_CONFIG: refused,
+  /** There is no active controller, or this node is not it. If it persists, run `sluice quorum status`. */
   NOT_CONTROLLER: refusedRetriable,
+  /** The request is malformed, contradicts itself or exceeds a limit. The message names the field. */
   INVALID_REQUEST: refused,
+  /** The request breaks a rule of the cluster, such as a write to a read-only mirror topic. The message names the rule. */
   POLICY_VIOLATION: refused,
   /** `delete.topic.enable` is false. */
   TOPIC_DELETION_DISABLED: refused,
+  /** A record is not valid for the topic: for example, it has no key in a compacted topic, or fails schema validation. */
   INVALID_RECORD: refused,
+  /** The compression codec is not available on the broker, or not allowed in this request version. */
   UNSUPPORTED_COMPRESSION_TYPE: refused,
+  /** A log directory or the object store failed. `sluice doctor` names it. */
   KAFKA_STORAGE_ERROR: unknownRetriable,
-  /** The disk is full or under its reserve; nothing was written. */
+  /** The disk is full or below `log.dir.reserve.bytes`. Nothing was written. */
   STORAGE_FULL: refusedRetriable,
+  /** The request has an older leader epoch than the broker. Clients refresh their metadata and retry. */
   FENCED_LEADER_EPOCH: refusedRetriable,
+  /** The request has a newer leader epoch than the broker has seen yet. */
   UNKNOWN_LEADER_EPOCH: refusedRetriable,
+  /** The request is from an earlier registration of the broker. */
   STALE_BROKER_EPOCH: refused,
+  /** No broker with this ID is registered. */
   BROKER_ID_NOT_REGISTERED: refused,
+  /** Another running broker has the same `node.id`. */
   DUPLICATE_BROKER_REGISTRATION: refused,
+  /** The node was formatted for a different cluster. */
   INCONSISTENT_CLUSTER_ID: refused,
+  /** The sender or recipient of a quorum request is not the expected voter. */
   INCONSISTENT_VOTER_SET: refused,
+  /** The partition changed since the leader read its state, or the requested feature level is not allowed. */
   INVALID_UPDATE_VERSION: refusedRetriable,
+  /** The replica cannot join the ISR, because its broker is fenced, shutting down or has restarted. */
   INELIGIBLE_REPLICA: refused,
+  /** The item was skipped because another item of the request failed. */
   OPERATION_NOT_ATTEMPTED: refusedRetriable,
+  /** The preferred replica is down or not in sync, so it cannot become leader. */
   PREFERRED_LEADER_NOT_AVAILABLE: refused,
+  /** The partition already has the requested kind of leader. */
   ELECTION_NOT_NEEDED: refused,
+  /** The partition has no reassignment to cancel. */
   NO_REASSIGNMENT_IN_PROGRESS: refused,
+  /** No topic has this ID: it was deleted, or this broker has not learned of it yet. */
   UNKNOWN_TOPIC_ID: refusedRetriable,
+  /** The topic name now belongs to a different topic ID, because the topic was recreated. */
   INCONSISTENT_TOPIC_ID: refusedRetriable,
+  /** The fetching replica belongs to an earlier registration of its broker. */
   FENCED_REPLICA: refused,
-  /** The leader has a newer snapshot of the metadata log by now: fetch again to hear of it. */
+  /** The quorum leader has replaced this metadata snapshot with a newer one. The follower fetches again. */
   SNAPSHOT_NOT_FOUND: refusedRetriable,
-  /**
-   * The active controller or the partition's leader lost its role or its store before it knew: the change may
-   * be committed.
-   */
+  /** The controller or partition leader lost its role or its storage before the result was known. The change may have been committed. */
   UNKNOWN_OUTCOME: unknownRetriable,
-  /** A queue of the server is full; nothing happened. */
+  /** A queue on the server is full. Retry after a backoff. */
   THROTTLED: refusedRetriable,
-  /** The caller has used up its quota of changes to topics. */
+  /** The client has exceeded its `controller_mutation_rate` quota. */
   THROTTLING_QUOTA_EXCEEDED: refusedRetriable,
-  /** The node is starting or stopping; nothing happened. */
+  /** The node is starting or shutting down. */
   NOT_READY: refusedRetriable,
+  /** An idempotent producer's batch does not follow its previous one. */
   OUT_OF_ORDER_SEQUENCE_NUMBER: refused,
+  /** The producer's epoch is stale: its transaction was aborted, or a newer instance has fenced it. */
   INVALID_PRODUCER_EPOCH: refused,
+  /** Kafka's error for a producer ID that a partition has no state for. Sluice brokers do not return it. */
   UNKNOWN_PRODUCER_ID: refused,
+  /** The group ID is empty or invalid. */
   INVALID_GROUP_ID: refused,
+  /** The group does not exist, or is of another type. */
   GROUP_ID_NOT_FOUND: refused,
-  /** The member left or was removed: it has to join again. */
+  /** The member left the group or was removed. It must join again. */
   UNKNOWN_MEMBER_ID: refused,
-  /** A first join of the classic protocol: to be sent again with the id that came with the refusal. */
+  /** First join of the classic protocol: the client repeats the request with the member ID in the response. */
   MEMBER_ID_REQUIRED: refused,
+  /** The member's generation is stale because the classic group has rebalanced. It must join again. */
   ILLEGAL_GENERATION: refused,
+  /** The member's protocol type or assignors do not match the group's. */
   INCONSISTENT_GROUP_PROTOCOL: refused,
+  /** The session timeout is outside `group.min.session.timeout.ms` and `group.max.session.timeout.ms`. */
   INVALID_SESSION_TIMEOUT: refused,
-  /** The member has to join again before it goes on. */
+  /** The classic group is rebalancing. The member must join again. */
   REBALANCE_IN_PROGRESS: refused,
+  /** The group has `group.max.size` members. */
   GROUP_MAX_SIZE_REACHED: refused,
-  /** Another member has the instance id. */
+  /** Another static member has joined with the same instance ID. */
   FENCED_INSTANCE_ID: refused,
+  /** The instance ID is still in use by a member that has not left. */
   UNRELEASED_INSTANCE_ID: refused,
-  /** The member has to let go of its partitions and join again. */
+  /** The member's epoch is invalid. It must release its partitions and join again. */
   FENCED_MEMBER_EPOCH: refused,
-  /** The member is a step behind: its next heartbeat brings the epoch to try again with. */
+  /** The member's epoch is one behind. It can retry with the epoch of its next heartbeat. */
   STALE_MEMBER_EPOCH: refused,
+  /** The coordinator has no assignor with this name. */
   UNSUPPORTED_ASSIGNOR: refused,
+  /** The subscription pattern is not a supported regular expression. */
   INVALID_REGULAR_EXPRESSION: refused,
+  /** The metadata of an offset commit is longer than `offset.metadata.max.bytes`. */
   OFFSET_METADATA_TOO_LARGE: refused,
-  /** An open transaction is about to change the offset. */
+  /** An open transaction has a pending commit for this offset. */
   UNSTABLE_OFFSET_COMMIT: refusedRetriable,
+  /** The operation needs a group without members. Stop its consumers first. */
   NON_EMPTY_GROUP: refused,
+  /** The offsets cannot be deleted while the group is subscribed to the topic. */
   GROUP_SUBSCRIBED_TO_TOPIC: refused,
-  /** Another producer began under the same transactional id, or its transaction was aborted without it: it is shut out. */
+  /** A newer producer with the same transactional ID has started, or the transaction was aborted by a timeout or an operator. */
   PRODUCER_FENCED: refused,
+  /** The operation is not allowed in the transaction's current state. */
   INVALID_TXN_STATE: refused,
+  /** The producer ID does not belong to this transactional ID, for example because the transactional ID has expired. */
   INVALID_PRODUCER_ID_MAPPING: refused,
+  /** The transaction timeout is not positive, or exceeds `transaction.max.timeout.ms`. */
   INVALID_TRANSACTION_TIMEOUT: refused,
-  /** The last transaction of this id is still being ended. */
+  /** The previous transaction of this transactional ID is still completing. */
   CONCURRENT_TRANSACTIONS: refusedRetriable,
+  /** The transactional ID does not exist. */
   TRANSACTIONAL_ID_NOT_FOUND: refused,
-  /** The transaction cannot be committed any more: abort it, then go on. */
+  /** The transaction can no longer commit. Abort it and start a new one. */
   TRANSACTION_ABORTABLE: refused,
 } as const satisfies Record<string, CodeFacts>
 
-/** Why a request was not done, or may not have been. */
+/** Why a request failed. */
 export type ErrorCode = keyof typeof facts
 
 /** Why one item of a request was not done. */
@@ -164,7 +226,7 @@ export function isRetriable(code: ErrorCode): boolean {
   return facts[code].isRetriable
 }
 
-/** An expected answer that is not success: a value, never thrown. */
+/** An error response. It is returned as a value, never thrown. */
 export interface Refusal {
   readonly ok: false
   readonly code: ErrorCode

@@ -12,23 +12,8 @@ import {
 } from '../../core/api/error-code.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 
-/**
- * Codes of the SDK's own. `TIMED_OUT`: the call's time ran out; `CANCELLED`: its signal aborted; `CLOSED`:
- * the client, producer or consumer was closed; `BROKER_UNREACHABLE`: no broker answered; `BUFFER_FULL`: too
- * many calls wait for room; `INVALID_ARGUMENT`: the call makes no sense; `SERIALIZATION_FAILED`,
- * `DESERIALIZATION_FAILED`: a serde or validator refused; `HANDLER_FAILED`: the handler of a record failed
- * for good, with its error as `cause`.
- */
-export type ClientErrorCode =
-  | 'TIMED_OUT'
-  | 'CANCELLED'
-  | 'CLOSED'
-  | 'BROKER_UNREACHABLE'
-  | 'BUFFER_FULL'
-  | 'INVALID_ARGUMENT'
-  | 'SERIALIZATION_FAILED'
-  | 'DESERIALIZATION_FAILED'
-  | 'HANDLER_FAILED'
+/** Error codes that the SDK raises itself, without a response from the cluster. */
+export type ClientErrorCode = keyof typeof clientCodes
 
 /** Every code a `SluiceError` can carry: the cluster's and the SDK's own. */
 export type SluiceErrorCode = ErrorCode | ClientErrorCode
@@ -59,17 +44,27 @@ export class SluiceError extends Error {
   }
 }
 
-const clientCodes: Readonly<Record<ClientErrorCode, boolean>> = {
+/** Whether each code is retriable. The comment on a code is its entry in the error reference. */
+export const clientCodes = {
+  /** The call did not finish within its timeout. */
   TIMED_OUT: true,
+  /** The call's `signal` was aborted. */
   CANCELLED: false,
+  /** The client, producer or consumer is closed. */
   CLOSED: false,
+  /** No broker could be reached. `sluice doctor connect HOST:PORT` finds the cause. */
   BROKER_UNREACHABLE: true,
+  /** The producer's buffer is full and more than `waitingCountMax` sends are waiting. Await your sends to apply backpressure. */
   BUFFER_FULL: true,
+  /** An argument or option is invalid. The message names it. */
   INVALID_ARGUMENT: false,
+  /** A serde or its validator rejected a key or value that was to be sent. */
   SERIALIZATION_FAILED: false,
+  /** A serde or its validator could not read the key or value of a record. */
   DESERIALIZATION_FAILED: false,
+  /** A record's handler failed on its last attempt. Its error is the `cause`. */
   HANDLER_FAILED: false,
-}
+} satisfies Readonly<Record<string, boolean>>
 
 function isClientCode(code: SluiceErrorCode): code is ClientErrorCode {
   return Object.hasOwn(clientCodes, code)
