@@ -41,13 +41,13 @@ function share(doc: string): Setting {
 
 /** The quotas of users and client ids, under Kafka's names. */
 const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
-  producer_byte_rate: rate("Maximum produce rate per broker, in bytes per second."),
-  consumer_byte_rate: rate("Maximum fetch rate per broker, in bytes per second."),
+  producer_byte_rate: rate('Maximum produce rate per broker, in bytes per second.'),
+  consumer_byte_rate: rate('Maximum fetch rate per broker, in bytes per second.'),
   request_percentage: share(
-    "Maximum share of a broker’s request-handling time, in percent. 100 is the whole broker.",
+    'Maximum share of a broker’s request-handling time, in percent. 100 is the whole broker.',
   ),
   controller_mutation_rate: share(
-    "Maximum number of partitions created or deleted through a broker per second.",
+    'Maximum number of partitions created or deleted through a broker per second.',
   ),
 }
 
@@ -56,7 +56,7 @@ const addressQuotas: Readonly<Record<string, Setting>> = {
   connection_creation_rate: int(
     'dynamic',
     intMax,
-    "Maximum number of new connections per second that a broker accepts from an IP address.",
+    'Maximum number of new connections per second that a broker accepts from an IP address.',
     { min: 1, max: intMax },
   ),
 }

@@ -18,18 +18,18 @@ const ofKafka = {
   'consumer.session.timeout.ms': int(
     'dynamic',
     45_000,
-    "Time without a heartbeat after which a member is removed from this consumer group or Streams group, in ms. Members of the classic protocol set their own.",
+    'Time without a heartbeat after which a member is removed from this consumer group or Streams group, in ms. Members of the classic protocol set their own.',
     { min: 10_000 }, // two heartbeats of the default interval
   ),
   'share.assignment.interval.ms': int(
     'dynamic',
     1000,
-    "Accepted for compatibility with Kafka and ignored: every member reads all partitions of its topics.",
+    'Accepted for compatibility with Kafka and ignored: every member reads all partitions of its topics.',
   ),
   'share.auto.offset.reset': text(
     'dynamic',
     'latest',
-    "Where Kafka share consumers start in a partition that the group has never read: earliest, latest, or by_duration:PT1H.",
+    'Where Kafka share consumers start in a partition that the group has never read: earliest, latest, or by_duration:PT1H.',
   ),
   'share.delivery.count.limit': shareSettings['group.share.delivery.count.limit'],
   'share.heartbeat.interval.ms': shareSettings['group.share.heartbeat.interval.ms'],
@@ -37,14 +37,14 @@ const ofKafka = {
     'dynamic',
     'read_uncommitted',
     ['read_uncommitted', 'read_committed'],
-    "Whether Kafka share consumers receive records of open and aborted transactions.",
+    'Whether Kafka share consumers receive records of open and aborted transactions.',
   ),
   'share.partition.max.record.locks': shareSettings['group.share.partition.max.record.locks'],
   'share.record.lock.duration.ms': shareSettings['group.share.record.lock.duration.ms'],
   'share.renew.acknowledge.enable': boolean(
     'dynamic',
     true,
-    "Whether Kafka share consumers may renew their acquisition locks.",
+    'Whether Kafka share consumers may renew their acquisition locks.',
   ),
   'share.session.timeout.ms': shareSettings['group.share.session.timeout.ms'],
 } as const
@@ -57,19 +57,29 @@ const ofLaterKafka = {
     'dynamic',
     'none',
     ['none', 'fixed', 'exponential'],
-    "Backoff before a record that a Kafka share consumer released is redelivered: none, fixed, or exponential (doubling).",
+    'Backoff before a record that a Kafka share consumer released is redelivered: none, fixed, or exponential (doubling).',
   ),
-  'share.release.backoff.ms': int('dynamic', 1000, "Initial backoff of a released record, in ms.", waitBounds),
-  'share.release.backoff.max.ms': int('dynamic', 60_000, "Maximum backoff of a released record, in ms.", waitBounds),
+  'share.release.backoff.ms': int(
+    'dynamic',
+    1000,
+    'Initial backoff of a released record, in ms.',
+    waitBounds,
+  ),
+  'share.release.backoff.max.ms': int(
+    'dynamic',
+    60_000,
+    'Maximum backoff of a released record, in ms.',
+    waitBounds,
+  ),
   'errors.deadletterqueue.topic.name': text(
     'dynamic',
     '',
-    "Dead-letter topic for records that Kafka share consumers rejected or that ran out of delivery attempts. The topic needs errors.deadletterqueue.group.enable=true.",
+    'Dead-letter topic for records that Kafka share consumers rejected or that ran out of delivery attempts. The topic needs errors.deadletterqueue.group.enable=true.',
   ),
   'errors.deadletterqueue.copy.record.enable': boolean(
     'dynamic',
     false,
-    "Whether a dead-letter record includes the original key, value and headers, or only the original topic, partition and offset.",
+    'Whether a dead-letter record includes the original key, value and headers, or only the original topic, partition and offset.',
   ),
 } as const
 

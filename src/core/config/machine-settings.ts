@@ -5,19 +5,19 @@ export const machineSettings = {
   'broker.processes': int(
     'static',
     1,
-    "Number of broker processes that this node runs, to use several cores. Additional brokers get the IDs node.id + 1000, + 2000 and so on.",
+    'Number of broker processes that this node runs, to use several cores. Additional brokers get the IDs node.id + 1000, + 2000 and so on.',
     { min: 1, max: 64 },
   ),
   'broker.processes.port.step': int(
     'static',
     100,
-    "Port offset from one broker process to the next. 0 gives additional brokers free ports.",
+    'Port offset from one broker process to the next. 0 gives additional brokers free ports.',
     { min: 0, max: 10_000 },
   ),
   'broker.machine': int(
     'static',
     -1,
-    "ID of the first broker on this host, for a node that was started manually beside another. Brokers on one host count as one failure domain. -1 means this broker.",
+    'ID of the first broker on this host, for a node that was started manually beside another. Brokers on one host count as one failure domain. -1 means this broker.',
     { min: 0, max: 0x7fffffff, also: -1 },
   ),
 } as const

@@ -7,19 +7,19 @@ export const scheduleSettings = {
   'scheduled.delay.max.ms': int(
     'dynamic',
     366 * dayMs,
-    "Maximum delay of a scheduled record, in ms.",
+    'Maximum delay of a scheduled record, in ms.',
     { min: 0, max: 36_600 * dayMs },
   ),
   'scheduled.topic.num.partitions': int(
     'static',
     4,
-    "Number of partitions of __scheduled, which stores scheduled records. Applies only when the topic is created.",
+    'Number of partitions of __scheduled, which stores scheduled records. Applies only when the topic is created.',
     { min: 1, max: 64 },
   ),
   'scheduled.topic.replication.factor': int(
     'static',
     3,
-    "Replication factor of __scheduled, limited to the number of brokers.",
+    'Replication factor of __scheduled, limited to the number of brokers.',
     { min: 1, max: 32_767 },
   ),
 } as const

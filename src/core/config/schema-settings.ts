@@ -5,12 +5,12 @@ export const schemaSettings = {
   'sluice.schema.validation': boolean(
     'topic',
     false,
-    "Whether the broker rejects values that do not carry a schema ID of the subject TOPIC-value. Tombstones are accepted.",
+    'Whether the broker rejects values that do not carry a schema ID of the subject TOPIC-value. Tombstones are accepted.',
   ),
   'sluice.schema.key.validation': boolean(
     'topic',
     false,
-    "Whether the broker rejects keys that do not carry a schema ID of the subject TOPIC-key. Records without a key are accepted.",
+    'Whether the broker rejects keys that do not carry a schema ID of the subject TOPIC-key. Records without a key are accepted.',
   ),
 } as const
 

@@ -15,13 +15,13 @@ export const throttleSettings = {
   'leader.replication.throttled.rate': int(
     'dynamic',
     -1,
-    "Maximum rate at which a leader sends data to throttled replicas, such as those being reassigned, in bytes per second. -1 disables the limit.",
+    'Maximum rate at which a leader sends data to throttled replicas, such as those being reassigned, in bytes per second. -1 disables the limit.',
     { min: 1, also: -1 },
   ),
   'follower.replication.throttled.rate': int(
     'dynamic',
     -1,
-    "Maximum rate at which a broker fetches data for its throttled replicas, such as those being reassigned, in bytes per second. -1 disables the limit.",
+    'Maximum rate at which a broker fetches data for its throttled replicas, such as those being reassigned, in bytes per second. -1 disables the limit.',
     { min: 1, also: -1 },
   ),
   'leader.replication.throttled.replicas': replicas('leaders'),

@@ -44,7 +44,11 @@ export const idleTopicSettings: Readonly<Record<string, Setting>> = {
   'compression.gzip.level': int('topic', -1, idleDoc, { min: 1, max: 9, also: -1 }),
   'compression.lz4.level': int('topic', 9, idleDoc, { min: 1, max: 17 }),
   'compression.zstd.level': int('topic', 3, idleDoc, { min: -131_072, max: 22 }),
-  'errors.deadletterqueue.group.enable': boolean('topic', false, 'Whether brokers may write the dead-letter records of share groups to this topic.'),
+  'errors.deadletterqueue.group.enable': boolean(
+    'topic',
+    false,
+    'Whether brokers may write the dead-letter records of share groups to this topic.',
+  ),
   'flush.ms': int('topic', Number.MAX_SAFE_INTEGER, idleDoc),
   'index.interval.bytes': int('topic', 4096, idleDoc, { max: 2_147_483_647 }),
   'message.downconversion.enable': boolean('topic', true, idleDoc),

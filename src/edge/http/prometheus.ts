@@ -1,5 +1,6 @@
 /** Writes metrics in the form that Prometheus reads (text format 0.0.4). */
-import { type Metric, type Sample } from '../../engine/ports/telemetry.ts'
+import { metricCatalog } from '../../engine/ports/metric-catalog.ts'
+import { type Metric, metric, type Sample } from '../../engine/ports/telemetry.ts'
 
 /** The content type of that form. */
 export const prometheusType = 'text/plain; version=0.0.4; charset=utf-8'
@@ -13,7 +14,8 @@ export function prometheusText(metrics: readonly Metric[]): string {
   }
   return [...byName.values()]
     .filter(({ samples }) => samples.length > 0)
-    .map(({ name, help, type, samples }) => {
+    .map(({ name, samples }) => {
+      const { help, type } = metricCatalog[name]
       const lines = samples.map((sample) => `${name}${lineOf(sample)}`)
       return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines, ''].join('\n')
     })
@@ -25,30 +27,10 @@ export function processMetrics(): readonly Metric[] {
   const { user, system } = process.cpuUsage()
   const { rss, heapUsed, external } = process.memoryUsage()
   return [
-    {
-      name: 'process_cpu_seconds_total',
-      help: 'Processor time of the process.',
-      type: 'counter',
-      samples: [{ value: (user + system) / 1e6 }],
-    },
-    {
-      name: 'process_resident_memory_bytes',
-      help: 'Memory of the process.',
-      type: 'gauge',
-      samples: [{ value: rss }],
-    },
-    {
-      name: 'nodejs_heap_size_used_bytes',
-      help: 'The part of it that JavaScript objects take, garbage included.',
-      type: 'gauge',
-      samples: [{ value: heapUsed }],
-    },
-    {
-      name: 'nodejs_external_memory_bytes',
-      help: 'Buffers, which are not part of that heap.',
-      type: 'gauge',
-      samples: [{ value: external }],
-    },
+    metric('process_cpu_seconds_total', (user + system) / 1e6),
+    metric('process_resident_memory_bytes', rss),
+    metric('nodejs_heap_size_used_bytes', heapUsed),
+    metric('nodejs_external_memory_bytes', external),
   ]
 }
 

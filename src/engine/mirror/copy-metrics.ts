@@ -7,10 +7,8 @@ import { type LedCopy } from './led-copy.ts'
 export function copyMetrics(all: readonly LedCopy[], { sources }: MirrorsImage): readonly Metric[] {
   const copies = all.filter((led) => led.topic()?.phase === 'copying')
   if (copies.length === 0) return []
-  const gauge = (name: string, help: string, of: (led: LedCopy) => number | undefined): Metric => ({
-    name: `sluice_mirror_${name}`,
-    help,
-    type: 'gauge',
+  const gauge = (name: Metric['name'], of: (led: LedCopy) => number | undefined): Metric => ({
+    name,
     samples: copies.flatMap((led) => {
       const value = of(led)
       const labels = { topic: led.hosted.topicName, partition: String(led.hosted.partition) }
@@ -20,15 +18,11 @@ export function copyMetrics(all: readonly LedCopy[], { sources }: MirrorsImage):
   const isWaiting = (led: LedCopy): boolean =>
     led.problem() !== undefined || sources.get(led.topic()?.sourceId ?? '')?.phase === 'stopped'
   return [
-    gauge('behind_offsets', 'Offsets of the source that a copy lacks.', ({ progress, hosted }) => {
+    gauge('sluice_mirror_behind_offsets', ({ progress, hosted }) => {
       const end = progress.sourceEndOffset()
       return end === undefined ? undefined : Math.max(0, end - hosted.state.highWatermark())
     }),
-    gauge('waiting', '1 while a copy waits, for the source or for this cluster.', (led) =>
-      Number(led.isCopying() && isWaiting(led)),
-    ),
-    gauge('stopped', '1 when a copy has stopped, and does not go on by itself.', (led) =>
-      Number(!led.isCopying()),
-    ),
+    gauge('sluice_mirror_waiting', (led) => Number(led.isCopying() && isWaiting(led))),
+    gauge('sluice_mirror_stopped', (led) => Number(!led.isCopying())),
   ]
 }

@@ -8,7 +8,7 @@ import { type FetchResponse } from '../../core/api/fetch.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
-import { type Metric, type Sample, type Telemetry } from '../ports/telemetry.ts'
+import { type Metric, metric, type Sample, type Telemetry } from '../ports/telemetry.ts'
 
 /** Upper bounds of the classes into which request times are counted, in ms. */
 const boundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000] as const
@@ -71,43 +71,21 @@ export class NodeCounters {
 
   metrics(): readonly Metric[] {
     const all = [...this.#requests]
-    const counter = (name: string, help: string, value: number): Metric => ({
-      name,
-      help,
-      type: 'counter',
-      samples: [{ value }],
-    })
     return [
-      {
-        name: 'kafka_network_requestmetrics_totaltimems',
-        help: 'Time from the arrival of a request to its answer, in ms; waiting for records counts.',
-        type: 'histogram',
-        samples: all.flatMap(([api, counts]) => histogram(api, counts)),
-      },
-      {
-        name: 'kafka_network_requestmetrics_errors_total',
-        help: 'Requests that were refused as a whole.',
-        type: 'counter',
-        samples: all.map(([request, { errorCount }]) => ({
-          labels: { request },
-          value: errorCount,
-        })),
-      },
-      counter(
-        'kafka_controller_controllerstats_leaderelections_total',
-        'Partitions that got another leader from this controller.',
-        this.#leaderElections,
+      metric(
+        'kafka_network_requestmetrics_totaltimems',
+        all.flatMap(([api, counts]) => histogram(api, counts)),
       ),
-      counter(
+      metric(
+        'kafka_network_requestmetrics_errors_total',
+        all.map(([request, { errorCount }]) => ({ labels: { request }, value: errorCount })),
+      ),
+      metric('kafka_controller_controllerstats_leaderelections_total', this.#leaderElections),
+      metric(
         'kafka_controller_controllerstats_uncleanleaderelections_total',
-        'Elections that may have lost records.',
         this.#uncleanElections,
       ),
-      counter(
-        'kafka_server_brokertopicmetrics_bytesout_total',
-        'Bytes of records that consumers got.',
-        this.#fetchedBytes,
-      ),
+      metric('kafka_server_brokertopicmetrics_bytesout_total', this.#fetchedBytes),
     ]
   }
 

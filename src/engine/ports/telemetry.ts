@@ -2,6 +2,7 @@
  * How the engine reports to operators: it logs events with fields, and a scrape reads its counters and
  * gauges, which are plain numbers. Neither is done for each record.
  */
+import type { MetricName } from './metric-catalog.ts'
 
 /** Severity of a log line. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
@@ -18,11 +19,13 @@ export interface Sample {
   readonly suffix?: string
 }
 
-/** A metric with its samples, as a scrape finds it. */
+/** A metric's samples at the time of a scrape. `metric-catalog.ts` has its type and description. */
 export interface Metric {
-  readonly name: string
-  /** One sentence for people. */
-  readonly help: string
-  readonly type: 'counter' | 'gauge' | 'histogram'
+  readonly name: MetricName
   readonly samples: readonly Sample[]
+}
+
+/** A metric with one unlabelled value, or with the given samples. */
+export function metric(name: MetricName, samples: number | readonly Sample[]): Metric {
+  return { name, samples: typeof samples === 'number' ? [{ value: samples }] : samples }
 }

@@ -16,7 +16,7 @@ import { admit } from '../../core/schedule/admit.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type Metric } from '../ports/telemetry.ts'
+import { type Metric, metric } from '../ports/telemetry.ts'
 import { notLed, type Dispatcher } from './dispatcher.ts'
 import { countsOf, listEntries } from './listing.ts'
 import { newJudge, type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
@@ -120,19 +120,13 @@ export class Schedules {
     })
     if (lanes.length === 0) return []
     const counts = countsOf(lanes)
-    const gauge = (name: string, help: string, samples: Metric['samples']): Metric => ({
-      name: `sluice_scheduled_${name}`,
-      help,
-      type: 'gauge',
-      samples,
-    })
     const byTopic = (field: 'waitingCount' | 'deadCount'): Metric['samples'] =>
       counts.map((each) => ({ labels: { topic: each.topic }, value: each[field] }))
     const lateMs = lanes.reduce((most, lane) => Math.max(most, lane.lateMs), 0)
     return [
-      gauge('waiting_records', 'Records that wait here for their time.', byTopic('waitingCount')),
-      gauge('dead_letters', 'Records for later that were not delivered.', byTopic('deadCount')),
-      gauge('late_seconds', 'How long the most overdue record is due.', [{ value: lateMs / 1000 }]),
+      metric('sluice_scheduled_waiting_records', byTopic('waitingCount')),
+      metric('sluice_scheduled_dead_letters', byTopic('deadCount')),
+      metric('sluice_scheduled_late_seconds', lateMs / 1000),
     ]
   }
 

@@ -80,7 +80,7 @@ test('each command in a message reaches to the end of its line and can be called
   expect(wrong).toEqual([])
 })
 
-const pages = globSync(['*.md', '{cluster,proto,src,test}/**/*.md'])
+const pages = globSync(['*.md', '{cluster,docs,proto,src,test}/**/*.md'])
 
 /** The lines of all blocks of one language in a page; those that end with a backslash are joined. */
 function linesIn(page: string, language: string): readonly (readonly string[])[] {
