@@ -27,7 +27,7 @@ interface Exported {
 async function main(): Promise<void> {
   const seen = new Set<string>()
   const parts = [
-    '# Reference\n\nWritten from the comments in the source by `npm run fix`. Begin with [the guide](sdk/GUIDE.md).',
+    '# Reference\n\nWritten from the comments in the source by `npm run fix`. Begin with [the guide](../../docs/README.md).',
   ]
   for (const { name, file } of entries) {
     const all = exportsOf(join(root, file)).filter((one) => !seen.has(one.name))

@@ -16,9 +16,11 @@ test('records for later are sent, listed, hurried, deleted and put back', async 
 
   const printed: string[] = []
   vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
-  const page = snippetsOf('src/app/sdk/LATER.md').join('\n').replace('127.0.0.1:7092', bootstrap)
+  const page = snippetsOf('docs/guides/scheduled-records.md')
+    .join('\n')
+    .replace('127.0.0.1:7092', bootstrap)
   await asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
-  expect(printed).toEqual(['true', 'your tea is ready', '[]'])
+  expect(printed).toEqual(['true', 'your tea is ready'])
 
   await admin.createTopic('calls', { partitions: 1 })
   expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })

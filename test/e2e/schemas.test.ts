@@ -84,7 +84,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
     { error_code: 40403, message: 'There is no schema with the id 9.' },
   ])
 
-  // A copy of `_schemas` that lacks its last id comes back, as in SCHEMAS.md.
+  // A copy of `_schemas` that lacks its last id comes back, as in docs/guides/schema-registry.md.
   const copy = (await run('consume _schemas --format json')).stdout
   expect((await run('schema add lost-value new.json')).stdout).toContain('with the id 3.')
   for (const step of [

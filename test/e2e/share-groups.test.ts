@@ -14,10 +14,10 @@ test('a queue is worked off by the page’s program and by the command, and show
   const printed: string[] = []
   vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
   const signals = process.listeners('SIGTERM')
-  const page = snippetsOf('src/app/sdk/QUEUES.md').join('\n').replace('127.0.0.1:7092', bootstrap)
+  const page = snippetsOf('docs/guides/queues.md').join('\n').replace('127.0.0.1:7092', bootstrap)
   const program = asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
   await vi.waitFor(() => {
-    expect(printed).toEqual(['resized cat.png at try 2'])
+    expect(printed).toEqual(['resized cat.png on attempt 2'])
   }, 60_000)
   process.listeners('SIGTERM').find((listener) => !signals.includes(listener))?.('SIGTERM')
   await program

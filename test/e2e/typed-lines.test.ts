@@ -81,8 +81,8 @@ test('the command that makes an authority makes it where it was missed', async (
   await typeAll(['sluice cert issue first --dir keys'])
 })
 
-test('the first steps of SCHEMAS.md and its program run as they are written', async () => {
-  const page = 'src/app/sdk/SCHEMAS.md'
+test('the first steps of schema-registry.md and its program run as they are written', async () => {
+  const page = 'docs/guides/schema-registry.md'
   expect(await typeAll(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
   const programs = snippetsOf(page).map((program) =>
     program.replace('new Client()', `new Client({ bootstrap: '${cluster.bootstrap}' })`),

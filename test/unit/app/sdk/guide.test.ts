@@ -1,31 +1,31 @@
-/** The programs in the guide run as they are written, in their order on one cluster, and print what their comments say. */
+/** The TypeScript examples of the manual compile, and print what their comments say. `test/doc-pages.ts` lists the pages. */
 import { execFile } from 'node:child_process'
 import { Channel, hasSubscribers } from 'node:diagnostics_channel'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { format, promisify } from 'node:util'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../../../src/app/sdk/index.ts'
 import { TestCluster } from '../../../../src/app/testkit/index.ts'
+import { programPages, typeCheckedPages, vitestPages } from '../../../doc-pages.ts'
 import { asFiles, snippetsOf } from '../../../snippets.ts'
 
 const root = new URL('../../../../', import.meta.url).pathname
 const run = promisify(execFile)
-const testPages = ['src/app/testkit/README.md', 'src/app/streams/GUIDE.md']
-const [stage = '', ...programs] = snippetsOf('src/app/sdk/GUIDE.md')
-let cluster: TestCluster
 
-beforeAll(async () => {
-  cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
-})
-
-afterAll(async () => {
-  await cluster.close()
+afterAll(() => {
   expect(
     ['sluice:producer:send', 'tracing:sluice:consumer:handle:start'].filter(hasSubscribers),
   ).toEqual([])
 })
+
+/** The programs of a page: each later block behind the first one, or the only block. */
+function programsOf(page: string): readonly string[] {
+  const [preamble = '', ...blocks] = snippetsOf(page)
+  expect(preamble, `${page} has no TypeScript block`).not.toBe('')
+  return blocks.length === 0 ? [preamble] : blocks.map((block) => `${preamble}\n${block}`)
+}
 
 /** Comments behind `console.log`, and those on lines below it. */
 function promisedBy(program: string): readonly string[] {
@@ -48,14 +48,23 @@ function unsubscribeAfterTest(): void {
   })
 }
 
-test.each(programs.map((program) => [/[^\n]*await[^\n]*/.exec(program)?.[0].trim(), program]))(
-  '%s',
-  async (_, program = '') => {
+describe.each(programPages)('%s', (page) => {
+  let cluster: TestCluster
+
+  beforeAll(async () => {
+    cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
+  })
+
+  afterAll(async () => {
+    await cluster.close()
+  })
+
+  test.each(programsOf(page))('example %$ prints what its comments say', async (program) => {
     const printed: string[] = []
     vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
     unsubscribeAfterTest()
     const signals = process.listeners('SIGTERM')
-    const whole = `${stage}\n${program}`.replace('127.0.0.1:7092', cluster.bootstrap)
+    const whole = program.replaceAll('127.0.0.1:7092', cluster.bootstrap)
     const running = asFiles([whole], async ([path = '']) => import(path) as Promise<unknown>)
     if (program.includes('SIGTERM')) {
       await vi.waitFor(() => {
@@ -66,15 +75,15 @@ test.each(programs.map((program) => [/[^\n]*await[^\n]*/.exec(program)?.[0].trim
     }
     await running
     expect(printed).toEqual(promisedBy(program))
-  },
-)
+  })
+})
 
-test('the programs in both guides and in the testkit’s README have the types that they say', async () => {
-  const pages = [
-    ...programs.map((program) => stage + program),
-    ...[...testPages, 'src/app/sdk/SCHEMAS.md'].flatMap(snippetsOf),
+test('the TypeScript examples of the manual type-check', async () => {
+  const programs = [
+    ...programPages.flatMap(programsOf),
+    ...[...vitestPages, ...typeCheckedPages].flatMap(snippetsOf),
   ]
-  await asFiles(pages, async ([path = '']) => {
+  await asFiles(programs, async ([path = '']) => {
     const folder = dirname(path)
     const config = { extends: '../../tsconfig.json', include: ['*.ts'], exclude: [] }
     const compilerOptions = {
@@ -96,6 +105,7 @@ test('the programs in both guides and in the testkit’s README have the types t
 }, 120_000)
 
 test('a group keeps its offsets when its members change from kafkajs to our client', async () => {
+  await using cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
   const kafka = new Kafka({ brokers: cluster.bootstrap.split(','), logLevel: logLevel.NOTHING })
   const before = kafka.consumer({ groupId: 'moving' })
   await using client = new Client({ bootstrap: cluster.bootstrap })

@@ -1,7 +1,7 @@
-/** The tests in the testkit's README and in the guide of streams are tests, and run here. */
+/** Runs the examples of the manual that are themselves Vitest tests. */
+import { vitestPages } from '../../../doc-pages.ts'
 import { asFiles, snippetsOf } from '../../../snippets.ts'
 
-const pages = ['src/app/testkit/README.md', 'src/app/streams/GUIDE.md']
-await asFiles(pages.flatMap(snippetsOf), async (paths) => {
+await asFiles(vitestPages.flatMap(snippetsOf), async (paths) => {
   for (const path of paths) await import(path)
 })

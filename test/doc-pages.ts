@@ -1,0 +1,26 @@
+/** The pages of the manual whose `ts` blocks are tested. To test a new page, add it to one list. All three lists are type-checked. */
+
+/**
+ * Run by `unit/app/sdk/guide.test.ts`, in order, on one single-broker cluster per page. The first block is prepended to each later one.
+ * A comment after or below a `console.log` is its expected output. A block that mentions SIGTERM gets that signal once it has printed everything.
+ */
+export const programPages = [
+  'docs/guides/client-configuration.md',
+  'docs/guides/consuming.md',
+  'docs/guides/dead-letter-queues.md',
+  'docs/guides/error-handling.md',
+  'docs/guides/producing.md',
+  'docs/guides/tracing.md',
+]
+
+/** Each block is a Vitest file, run by `unit/app/testkit/readme.test.ts`. */
+export const vitestPages = ['docs/guides/testing.md', 'src/app/streams/GUIDE.md']
+
+/** Each block is a complete program. Some of these pages are also run, by a test in `e2e/`. */
+export const typeCheckedPages = [
+  'docs/guides/queues.md',
+  'docs/guides/scheduled-records.md',
+  'docs/guides/schema-registry.md',
+  'docs/migration/from-job-queues.md',
+  'docs/migration/from-kafkajs.md',
+]
