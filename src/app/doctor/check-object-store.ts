@@ -15,18 +15,19 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
   const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
   if (states.length === 0) return []
   const waiting = roughBytes(states.reduce((sum, { waitingBytes }) => sum + waitingBytes, 0))
-  const failing = directories.find(({ objectStore }) => objectStore?.problem !== undefined)
-  if (failing !== undefined) {
-    const { problem = '', failingMs } = failing.objectStore ?? {}
-    if (failingMs === undefined) return [bad(check, `On broker ${failing.broker}, ${problem}.`)]
-    const what = `The object store has failed broker ${failing.broker} for ${roughTime(failingMs)}: ${problem}`
-    return [
-      bad(
-        check,
-        `${what}. Records stay on the brokers meanwhile, and ${waiting} wait. ${roomLeft(directories)}`,
-      ),
-    ]
-  }
+  const findings = [...new Set(directories.map(({ broker }) => broker))].flatMap((broker) => {
+    const own = directories.filter((directory) => directory.broker === broker)
+    const ofBroker = own.flatMap(({ objectStore }) => objectStore ?? [])
+    const { problem, failingMs } = ofBroker.find((state) => state.problem !== undefined) ?? {}
+    if (problem === undefined) return []
+    const topics = [...new Set(ofBroker.flatMap(({ affectedTopics }) => affectedTopics))]
+    const affected = topics.length === 0 ? '' : ` Affected topics: ${topics.toSorted().join(', ')}.`
+    if (failingMs === undefined) return [bad(check, `On broker ${broker}, ${problem}.${affected}`)]
+    const what = `The object store has failed broker ${broker} for ${roughTime(failingMs)}: ${problem}`
+    const backlog = `Records stay on the brokers meanwhile, and ${waiting} wait. ${roomLeft(directories)}`
+    return [bad(check, `${what}.${affected} ${backlog}`)]
+  })
+  if (findings.length > 0) return findings
   const urls = new Map(
     directories.map(({ broker, objectStore }) => [objectStore?.url ?? '', broker]),
   )

@@ -63,6 +63,8 @@ export const objectStoreState = shape({
   problem: optional(text),
   /** For how long it has failed. */
   failingMs: optional(count),
+  /** The topics in this directory that the problem affects. */
+  affectedTopics: list(text),
 })
 export type ObjectStoreState = Value<typeof objectStoreState>
 

@@ -9,7 +9,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
-import { deletedTopicPrefix, deletedTopicSetting } from './remote-settings.ts'
+import { topicMarkerSetting } from './remote-settings.ts'
 import { settings, type SettingKey, type Settings } from './settings.ts'
 import {
   idleNodeSetting,
@@ -189,8 +189,7 @@ export function describeNodeConfig(
     .filter(([key]) => !isSettingKey(key))
     .map(([key, value]) => {
       const source = key in ofBroker ? 'broker' : 'cluster'
-      const setting = key.startsWith(deletedTopicPrefix) ? deletedTopicSetting : idleNodeSetting
-      return effective([{ key, value, source }], setting)
+      return effective([{ key, value, source }], topicMarkerSetting(key) ?? idleNodeSetting)
     })
   return [...known, ...idle]
 }

@@ -2,7 +2,7 @@
  * Settings of the object store that keeps old records, under Kafka's names where Kafka has them (KIP-405, KIP-950). `core/tiered/policy.ts`
  * says what they mean for one topic.
  */
-import { boolean, int, text } from './define.ts'
+import { boolean, int, type Setting, text } from './define.ts'
 
 const mib = 1024 * 1024
 const asTotal = { min: -1, also: -2 }
@@ -23,6 +23,11 @@ export const remoteSettings = {
     'static',
     '',
     'Region of the bucket; default: the variable AWS_REGION, else us-east-1.',
+  ),
+  'remote.log.storage.required': boolean(
+    'dynamic',
+    false,
+    'Set for the cluster by the first broker that uses tiered storage. While it is true, a broker without remote.log.storage.url reports remote records as unavailable instead of deleted. Unset it only after removing the store from all nodes.',
   ),
   'log.local.retention.ms': int(
     'dynamic',
@@ -118,8 +123,26 @@ export const remoteTopicSettings = {
  */
 export const deletedTopicPrefix = 'remote.log.deleted.'
 
-export const deletedTopicSetting = text(
+/**
+ * The controller sets the cluster config `remote.log.generation.TOPIC-ID` to the metadata offset at which a topic enabled tiered storage again.
+ * See `withGeneration` in `core/tiered/manifest.ts`.
+ */
+export const generationPrefix = 'remote.log.generation.'
+
+const generationSetting = text(
+  'dynamic',
+  '',
+  'Set by the controller when a topic enables tiered storage again, so that records deleted in the meantime stay deleted.',
+)
+
+const deletedTopicSetting = text(
   'dynamic',
   '',
   'A deleted topic whose objects go after remote.log.keep.after.delete.ms, or one that has turned the store off; without this line they stay for ever.',
 )
+
+/** The description of a cluster config whose key ends in a topic ID; undefined for any other key. */
+export function topicMarkerSetting(key: string): Setting | undefined {
+  if (key.startsWith(generationPrefix)) return generationSetting
+  return key.startsWith(deletedTopicPrefix) ? deletedTopicSetting : undefined
+}

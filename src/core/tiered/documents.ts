@@ -49,6 +49,7 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
       atMs: numberAt(aside, 'atMs'),
     })),
     copiedAtMs: numberAt(fields, 'copiedAtMs'),
+    ...('generation' in fields && { generation: numberAt(fields, 'generation') }),
   }
 }
 

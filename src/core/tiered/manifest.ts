@@ -11,6 +11,7 @@
  * - The local start of no replica lies beyond the end, so every record from `start` on is in one of the two places.
  * - `leaderEpoch` never decreases, and `revision` grows with each write: no two versions have the same bytes.
  */
+import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { EpochHistory, type EpochEntry } from '../record/epoch-history.ts'
 import { type RetainedSegment } from '../replica/segment-plan.ts'
@@ -56,6 +57,8 @@ export interface Manifest {
   readonly setAside: readonly SetAside[]
   /** Time of day of the last upload; -1 before the first. */
   readonly copiedAtMs: number
+  /** The topic's `storeGeneration` at the last write. Absent when an older release wrote last. */
+  readonly generation?: number
 }
 
 /** The log of a leader that takes a manifest over. */
@@ -166,6 +169,30 @@ export function withStart(manifest: Manifest, start: Offset): Manifest {
     pages: manifest.pages.filter(({ next }) => next > start),
     epochs: epochs.entries(),
   }
+}
+
+/**
+ * The manifest in the topic's current generation; the same manifest when it is in it already. Disabling tiered storage deletes all records
+ * below the local start without waiting for the store, so a manifest of an earlier generation may still list them. One without a generation
+ * keeps its records: an older release may have added to it since the topic enabled tiered storage again.
+ */
+export function withGeneration(
+  manifest: Manifest,
+  { generation, localStart }: { readonly generation: number; readonly localStart: Offset },
+): Manifest {
+  if (manifest.generation === undefined) return { ...manifest, generation }
+  if (manifest.generation >= generation) return manifest
+  return { ...withStart(manifest, localStart), generation }
+}
+
+/** Asserts what holds for every change after a claim, whatever manifest was read from the store. */
+export function assertChange(before: Manifest, after: Manifest): void {
+  assert(after.leaderEpoch === before.leaderEpoch, 'only a claim changes the leader epoch')
+  assert(after.start >= before.start, 'deleted records stay deleted')
+  assert(
+    endOf(after) >= endOf(before) || after.objects.length === 0,
+    'objects leave a manifest at its start, or all at once',
+  )
 }
 
 /**

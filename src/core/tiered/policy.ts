@@ -6,7 +6,7 @@ import {
   topicResource,
   type ConfigViewer,
 } from '../config/effective-config.ts'
-import { deletedTopicPrefix } from '../config/remote-settings.ts'
+import { deletedTopicPrefix, generationPrefix } from '../config/remote-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { knowsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
@@ -35,6 +35,17 @@ const asTotal = -2
 /** Whether a topic's own settings ask for the object store. It may not get it: see `tierPolicy`. */
 export function asksForStore(image: MetadataImage, topicName: string): boolean {
   return image.configs.get(topicResource(topicName))?.['remote.storage.enable'] === 'true'
+}
+
+/** Whether the metadata says that brokers may have deleted local records that only the object store still has. */
+export function isStoreRequired(image: MetadataImage): boolean {
+  return image.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
+}
+
+/** Grows each time a topic enables tiered storage again after disabling it; 0 before the first time. */
+export function storeGeneration(image: MetadataImage, topicId: string): number {
+  const generation = Number(image.configs.get(clusterResource)?.[generationPrefix + topicId])
+  return Number.isSafeInteger(generation) ? generation : 0
 }
 
 /** Whether the cluster remembers that a topic has turned the store off. */

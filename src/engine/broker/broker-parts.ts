@@ -27,6 +27,7 @@ import { type Schedules } from '../schedule/schedules.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type Enlist } from '../term/enlist.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
+import { MissingStore } from '../tiered/missing-store.ts'
 import { type Tiers } from '../tiered/tiers.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { ControllerLink } from './controller-link.ts'
@@ -292,7 +293,8 @@ function makeFollowing(
   })
   announcer.addLeaders(links)
   const tiers = storeCheck && makeTiers({ ...ground, storage }, storeCheck)
-  const replicas = new Replicas({ ...ground, isr, links, upkeep, tiers })
+  const remote = tiers ?? new MissingStore(() => ground.metadata.current(), viewer)
+  const replicas = new Replicas({ ...ground, isr, links, upkeep, tiers: remote })
   const moves = new LogMoves({
     clock: ports.clock,
     telemetry: ports.telemetry,

@@ -53,12 +53,13 @@ export function tierChores(
   return {
     positions: async () => groups.positionsBySeat(Infinity, timeoutMs),
     schemas: async (known) => registry.changedSince(known, timeoutMs),
-    forget: async (key) => {
-      const resources = [{ resource: { type: 'cluster', name: '' }, changes: [{ key }] }] as const
+    alterCluster: async (key, value) => {
+      const changes = [{ key, ...(value !== undefined && { value }) }]
+      const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const
       try {
         await link.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
       } catch (cause) {
-        // While the config is there, each turn asks again.
+        // Each turn asks again until the metadata shows the change.
         if (!(cause instanceof TransportFault)) throw cause
       }
     },

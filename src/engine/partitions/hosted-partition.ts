@@ -42,7 +42,7 @@ export interface HostPartition {
   readonly log: PartitionLog
   readonly config: TopicConfig
   readonly clock: Clock
-  /** Absent on a broker without an object store. */
+  /** Finds the remote records of a replica. Absent: it has none. */
   readonly tiers?: { readonly of: (hosted: HostedPartition) => OldRecords | undefined } | undefined
 }
 

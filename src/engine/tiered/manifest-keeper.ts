@@ -6,6 +6,7 @@
  *   can succeed, since each names the version before it.
  * - A write that was not answered may still arrive. So the leader claims anew before it does anything else, and that write fails, too.
  */
+import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
 import { settledReplicas } from '../../core/metadata/image/move.ts'
@@ -13,11 +14,12 @@ import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
 import { beginAnewName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
 import {
+  assertChange,
   endOf,
   type Manifest,
   planClaim,
   type TopicFacts,
-  withStart,
+  withGeneration,
 } from '../../core/tiered/manifest.ts'
 import { asksForStore } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -40,10 +42,9 @@ export class ManifestKeeper {
   #copy: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
   /** The last write, while no other was tried since. */
   #written: (StoredManifest & { readonly leader: Leader }) | undefined
-  /** True from `turnedOn` until this replica has seen a manifest. */
-  #isNewToStore = false
-  /** The last deletion that went past the manifest. It counts for its leader alone: after an unclean election other records may have these offsets. */
-  #deleted: { readonly leader: Leader; readonly start: Offset } | undefined
+  /** The state of the replica when its topic enabled tiered storage; kept until the replica has seen a manifest. */
+  #enabledAt: { readonly leader: Leader | undefined; readonly localStart: Offset } | undefined
+  #generation = 0
 
   constructor(parts: TierParts, hosted: HostedPartition, stored: StoredPartition) {
     this.#parts = parts
@@ -53,25 +54,31 @@ export class ManifestKeeper {
 
   /** The topic has just begun to use the store, so no bucket has the records below the local start. */
   turnedOn(): void {
-    this.#isNewToStore = true
+    const { state, log } = this.#hosted
+    this.#enabledAt = { leader: state.leader(), localStart: log.startOffset() }
   }
 
-  /** A leader has deleted the records below `start` while the topic did not use the store. Its next change takes them out of the manifest. */
-  deleted(leader: Leader, start: Offset): void {
-    if (this.#deleted?.leader !== leader || start > this.#deleted.start)
-      this.#deleted = { leader, start }
+  /** Takes the topic's `storeGeneration` from the newest image. */
+  setGeneration(generation: number): void {
+    this.#generation = generation
   }
 
-  /** The newest manifest that this replica has seen; others may have changed it since. */
+  /** Makes the next change read and claim the manifest again, which shows whether the store still has it. */
+  verify(): void {
+    this.#written = undefined
+  }
+
+  /** The newest manifest that this replica has seen, unless it is of an earlier generation; others may have changed it since. */
   copy(): Manifest | undefined {
-    return this.#copy?.manifest
+    const manifest = this.#copy?.manifest
+    return (manifest?.generation ?? Infinity) < this.#generation ? undefined : manifest
   }
 
   /** The manifest, if this replica leads and has seen it since it does. */
   current(): Manifest | undefined {
     const leader = this.#hosted.state.leader()
     if (leader === undefined || this.#copy?.leader !== leader) return undefined
-    return this.#withoutDeleted(leader, this.#copy.manifest)
+    return this.#inGeneration(this.#copy.manifest)
   }
 
   /** Reads the manifest without a claim; undefined when there is none. */
@@ -79,7 +86,7 @@ export class ManifestKeeper {
     return this.#changes.run(async () => {
       const manifest = (await this.#parts.errands.run(async () => this.#stored.load()))?.manifest
       if (manifest !== undefined && this.current() === undefined) this.#copy = { manifest }
-      if (manifest !== undefined) this.#isNewToStore = false
+      if (manifest !== undefined) this.#enabledAt = undefined
       return manifest
     })
   }
@@ -96,7 +103,8 @@ export class ManifestKeeper {
     return this.#changes.run(async () => {
       onTurn?.()
       const { manifest, version } = await this.#claimed(leader)
-      const planned = plan(this.#withoutDeleted(leader, manifest))
+      const planned = plan(this.#inGeneration(manifest))
+      assertChange(manifest, planned)
       return planned === manifest
         ? manifest
         : (await this.#write(leader, planned, version)).manifest
@@ -128,8 +136,17 @@ export class ManifestKeeper {
     if (this.#hosted.state.leader() !== leader || !this.#parts.isServing()) throw new DeposedError()
   }
 
-  #withoutDeleted(leader: Leader, manifest: Manifest): Manifest {
-    return this.#deleted?.leader === leader ? withStart(manifest, this.#deleted.start) : manifest
+  /** Only for a manifest that the current leader has read: under a follower's copy, local retention may have moved the local start. */
+  #inGeneration(manifest: Manifest): Manifest {
+    const localStart = this.#hosted.log.startOffset()
+    return withGeneration(manifest, { generation: this.#generation, localStart })
+  }
+
+  /** Whether the local start is still where it was when tiered storage was enabled. If not, another leader has uploaded what lies below it. */
+  #isNewToStore(leader: Leader): boolean {
+    const at = this.#enabledAt
+    if (at === undefined) return false
+    return at.leader === leader || this.#hosted.log.startOffset() <= at.localStart
   }
 
   async #claimed(leader: Leader): Promise<StoredManifest> {
@@ -139,7 +156,7 @@ export class ManifestKeeper {
     // The local start lies beyond the manifest when retention has moved it while the topic did not use the store.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
     const found = await this.#parts.errands.run(async () => this.#stored.load())
-    await this.#refuseIfLost(leader, found?.manifest)
+    await this.#refuseIfLost(leader, found && this.#inGeneration(found.manifest))
     this.assertLeads(leader)
     const { leaderEpoch } = leader.registration()
     const foundEpoch = found?.manifest.leaderEpoch ?? leaderEpoch
@@ -147,18 +164,20 @@ export class ManifestKeeper {
       throw new ObjectStoreFault(
         `the manifest in ${this.#stored.prefix} is of leader epoch ${foundEpoch}, and this broker leads epoch ${leaderEpoch}`,
       )
-    const { manifest, isLoss } = planClaim(found?.manifest, {
+    const claim = planClaim(found && this.#inGeneration(found.manifest), {
       leaderEpoch,
       localStart: log.startOffset(),
       epochStart: leader.epochStartOffset,
       epochs: log.epochs(),
       topic: this.topicFacts(leader),
     })
+    const manifest = this.#inGeneration(claim.manifest)
+    assert(endOf(manifest) >= log.startOffset(), 'a claimed manifest reaches the local start')
     // Readers need not wait for the write: a store that is full, or takes no writes, still has their records.
     this.#copy = { manifest, leader }
     await this.#parts.checked()
     const aside =
-      isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
+      claim.isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
     const setAside = [...manifest.setAside, ...aside]
     return this.#write(leader, { ...manifest, setAside }, found?.version)
   }
@@ -173,7 +192,7 @@ export class ManifestKeeper {
     const { log, topicName, partition } = this.#hosted
     const localStart = log.startOffset()
     if (localStart <= (found === undefined ? 0 : endOf(found))) return
-    const isExpected = this.#isNewToStore || !asksForStore(image(), topicName)
+    const isExpected = this.#isNewToStore(leader) || !asksForStore(image(), topicName)
     if (found !== undefined && (isExpected || explainsGap(found))) return
     const names = await errands.run(async () => bucket.list(prefix))
     if (names.includes(beginAnewName)) {
@@ -212,13 +231,17 @@ export class ManifestKeeper {
     manifest: Manifest,
     version: string | undefined,
   ): Promise<StoredManifest> {
+    assert(
+      manifest.leaderEpoch === leader.registration().leaderEpoch,
+      'a leader writes only a manifest that it has claimed',
+    )
     const written = await this.#parts.errands.run(async () => {
       this.assertLeads(leader)
-      this.#written = undefined
+      this.#written = undefined // the outcome may stay unknown
       return this.#stored.write(manifest, version, (base) => this.nameFor(leader, 'page', base))
     })
     this.#written = { ...written, leader }
-    this.#isNewToStore = false
+    this.#enabledAt = undefined
     this.#copy = { manifest: written.manifest, leader }
     return written
   }

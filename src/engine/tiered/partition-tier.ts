@@ -34,6 +34,7 @@ export interface TierProblem {
 /** Later requests on a Kafka client's connection wait behind such a request. */
 const clientWaitMsMax = 10_000
 const clientWaitShare = 0.9
+const readProblemMemoryMs = 60_000
 
 export class PartitionTier implements OldRecords {
   arrivalCount = 0
@@ -52,6 +53,8 @@ export class PartitionTier implements OldRecords {
   #problem: TierProblem | undefined
   /** Whether a reader was told of the problem since it was last met. */
   #isProblemTold = false
+  /** The last read that failed. Turns do not notice a missing object, or an outage while there is nothing to upload. */
+  #readProblem: (TierProblem & { readonly from: Offset; readonly untilMs: number }) | undefined
 
   constructor(parts: TierParts, hosted: HostedPartition) {
     const place = { clusterId: parts.clusterId, topicId: hosted.topicId }
@@ -73,8 +76,9 @@ export class PartitionTier implements OldRecords {
     )
   }
 
-  /** Takes the policy of the newest image. */
-  follow(policy: TierPolicy | undefined): void {
+  /** Takes the policy and the generation of the newest image. */
+  follow(policy: TierPolicy | undefined, generation: number): void {
+    this.#keeper.setGeneration(generation)
     if (policy?.mode !== this.#policy?.mode) this.#dueAtMs = 0
     this.#policy = policy
   }
@@ -84,10 +88,9 @@ export class PartitionTier implements OldRecords {
     this.#keeper.turnedOn()
   }
 
-  /** See `ManifestKeeper.deleted`. */
-  deleted(leader: Leader, start: Offset): void {
-    this.#keeper.deleted(leader, start)
-    this.#upkeep.sweeper.suspect()
+  /** See `ManifestKeeper.verify`. */
+  verify(): void {
+    this.#keeper.verify()
   }
 
   /** True while records below the local start are read from the bucket. */
@@ -113,7 +116,7 @@ export class PartitionTier implements OldRecords {
   read(query: OldQuery): OldRead {
     const manifest = this.#keeper.current()
     if (manifest !== undefined)
-      return this.#reader.read(manifest, this.#hosted.log.startOffset(), query)
+      return this.#noted(query, this.#reader.read(manifest, this.#hosted.log.startOffset(), query))
     this.turnIfDue()
     const none = { slices: [], nextOffset: query.from, bytes: 0, aborted: [] }
     if (this.#problem === undefined || this.#isProblemTold) return none
@@ -163,7 +166,9 @@ export class PartitionTier implements OldRecords {
   }
 
   problem(): TierProblem | undefined {
-    return this.#policy === undefined ? undefined : this.#problem
+    if (this.#policy === undefined) return undefined
+    const isRecent = this.#parts.ports.clock.nowMs() < (this.#readProblem?.untilMs ?? 0)
+    return this.#problem ?? (isRecent ? this.#readProblem : undefined)
   }
 
   /** Bytes in the bucket, and bytes that wait to go there; undefined unless this replica leads. */
@@ -239,6 +244,19 @@ export class PartitionTier implements OldRecords {
         })
         .then(resolve, reject)
     })
+  }
+
+  /** Remembers a failed read until that offset is read, or no reader has failed for a while. */
+  #noted({ from }: OldQuery, read: OldRead): OldRead {
+    const known = this.#readProblem
+    if (read.fault !== undefined) {
+      const nowMs = this.#parts.ports.clock.nowMs()
+      const sinceMs = known !== undefined && nowMs < known.untilMs ? known.sinceMs : nowMs
+      const untilMs = nowMs + readProblemMemoryMs
+      this.#readProblem = { message: read.fault.message, sinceMs, from, untilMs }
+    } else if (known !== undefined && from <= known.from && known.from < read.nextOffset)
+      this.#readProblem = undefined
+    return read
   }
 
   #failed(message: string): void {

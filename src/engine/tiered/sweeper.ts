@@ -4,6 +4,7 @@
  *
  * Invariant: a leader removes only objects of its own epoch and earlier ones. Those of a later leader are in a manifest that it has not seen.
  */
+import { assert } from '../../base/assert.ts'
 import { writerEpoch } from '../../core/tiered/keys.ts'
 import { type Manifest, namesIn } from '../../core/tiered/manifest.ts'
 import { type TierParts } from './tier-parts.ts'
@@ -58,6 +59,7 @@ export class Sweeper {
     if (manifest.setAside.length > 0) return false
     const named = namesIn(manifest)
     for (const [name] of due.slice(0, removalsPerTurnMax)) {
+      assert((writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch, 'no later leader wrote it')
       if (!named.has(name)) await errands.run(async () => bucket.remove(prefix + name))
       this.#unnamed.delete(name)
     }

@@ -5,6 +5,7 @@
  * Invariant: the local start moves only up to the end of a manifest that the store has acknowledged to this leader.
  */
 import { type AgeOf, Ages } from '../../base/ages.ts'
+import { assert } from '../../base/assert.ts'
 import { offset } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { EpochHistory } from '../../core/record/epoch-history.ts'
@@ -22,7 +23,7 @@ import {
   withStart,
   withTopic,
 } from '../../core/tiered/manifest.ts'
-import { type TierPolicy } from '../../core/tiered/policy.ts'
+import { isStoreRequired, type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { greater, lesser } from '../storage/log/run.ts'
@@ -198,12 +199,15 @@ export class TierUpkeep {
     manifest: Manifest,
     { policy, ageOf }: { readonly policy: TierPolicy; readonly ageOf: AgeOf },
   ): Promise<void> {
-    const { keeper, partition: hosted, ports, moved } = this.#parts
+    const { keeper, partition: hosted, ports, moved, image } = this.#parts
     keeper.assertLeads(leader)
     const from = hosted.log.startOffset()
     const highWatermark = lesser(leader.highWatermark(), endOf(manifest))
     const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
-    const to = greater(planned ?? from, lesser(manifest.start, highWatermark))
+    // Until the metadata says so, a later leader without a store would take the local start for the first offset.
+    const retained = isStoreRequired(image()) ? planned : undefined
+    const to = greater(retained ?? from, lesser(manifest.start, highWatermark))
+    assert(to <= greater(from, endOf(manifest)), 'only uploaded records leave the brokers')
     if (to <= from || !(await hosted.startAt(to))) return
     const where = { topic: hosted.topicName, partition: hosted.partition, from, to }
     ports.telemetry.log('info', 'local-start-moved', where)

@@ -1,14 +1,12 @@
 /**
  * The object store of one broker: finds the tier of each replica whose topic uses it, runs their background work, and says how the store
- * does. A broker without `remote.log.storage.url` has none of this.
+ * does. A broker without `remote.log.storage.url` has `missing-store.ts` instead.
  */
-import { type Offset } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type ObjectStoreState } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { type Leader } from '../../core/replica/leader.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'
-import { tierPolicy } from '../../core/tiered/policy.ts'
+import { isStoreRequired, storeGeneration, tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Gate } from '../runtime/gate.ts'
@@ -27,8 +25,8 @@ import { type TierParts, type TierSurroundings, type Transfer } from './tier-par
 export interface TierChores {
   readonly positions: () => Promise<PositionsBySeat>
   readonly schemas: ChangedSchemas
-  /** Asks the controller to take a config of the cluster away. */
-  readonly forget: (key: string) => Promise<void>
+  /** Asks the controller to set a config of the cluster, or without a value, to unset it. It may fail silently. */
+  readonly alterCluster: (key: string, value?: string) => Promise<void>
 }
 
 interface KnownReplica {
@@ -47,6 +45,7 @@ const downloadsTogetherMax = 16
 const errandsTogetherMax = 16
 const lookMsMax = 500
 const tellEveryMs = 60_000
+const verifyAfterMs = 5000
 const growthLookMs = 5000
 const growthMemoryMs = 300_000
 /** The part of the cache that is for indexes. */
@@ -59,6 +58,7 @@ export class Tiers {
   readonly #problems = new Map<string, TierProblem>()
   /** When the present failure was last logged. */
   #toldAtMs = -Infinity
+  #verifiedAtMs = -Infinity
 
   constructor(around: TierSurroundings, check: StoreCheck) {
     const { ports, viewer, background } = around
@@ -87,21 +87,24 @@ export class Tiers {
     return tier?.isInUse() === true ? tier : undefined
   }
 
-  /** A leader has deleted records while its topic did not use the store. The bucket may have them from before, and the topic may come back. */
-  deleted(hosted: HostedPartition, leader: Leader, start: Offset): void {
-    this.#knownOf(hosted).tier?.deleted(leader, start)
-  }
-
   /** Starts the background work. */
-  start({ positions, schemas, forget }: TierChores): void {
+  start({ positions, schemas, alterCluster }: TierChores): void {
     const { background, viewer, image, checked } = this.#parts
     const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
     const groups = new GroupBackup(this.#parts, positions)
     const registry = new SchemaBackup(this.#parts, schemas)
-    const deleted = new DeletedTopics(this.#parts, forget)
+    const deleted = new DeletedTopics(this.#parts, alterCluster)
     const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
     background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, lookMsMax), signal))
     this.#repeat('store-check', checked, () => taskMs)
+    this.#repeat(
+      'store-required',
+      async () => {
+        if (isStoreRequired(image()) || !this.#isInUse()) return
+        await alterCluster('remote.log.storage.required', 'true')
+      },
+      () => taskMs,
+    )
     this.#repeat('group-backup', async () => groups.turn(), uploadMs)
     // As often as records may go: their schemas must not be an upload interval behind them.
     this.#repeat(
@@ -125,17 +128,26 @@ export class Tiers {
     const sum = (values: readonly number[]): number =>
       Math.round(values.reduce((all, value) => all + value, 0))
     const problem = this.#oldestProblem()
+    const affected = here.filter((each) => {
+      const { tier } = this.#knownOf(each)
+      return tier?.problem() !== undefined || (this.#problems.size > 0 && tier?.isInUse() === true)
+    })
     return {
       url: bucket.url,
       storedBytes: sum(sizes.map(({ storedBytes }) => storedBytes)),
       waitingBytes: sum(sizes.map(({ waitingBytes }) => waitingBytes)),
       growthBytesPerSecond: sum(known.map(({ growth }) => growth?.perSecond ?? 0)),
       cacheBytes: blocks.bytes() + indexes.bytes(),
+      affectedTopics: [...new Set(affected.map(({ topicName }) => topicName))],
       ...(problem !== undefined && {
         problem: problem.message,
         failingMs: Math.round(ports.clock.nowMs() - problem.sinceMs),
       }),
     }
+  }
+
+  #isInUse(): boolean {
+    return [...this.#parts.hosted()].some((each) => this.of(each) !== undefined)
   }
 
   #knownOf(hosted: HostedPartition): KnownReplica {
@@ -153,7 +165,7 @@ export class Tiers {
     if (!image.topics.has(hosted.topicId)) return known
     const policy = tierPolicy(image, this.#parts.viewer, { name: hosted.topicName, config })
     if (policy !== undefined) known.tier ??= new PartitionTier(this.#parts, hosted)
-    known.tier?.follow(policy)
+    known.tier?.follow(policy, storeGeneration(image, hosted.topicId))
     this.#noteUse(known)
     return known
   }
@@ -177,7 +189,9 @@ export class Tiers {
       }
       blocks.forgetIdle()
       indexes.forgetIdle()
-      this.#tellChange()
+      const problem = this.#oldestProblem()
+      this.#tellChange(problem)
+      this.#verifyAll(problem)
       await sleep(ports.clock, lookMs, signal)
     }
   }
@@ -218,9 +232,17 @@ export class Tiers {
     return oldest
   }
 
+  /** An idle partition sends no requests. Once per lasting problem all check their manifests, so that every affected topic is reported. */
+  #verifyAll(problem: TierProblem | undefined): void {
+    if (problem === undefined || problem.sinceMs <= this.#verifiedAtMs) return
+    const nowMs = this.#parts.ports.clock.nowMs()
+    if (nowMs - problem.sinceMs < verifyAfterMs) return
+    this.#verifiedAtMs = nowMs
+    for (const each of this.#parts.hosted()) this.#known.get(each)?.tier?.verify()
+  }
+
   /** One line a minute while the store fails and one when it works again, however many partitions there are. */
-  #tellChange(): void {
-    const problem = this.#oldestProblem()
+  #tellChange(problem: TierProblem | undefined): void {
     const { telemetry, clock } = this.#parts.ports
     if (problem === undefined) {
       if (this.#toldAtMs > -Infinity) telemetry.log('info', 'object-store-works')

@@ -4,6 +4,7 @@
  * Invariant: only records below the last stable offset go into an object. They are committed, and each of their transactions is decided, so
  * the object never has to be written again.
  */
+import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
 import { lend, letGo } from '../../base/lent-memory.ts'
@@ -66,6 +67,7 @@ export class Uploader {
     const { blocks, epochs } = describeBlocks(base, runs)
     const next = blocks.at(-1)?.next
     if (next === undefined) return undefined
+    assert(next <= upTo, 'only records below the last stable offset are uploaded')
     const nowMs = ports.clock.nowMs()
     producers.expire(nowMs, dynamicSetting(image(), viewer, 'producer.id.expiration.ms'))
     producers.transactions.startMoved(next)

@@ -46,7 +46,7 @@ export const tieredMutants: readonly Mutant[] = [
     ...found,
     name: 'a leader trusts its manifest after a write without an answer',
     file: 'src/engine/tiered/manifest-keeper.ts',
-    find: 'this.#written = undefined',
+    find: 'this.#written = undefined // the outcome may stay unknown',
     replacement: '',
   },
   {
@@ -97,7 +97,7 @@ export const tieredMutants: readonly Mutant[] = [
     ...found,
     name: 'records that were deleted while the store was turned off come back with it',
     file: 'src/engine/tiered/manifest-keeper.ts',
-    find: 'plan(this.#withoutDeleted(leader, manifest))',
+    find: 'plan(this.#inGeneration(manifest))',
     replacement: 'plan(manifest)',
     stagedIn: 'test/unit/engine/tiered/topics.test.ts',
   },

@@ -29,7 +29,7 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
 import { refuseGroup, refuseGroupChanges } from './group.ts'
-import { leftStoreRecords, refuseCompactingDefault, refuseRemote } from './remote.ts'
+import { leftStoreRecords, refuseRemoteDefault, refuseRemote } from './remote.ts'
 import { refuseSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
@@ -88,7 +88,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
       ? (refuseTogether(after) ??
         refuseLosing(resource.name, after) ??
         refuseRemote(draft.view(), { before: present, after }))
-      : refuseCompactingDefault(draft.view(), records)
+      : refuseRemoteDefault(draft.view(), records)
   if (refusal !== undefined) return refusal
   const ofGroup = resource.type === 'group' ? refuseGroupChanges(image, records) : undefined
   if (ofGroup !== undefined) return ofGroup

@@ -29,6 +29,7 @@ const clusterWideKeys: readonly string[] = [
   'num.partitions',
   'default.replication.factor',
   'auto.leader.rebalance.enable',
+  'remote.log.storage.required',
 ]
 
 const dynamicKeys = Object.keys(settings)

@@ -5,10 +5,11 @@
 import { type TopicId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { clusterResource, dynamicSetting, topicResource } from '../../config/effective-config.ts'
-import { deletedTopicPrefix, restoreKey } from '../../config/remote-settings.ts'
+import { deletedTopicPrefix, generationPrefix, restoreKey } from '../../config/remote-settings.ts'
 import { knowsExtensions, refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
+import { isStoreRequired } from '../../tiered/policy.ts'
 import { type ClusterView } from '../decision.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
@@ -31,11 +32,16 @@ export function refuseRemote(
   return tooEarly ?? refuseStorage(view, { before: before ?? {}, after })
 }
 
+/** The controller's own file may lack the URL that the brokers have. */
+function hasObjectStore({ image, viewer }: Pick<ClusterView, 'image' | 'viewer'>): boolean {
+  return viewer.settings['remote.log.storage.url'] !== '' || isStoreRequired(image)
+}
+
 function refuseStorage(
   { image, viewer }: ClusterView,
   { before, after }: { readonly before: Configs; readonly after: Configs },
 ): Refusal | undefined {
-  const hasStore = viewer.settings['remote.log.storage.url'] !== ''
+  const hasStore = hasObjectStore({ image, viewer })
   const wasOn = before[enable] === 'true'
   if (after[enable] !== 'true') {
     const isUsed = wasOn && hasStore && knowsExtensions(image)
@@ -67,14 +73,28 @@ function refuseStorage(
   return hasStore && !wasOn ? refuseExtension(image, 'A topic in the object store') : undefined
 }
 
+/** Rejects a change to the configs of the cluster or of a broker that would lose remote records. */
+export function refuseRemoteDefault(
+  view: ClusterView,
+  records: readonly ConfigRecord[],
+): Refusal | undefined {
+  const raised = records.find(
+    ({ key, value }) => key.startsWith(generationPrefix) && value !== undefined,
+  )
+  if (raised === undefined) return refuseCompactingDefault(view, records)
+  return refuse(
+    'INVALID_CONFIG',
+    `${raised.key.slice(0, 100)} is managed by the controller and cannot be set. Leave it out.`,
+  )
+}
+
 /** Refuses a default of the cluster or of a broker that would compact a topic in the object store: its old records could not be read then. */
-export function refuseCompactingDefault(
+function refuseCompactingDefault(
   { image, viewer }: ClusterView,
   records: readonly ConfigRecord[],
 ): Refusal | undefined {
   const policy = records.find(({ key }) => key === 'log.cleanup.policy')?.value ?? ''
-  if (!policy.includes('compact') || viewer.settings['remote.log.storage.url'] === '')
-    return undefined
+  if (!policy.includes('compact') || !hasObjectStore({ image, viewer })) return undefined
   const topic = [...image.topics.values()].find(({ name }) => {
     const own = image.configs.get(topicResource(name)) ?? {}
     return own[enable] === 'true' && own['cleanup.policy'] === undefined
@@ -86,21 +106,25 @@ export function refuseCompactingDefault(
   )
 }
 
-/** The record by which the cluster remembers that a deleted topic may have objects; none for other topics. */
+/** The records that mark a deleted topic as possibly having objects, and remove its generation. */
 export function deletedTopicRecords(
   image: MetadataImage,
   topic: { readonly id: TopicId; readonly name: string },
 ): readonly ConfigRecord[] {
   const own = image.configs.get(topicResource(topic.name)) ?? {}
   const mayHaveObjects = own[enable] === 'true' || own[deleteOnDisable] === 'true'
-  if (!mayHaveObjects || !knowsExtensions(image)) return []
-  const key = `${deletedTopicPrefix}${topic.id}`
-  return [{ type: 'config', resource: clusterResource, key, value: topic.name }]
+  const record = { type: 'config', resource: clusterResource } as const
+  const generationKey = generationPrefix + topic.id
+  const hasGeneration = generationKey in (image.configs.get(clusterResource) ?? {})
+  const records: ConfigRecord[] = hasGeneration ? [{ ...record, key: generationKey }] : []
+  if (mayHaveObjects && knowsExtensions(image))
+    records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
+  return records
 }
 
 /**
  * The record by which the cluster remembers that a topic has turned the store off, or forgets that when it is turned on again. The topic's own
- * settings cannot say it: `remote.log.delete.on.disable` may be unset before the objects are gone.
+ * settings cannot say it: `remote.log.delete.on.disable` may be unset before the objects are gone. Turning it on again starts a new generation.
  */
 export function leftStoreRecords(
   { image, viewer }: ClusterView,
@@ -114,8 +138,11 @@ export function leftStoreRecords(
     resource: clusterResource,
     key: `${deletedTopicPrefix}${id}`,
   } as const
-  if (!wasOn) return record.key in (image.configs.get(clusterResource) ?? {}) ? [record] : []
-  const isUsed = viewer.settings['remote.log.storage.url'] !== '' && knowsExtensions(image)
+  if (!wasOn) {
+    const generation = { ...record, key: generationPrefix + id, value: String(image.offset) }
+    return record.key in (image.configs.get(clusterResource) ?? {}) ? [record, generation] : []
+  }
+  const isUsed = hasObjectStore({ image, viewer }) && knowsExtensions(image)
   return isUsed ? [{ ...record, value: name }] : []
 }
 

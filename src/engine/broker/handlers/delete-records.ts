@@ -85,7 +85,6 @@ export async function moveStart(
     parts.announcer.moved(hosted)
     parts.announcer.flush()
   }
-  if (old === undefined && leader !== undefined) parts.tiers?.deleted(hosted, leader, start)
   return takenInSync(parts, hosted, { start, until })
 }
 

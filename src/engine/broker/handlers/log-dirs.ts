@@ -9,7 +9,7 @@ import {
   type DescribeLogDirsResponse,
   type ObjectStoreState,
 } from '../../../core/api/log-directories.ts'
-import { asksForStore } from '../../../core/tiered/policy.ts'
+import { asksForStore, isStoreRequired } from '../../../core/tiered/policy.ts'
 import { type LogDirectory } from '../../storage/log-directory.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerParts } from '../broker-parts.ts'
@@ -64,17 +64,25 @@ function objectStoreOf(
   path: string,
 ): ObjectStoreState | undefined {
   const state = tiers?.stateOf(path)
-  const left = [...partitions.all()].find(
-    (hosted) => asksForStore(metadata.current(), hosted.topicName) && hosted.old() === undefined,
+  const image = metadata.current()
+  const untiered = [...partitions.all()].filter(
+    (hosted) => asksForStore(image, hosted.topicName) && tiers?.of(hosted) === undefined,
   )
-  if (left === undefined || state?.problem !== undefined) return state
+  const [first] = untiered
+  if (first === undefined) return state
+  const names = untiered.map(({ topicName }) => topicName)
+  const affectedTopics = [...new Set([...(state?.affectedTopics ?? []), ...names])]
+  if (state?.problem !== undefined) return { ...state, affectedTopics }
+  const unread = isStoreRequired(image)
+    ? '. Remote records cannot be read and retention is paused until you set it and restart the node'
+    : ''
   const why =
     state === undefined
-      ? 'remote.log.storage.url is not set'
+      ? `remote.log.storage.url is not set${unread}`
       : 'it is compacted or internal, or metadata.version is below 4'
   const none = { url: '', storedBytes: 0, waitingBytes: 0, growthBytesPerSecond: 0, cacheBytes: 0 }
-  const problem = `topic ${left.topicName} has remote.storage.enable, but nothing of it is uploaded: ${why}`
-  return { ...(state ?? none), problem }
+  const problem = `topic ${first.topicName} has remote.storage.enable, but nothing of it is uploaded: ${why}`
+  return { ...(state ?? none), problem, affectedTopics }
 }
 
 /** The answer, or undefined when the disk does not answer; its directory is described all the same. */

@@ -118,6 +118,15 @@ export class TieredStage {
     await this.on.until(() => this.replica(to)?.state.leader() !== undefined)
   }
 
+  /** Kills these nodes and starts them again, with `changes` to their settings. */
+  restart(ids: readonly number[], changes: Partial<ClusterNode['settings']> = {}): void {
+    for (const node of ids.map((id) => this.node(id))) {
+      this.on.cluster.stop(node, 'kill')
+      Object.assign(node, { settings: { ...node.settings, ...changes } })
+      this.on.cluster.start(node)
+    }
+  }
+
   manifest(topic = 't'): Manifest | undefined {
     const [hosted] = this.on.cluster.nodes.flatMap(
       ({ planned }) => this.replica(planned.id, topic) ?? [],

@@ -1,0 +1,53 @@
+/**
+ * Stands in for the object store on a broker that lacks `remote.log.storage.url` although the cluster uses a store. The records below the
+ * local start of a tiered topic are then unavailable, not deleted: readers get a retriable error, and nothing is deleted from the log.
+ */
+import { offset } from '../../base/id.ts'
+import { type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { isStoreRequired, tierPolicy } from '../../core/tiered/policy.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type OldRecords } from '../partitions/old-records.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+
+export class MissingStore {
+  readonly #image: () => MetadataImage
+  readonly #viewer: ConfigViewer
+
+  constructor(image: () => MetadataImage, viewer: ConfigViewer) {
+    this.#image = image
+    this.#viewer = viewer
+  }
+
+  /** Undefined when all records of the replica are in its log. */
+  of(hosted: HostedPartition): OldRecords | undefined {
+    const image = this.#image()
+    if (!isStoreRequired(image)) return undefined
+    const topic = { name: hosted.topicName, config: hosted.config() }
+    const mode = tierPolicy(image, this.#viewer, topic)?.mode
+    if (mode === undefined || mode === 'emptying') return undefined
+    const reason = `remote.log.storage.url is not set on broker ${this.#viewer.nodeId}, but the cluster uses tiered storage. Set it and restart the node`
+    return unavailableRecords(hosted, reason)
+  }
+}
+
+function unavailableRecords({ log }: HostedPartition, reason: string): OldRecords {
+  return {
+    arrivalCount: 0,
+    firstOffset: () => offset(0),
+    whyFirstIsUnknown: () => (log.startOffset() === 0 ? undefined : reason),
+    read: ({ from }) => ({
+      slices: [],
+      nextOffset: from,
+      bytes: 0,
+      aborted: [],
+      fault: new ObjectStoreFault(reason),
+    }),
+    times: () => {
+      if (log.startOffset() > 0) throw new ObjectStoreFault(reason)
+      return log
+    },
+    endOfEpoch: () => undefined,
+    deleteBefore: async () => Promise.resolve(reason),
+  }
+}
