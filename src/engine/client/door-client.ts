@@ -57,7 +57,7 @@ class DoorClient implements PartitionLeaders {
 
   /** The door asks about topics as the node itself, so what the caller may know of is asked first. */
   async #refusalToSee(name: string, context: RequestContext): Promise<Refusal | undefined> {
-    if (this.#listen.guard === undefined) return undefined
+    if (this.#listen.topicsSeenBy === undefined) return undefined
     const outcome = await this.#listen.handler.handle('metadata', { topics: [name] }, context)
     if (!outcome.ok) return outcome
     const error = outcome.value.topics[0]?.error

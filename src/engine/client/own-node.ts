@@ -40,7 +40,7 @@ export function transportWithin(
             const message = `${scheduledTopic} takes records only from the SDK, with deliverAtMs or delayMs`
             return refuse('INVALID_TOPIC_EXCEPTION', message)
           }
-          // The other broker sees this node as its caller, so what the real one may do is decided here.
+          // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.
           const passing: RequestHandler = {
             handle: async (same, part) => other.request(same, part, how),
           }

@@ -15,7 +15,7 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
 import { type ProduceRequest } from '../../core/api/produce.ts'
-import { type RequestContext } from '../../core/api/request-context.ts'
+import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import {
   clientQuotaKeys,
   type ClientQuotaKey,
@@ -209,6 +209,8 @@ export class ClientQuotas {
     quotas: MetadataImage['quotas'],
     { principal, clientId }: RequestContext,
   ): Budgets | undefined {
+    // The default quota of users must not slow down the node's own clients, such as the one that writes the audit log.
+    if (principal === ownNode) return undefined
     if (quotas !== this.#quotas) {
       this.#quotas = quotas
       this.#callers = new RecentMap(callerCountMax)

@@ -2,6 +2,7 @@
  * Tells the audit of a node what each request changed, what was refused to its caller, and which logins failed. A node without the role
  * broker has no way into a topic: its lines go to its log.
  */
+import { Budget } from '../../base/budget.ts'
 import { type NodeId, type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
 import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
@@ -21,11 +22,17 @@ type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
 /** Operations that make the topics which they name. Their answers do not say so. */
 const makingTopics: ReadonlySet<ApiName> = new Set(['metadata', 'streams-group-heartbeat'])
 
+/** An HTTP request without credentials costs its sender nothing, so such denials must not be able to fill the audit topic. */
+const anonymousDenialsPerSecond = 20
+const denialBurstMs = 60_000
+
 export class NodeAudit {
   readonly #ports: AuditPorts
   readonly #nodeId: NodeId
   readonly #authority: Authority | undefined
   readonly #makesTopicsByUse: () => boolean
+  readonly #anonymousDenials = new Budget({ spareMs: denialBurstMs, waitMsMax: 1000 })
+  #skippedDenialCount = 0
   #audit: Audit | undefined
   #topics: TopicNames | undefined
 
@@ -40,6 +47,7 @@ export class NodeAudit {
     this.#nodeId = nodeId
     this.#authority = authority
     this.#makesTopicsByUse = makesTopicsByUse
+    this.#anonymousDenials.limit(anonymousDenialsPerSecond)
   }
 
   /** Opens it behind the listener at which brokers reach each other. */
@@ -84,6 +92,25 @@ export class NodeAudit {
       request: 'metadata',
       ...refused(refusal),
     })
+  }
+
+  /** The HTTP port denied a request because of its origin, its lack of credentials, or a setting. */
+  readonly httpDenied: NonNullable<ListenOptions['onHttpDenied']> = (caller, { route, reason }) => {
+    if (this.#ports.openAudit === undefined) return
+    const { principal, peer: host, clientId: client } = caller
+    if (principal === anonymous) {
+      // A budget starts empty at time 0; shifted, a node that has just started has its full burst.
+      const nowMs = this.#ports.clock.nowMs() + denialBurstMs
+      if (this.#anonymousDenials.waitMs(nowMs) > 0) {
+        this.#skippedDenialCount += 1
+        return
+      }
+      this.#anonymousDenials.spend(1, nowMs)
+    }
+    const skipped = this.#skippedDenialCount
+    this.#skippedDenialCount = 0
+    const detail = skipped === 0 ? route : `${route} (${skipped} earlier denials not recorded)`
+    this.#write({ principal, host, client, request: 'http', isAllowed: false, detail, reason })
   }
 
   /** The logins themselves where nothing is kept. */

@@ -65,19 +65,21 @@ export class NodeListeners {
     const { authority, logins } = security
     const allowed = audit.watching(authorized(service.handler, authority))
     const counted = counters.countingRequests(allowed)
+    const limited = (handler: RequestHandler): RequestHandler =>
+      isOfBroker ? this.#quotas.limiting(handler) : handler
     const common = {
       endpoint,
       protocol,
       ...identity,
       ...service,
-      handler: isOfBroker ? this.#quotas.limiting(counted) : counted,
+      handler: limited(counted),
+      guard: (other: RequestHandler) =>
+        limited(authority === undefined ? other : audit.watching(authorized(other, authority))),
+      onHttpDenied: audit.httpDenied,
       interBrokerListener: settings['inter.broker.listener.name'],
       ...(hasLogin(protocol) && {
         logins: audit.watchingLogins(logins),
         loginMsMax: (mechanism: string) => loginMsMaxOf(settings, endpoint.listener, mechanism),
-      }),
-      ...(authority && {
-        guard: (other: RequestHandler) => audit.watching(authorized(other, authority)),
       }),
     }
     const topics = topicNamesOf(images)

@@ -10,7 +10,7 @@ export interface AuditLine {
   readonly principal: string
   readonly host: string
   readonly client: string
-  readonly request: ApiName | 'login'
+  readonly request: ApiName | 'login' | 'http'
   readonly isAllowed: boolean
   readonly operation?: string
   readonly resource?: string

@@ -80,10 +80,15 @@ export interface ListenOptions {
   /** For how long a login by a mechanism counts, in ms. Absent or 0: as long as the connection lasts. */
   readonly loginMsMax?: (mechanism: string) => number
   /**
-   * Lets a handler do only what its caller may, for requests that this node passes on to others: those see the
-   * node as their caller. Absent: everybody may do everything.
+   * Applies the caller's quotas and ACLs to a request that this node forwards to another broker, which sees the node as its
+   * caller. Absent: forwarded requests are not checked.
    */
   readonly guard?: (handler: RequestHandler) => RequestHandler
+  /** Audits a request that the HTTP port denied before any handler saw it. `route` is its method and path. */
+  readonly onHttpDenied?: (
+    caller: Pick<RequestContext, 'principal' | 'peer' | 'clientId'>,
+    denial: { readonly route: string; readonly reason: string },
+  ) => void
   /** Counts a new connection from an address, and says how long it comes too early, in ms; absent: none does. */
   readonly earlyMs?: (address: string) => number
   /** Names of topics for Kafka clients; absent: the listener does not serve them. */

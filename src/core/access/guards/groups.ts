@@ -3,6 +3,7 @@ import { type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../api/consumer-groups.ts'
 import { type FetchedOffset } from '../../api/group-offsets.ts'
 import { type ItemError, type Refusal } from '../../api/error-code.ts'
+import { type TopologySpec } from '../../api/streams-groups.ts'
 import { clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import {
@@ -67,8 +68,22 @@ export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, 
   const sources = subtopologies.flatMap(({ sourceTopics }) => sourceTopics)
   return (
     firstRefusal(access, sources) ??
-    own.map((name) => access.refusalToCreate(name)).find((each) => each !== undefined)
+    own.map((name) => access.refusalToCreate(name)).find((each) => each !== undefined) ??
+    refusalToSee(access, request.topology)
   )
+}
+
+/** Every topic of a topology needs `describe`, to join with it and to be shown it (KIP-1071). */
+function refusalToSee(access: Access, topology: TopologySpec | undefined): Refusal | undefined {
+  return (topology?.subtopologies ?? [])
+    .flatMap((part) => [
+      ...part.sourceTopics,
+      ...part.repartitionSinkTopics,
+      ...[...part.repartitionSourceTopics, ...part.changelogTopics].map(({ name }) => name),
+      ...part.copartitionGroups.flatMap(({ topics }) => topics),
+    ])
+    .map((name) => access.refusal('describe', { type: 'topic', name }))
+    .find((refusal) => refusal !== undefined)
 }
 
 /** A member that got partitions which it may not read would keep them from the members that may. */
@@ -156,15 +171,17 @@ const unseen: Omit<DescribedGroup, 'groupId'> = {
 /** A group whose members read a topic that the caller may not know of keeps its members to itself, as in Kafka. */
 function withoutHidden(access: Access, group: DescribedGroup): DescribedGroup {
   if (group.type === 'classic') return group
+  const { topology, ...withoutTopology } = group
   const hidden = group.members
     .flatMap(({ topicNames, assignment, target }) => [
       ...topicNames.map((name) => access.refusal('describe', { type: 'topic', name })),
       ...[...assignment, ...target].map(({ topicId }) => access.refusalAt('describe', topicId)),
     ])
+    .concat(refusalToSee(access, topology))
     .find((refusal) => refusal?.code === 'TOPIC_AUTHORIZATION_FAILED')
   if (hidden === undefined) return group
   const { code, message } = hidden
-  return { ...group, error: { code, message }, members: [] }
+  return { ...withoutTopology, error: { code, message }, members: [] }
 }
 
 function maySeeId(access: Access, id: TopicId): boolean {

@@ -4,7 +4,7 @@
  * topic may add to it, and only an operator may delete it or change its rules.
  */
 import { type Refusal } from '../../api/error-code.ts'
-import { type schemaApis } from '../../api/schemas.ts'
+import { type schemaApis, type SchemaText } from '../../api/schemas.ts'
 import { type AskedOperation } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, needsCluster } from './guard.ts'
@@ -39,12 +39,24 @@ const adds = needs('write', (access) =>
   access.maySome('write', 'topic') ? undefined : operator(access),
 )
 
+/** A reference reads the subject that it names, and keeps that version from being deleted. */
+function seesReferences(
+  access: Access,
+  { schema }: { readonly schema: SchemaText },
+): Refusal | undefined {
+  return schema.references
+    .map((reference) => sees(access, reference))
+    .find((refusal) => refusal !== undefined)
+}
+
 export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> } = {
   // An id of one's own choice could use up the ids of everybody.
   'register-schema': (access, request) =>
-    request.id === undefined ? adds(access, request) : operator(access),
-  'look-up-schema': sees,
-  'check-schema': sees,
+    request.id === undefined
+      ? (adds(access, request) ?? seesReferences(access, request))
+      : operator(access),
+  'look-up-schema': (access, request) => sees(access, request) ?? seesReferences(access, request),
+  'check-schema': (access, request) => sees(access, request) ?? seesReferences(access, request),
   'get-schema': usesTopics,
   'list-schemas': (access, request) =>
     sees(access, request) ?? {

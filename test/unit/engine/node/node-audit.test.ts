@@ -78,6 +78,18 @@ test('a Kafka request that names a missing topic without the right is a line, th
   expect(lines).toMatchObject([{ isAllowed: false, host: caller.peer, resource: 'topic pay' }])
 })
 
+test('a flood of anonymous HTTP denials is limited, and the next record counts those left out', () => {
+  const { audit, lines } = controller()
+  const denial = { route: 'GET /subjects', reason: 'no credentials' }
+  for (let count = 0; count < 50_000; count++)
+    audit.httpDenied({ ...caller, principal: 'User:ANONYMOUS' }, denial)
+  audit.httpDenied(caller, denial)
+  expect(lines.length).toBeGreaterThan(1000)
+  expect(lines.length).toBeLessThan(5000)
+  expect(lines.at(-1)).toMatchObject({ request: 'http', principal: 'User:ann', isAllowed: false })
+  expect(JSON.stringify(lines)).toMatch(/\(\d+ earlier denials not recorded\)/)
+})
+
 test('a login that fails is a line', async () => {
   const { audit, lines } = controller()
   const wrong = { ok: false, code: 'SASL_AUTHENTICATION_FAILED', message: 'wrong' } as const
