@@ -5,6 +5,7 @@ import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { remarksOnSuperUsers } from '../../core/controller/security/check-entry.ts'
 import { machineOf } from '../../core/metadata/machines.ts'
+import { missingAudienceMessage } from '../../core/security/token-audience.ts'
 import { commandLine } from '../../core/web/command-line.ts'
 import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
@@ -24,6 +25,8 @@ export interface ClusterFacts {
   readonly hanging: readonly string[] | undefined
   /** The setting `super.users` by broker, of those that have an authorizer and tell their settings. */
   readonly superUsers: ReadonlyMap<number, string>
+  /** Brokers that accept OAuth tokens for any audience. */
+  readonly withoutAudience?: readonly number[]
 }
 
 /** A voter that is so far behind, in ms, would need time before it could take over. */
@@ -37,7 +40,13 @@ export function checkCluster(facts: ClusterFacts): readonly Finding[] {
     ...[disks, transactions],
   ]
     .map((check) => check(facts))
-    .concat(checkObjectStore(facts.directories), checkSuperUsers(facts))
+    .concat(checkObjectStore(facts.directories), checkSuperUsers(facts), checkAudience(facts))
+}
+
+function checkAudience({ withoutAudience = [] }: ClusterFacts): readonly Finding[] {
+  if (withoutAudience.length === 0) return []
+  const where = `Security problem on broker ${withoutAudience.join(', ')}`
+  return [bad('oauth-audience', `${where}: ${missingAudienceMessage}`)]
 }
 
 /** One finding for each entry that matches nobody, with all brokers that have it. */

@@ -1,4 +1,5 @@
 /** Asks a cluster for the facts that `check-cluster.ts` judges. What does not answer is a fact too. */
+import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { type ClusterFacts } from './check-cluster.ts'
 
@@ -11,12 +12,12 @@ export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
   const metadata = await admin.describeCluster({ topics: 'all' })
   const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
   const silent: number[] = []
-  const [quorum, hanging, superUsers, ...directories] = await Promise.all([
+  const [quorum, hanging, security, ...directories] = await Promise.all([
     admin.describeQuorum({ timeoutMs: askMs }).catch(() => undefined),
     admin.transactions
       .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
       .catch(() => undefined),
-    gatherSuperUsers(admin, live),
+    gatherSecurity(admin, live),
     ...live.map(async ({ id }) => {
       const found = await admin.describeLogDirs(id, { topics: [], timeoutMs: askMs }).catch(() => {
         silent.push(id)
@@ -26,21 +27,33 @@ export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
     }),
   ])
   const ids = hanging?.map(({ transactionalId }) => transactionalId)
-  return { metadata, quorum, hanging: ids, directories: directories.flat(), silent, superUsers }
+  return { metadata, quorum, hanging: ids, directories: directories.flat(), silent, ...security }
 }
 
-async function gatherSuperUsers(
+/** A broker that does not return its configuration has no findings. */
+async function gatherSecurity(
   admin: Admin,
   brokers: ClusterFacts['metadata']['brokers'],
-): Promise<ClusterFacts['superUsers']> {
+): Promise<Pick<ClusterFacts, 'superUsers' | 'withoutAudience'>> {
   const all = await Promise.all(
     brokers.map(async ({ id }) => {
       const entries = await admin
         .describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: askMs })
         .catch(() => [])
       const valueOf = (name: string): string => entries.find(({ key }) => key === name)?.value ?? ''
-      return valueOf('authorizer.class.name') === '' ? [] : [[id, valueOf('super.users')] as const]
+      const listOf = (name: string): readonly string[] => valueOf(name).match(/[^,\s]+/g) ?? []
+      return { id, valueOf, listOf }
     }),
   )
-  return new Map(all.flat())
+  const authorizing = all.filter(({ valueOf }) => valueOf('authorizer.class.name') !== '')
+  const withoutAudience = all.filter(({ listOf }) =>
+    acceptsAnyAudience(
+      listOf('sasl.enabled.mechanisms'),
+      listOf('sasl.oauthbearer.expected.audience'),
+    ),
+  )
+  return {
+    superUsers: new Map(authorizing.map(({ id, valueOf }) => [id, valueOf('super.users')])),
+    withoutAudience: withoutAudience.map(({ id }) => id),
+  }
 }

@@ -4,12 +4,13 @@
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
-import { protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { anonymousRules } from '../../core/web/admission.ts'
 import { type HealthServer, openHealthServer } from '../../edge/http/health-server.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Web } from '../web/web.ts'
 import { type FurtherBrokers } from './further-brokers.ts'
+import { watchHeapSecrets } from './heap-secrets.ts'
 import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
 
@@ -19,6 +20,8 @@ const historyAfterMs = 60_000
 
 export class HttpPort {
   readonly #host: string
+  readonly #closed = new AbortController()
+  #secretInHeap = (): string | undefined => 'secrets'
   #server: HealthServer | undefined
   #started: SystemNode | undefined
   #web: Promise<Web> | undefined
@@ -44,7 +47,6 @@ export class HttpPort {
       http.#server = await openHealthServer({
         host,
         port: Number(port),
-        isProtected: isProtected(settings),
         whyNotReady: () =>
           http.#started === undefined
             ? starting
@@ -73,6 +75,7 @@ export class HttpPort {
   /** From now on the port answers for this node. */
   serve(started: SystemNode): void {
     this.#started = started
+    this.#secretInHeap = watchHeapSecrets(started, this.#closed.signal)
     this.#timer = setTimeout(() => {
       this.#webOf(started).catch((cause: unknown) => {
         started.ports.telemetry.log('error', 'http-routes-not-loaded', { cause })
@@ -85,7 +88,7 @@ export class HttpPort {
    * machine to it. It is printed anew when it was used.
    */
   invite(): void {
-    const rules = this.#started && httpProtection(this.#started).rules
+    const rules = this.#started && anonymousRules(httpProtection(this.#started).rules)
     if (rules === undefined || rules.needsLogin || rules.needsCertificate || rules.opensToOthers)
       return
     if (/^(127\.|localhost$|\[?::1\]?$)/.test(this.#host)) return
@@ -95,6 +98,7 @@ export class HttpPort {
 
   async close(): Promise<void> {
     clearTimeout(this.#timer)
+    this.#closed.abort()
     await this.#server?.close()
     await (await this.#web)?.close()
   }
@@ -111,7 +115,7 @@ export class HttpPort {
 
   async #webOf(started: SystemNode): Promise<Web> {
     this.#web ??= import('../web/web.ts').then(({ openWeb }) =>
-      openWeb(started, { takeKey: (key) => this.#takeKey(key) }),
+      openWeb(started, { takeKey: (key) => this.#takeKey(key), secretInHeap: this.#secretInHeap }),
     )
     return this.#web
   }
@@ -127,13 +131,4 @@ export class HttpPort {
 
 function newKey(): string {
   return randomBytes(18).toString('base64url')
-}
-
-/** Whether the settings keep anybody out, or anything from being read on the way. */
-function isProtected(settings: Settings): boolean {
-  const names = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
-  return (
-    settings['authorizer.class.name'] !== '' ||
-    names.some((name) => protocolOf(settings, name) !== 'PLAINTEXT')
-  )
 }

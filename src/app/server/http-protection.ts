@@ -6,6 +6,7 @@ import { hostname } from 'node:os'
 import { type DoorRules } from '../../core/web/admission.ts'
 import { type EntranceTls } from '../../edge/tls/entrance.ts'
 import { type Logins } from '../../engine/ports/logins.ts'
+import { type OpenedListener } from './system-ports.ts'
 import { type SystemNode } from './system-node.ts'
 
 export interface HttpProtection {
@@ -33,6 +34,7 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
     rules: {
       needsLogin: logins !== undefined,
       needsCertificate: tls?.clientAuth === 'required',
+      allowsAnonymous: settings['http.anonymous.enable'] && own.some(isOpen),
       hasTls: tls !== undefined,
       opensToOthers: settings['http.remote.access.enable'],
       takesPlainLogins: settings['http.plaintext.login.enable'],
@@ -41,4 +43,8 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
       ),
     },
   }
+}
+
+function isOpen({ listen, tls }: OpenedListener): boolean {
+  return listen.logins === undefined && tls?.clientAuth !== 'required'
 }

@@ -8,8 +8,9 @@ interface FamilyRow {
   readonly load: () => Promise<RouteFamily<Reach>>
 }
 
-const families: readonly FamilyRow[] = [
+export const families: readonly FamilyRow[] = [
   { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
+  { roots: ['debug'], load: async () => (await import('../../edge/http/debug.ts')).debugRoutes },
   {
     roots: [
       'subjects',

@@ -10,13 +10,14 @@ import { operationOf } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
 import { addressText } from '../../core/client/address.ts'
-import { type ResourceType } from '../../core/security/acl.ts'
+import { clusterName, type ResourceType } from '../../core/security/acl.ts'
 import { HttpRefusal, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
 import { type DoorRules } from '../../core/web/admission.ts'
 import { type WebLogins } from '../../edge/http/web-logins.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
-import { refusalOf } from '../../engine/client/errors.ts'
+import { errorOfRefusal, refusalOf } from '../../engine/client/errors.ts'
 import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
+import { type RequestHandler } from '../../engine/ports/request-handler.ts'
 import { ownAddress, transportWithin } from '../../engine/client/own-node.ts'
 import { type Channel, type ListenOptions, type Transport } from '../../engine/ports/transport.ts'
 import { Client } from '../sdk/client.ts'
@@ -36,6 +37,8 @@ export class NodeReach {
   /** Begins and ends sessions. */
   readonly logins: WebLogins
   readonly rules: DoorRules
+  /** The kind of secret that the heap of this process may contain; undefined when it has none. */
+  readonly secretInHeap: () => string | undefined
   readonly started: SystemNode
   /** The listener over which brokers reach each other; of a node that is only a controller, its first one. */
   readonly listen: ListenOptions
@@ -45,9 +48,10 @@ export class NodeReach {
   readonly #channels = new Map<string, Channel>()
   readonly #parts = new Map<unknown, NodePart>()
 
-  constructor(started: SystemNode, door: Pick<NodeReach, 'logins' | 'rules'>) {
+  constructor(started: SystemNode, door: Pick<NodeReach, 'logins' | 'rules' | 'secretInHeap'>) {
     this.logins = door.logins
     this.rules = door.rules
+    this.secretInHeap = door.secretInHeap
     const { listeners, ports } = started
     const all = listeners.map(({ listen }) => listen)
     const listen = all.find((each) => each.endpoint.listener === each.interBrokerListener) ?? all[0]
@@ -158,6 +162,29 @@ export class Reach {
     this.requireBroker()
     const seen = this.shared.listen.topicsSeenBy?.(this.#caller)
     return seen?.refusalTo?.('describe', { type, name }) === undefined
+  }
+
+  /** Whether no ACL applies to the caller: it is a super user, or authorization is off. */
+  seesEverything(): boolean {
+    return this.shared.listen.topicsSeenBy?.(this.#caller).refusalTo === undefined
+  }
+
+  /** Throws `SluiceError` unless the caller may alter the cluster. Unlike `requireRight`, it also works on a controller-only node. */
+  async requireOperator(): Promise<void> {
+    // The guard of `check-rights` responds itself, so this is reached only by a caller without restrictions.
+    const allowed: RequestHandler = {
+      handle: async () => Promise.resolve({ ok: true, value: { results: [] } as never }),
+    }
+    const handler = this.shared.listen.guard?.(allowed) ?? allowed
+    const rights = [{ operation: 'alter', resourceType: 'cluster', name: clusterName }] as const
+    const outcome = await handler.handle('check-rights', { rights }, this.context())
+    if (!outcome.ok) throw errorOfRefusal(outcome)
+    const error = outcome.value.results[0]?.error
+    if (error !== undefined) throw errorOfRefusal(refuse(error.code, error.message))
+  }
+
+  secretInHeap(): string | undefined {
+    return this.shared.secretInHeap()
   }
 
   /** Throws `HttpRefusal` on a node that is only a controller. */

@@ -16,14 +16,15 @@ export interface Web {
   readonly close: () => Promise<void>
 }
 
-export function openWeb(
-  started: SystemNode,
-  { takeKey }: { readonly takeKey: (key: string) => boolean },
-): Web {
+interface WebOptions extends Pick<NodeReach, 'secretInHeap'> {
+  readonly takeKey: (key: string) => boolean
+}
+
+export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptions): Web {
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
   const logins = new WebLogins({ clock, logins: protection.logins, takeKey })
-  const shared = new NodeReach(started, { logins, rules: protection.rules })
+  const shared = new NodeReach(started, { logins, rules: protection.rules, secretInHeap })
   if (shared.listen.topics !== undefined) shared.part(Surveyor)
   const door = new WebDoor({
     rules: protection.rules,
@@ -32,6 +33,7 @@ export function openWeb(
     familyOf,
     reachOf: (request) => new Reach(shared, request),
     refusalOf,
+    onDenied: shared.listen.onHttpDenied,
   })
   return {
     answer: async (request, response) => door.answer(request, response),

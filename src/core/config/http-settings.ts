@@ -12,6 +12,11 @@ export const httpSettings = {
     false,
     'Whether other machines get the console and /api/v1 of a cluster that asks for no login.',
   ),
+  'http.anonymous.enable': boolean(
+    'static',
+    false,
+    'Whether the HTTP port accepts requests without credentials, as User:ANONYMOUS, while one client listener requires authentication and another does not. For securing a running cluster; it has no effect once every client listener requires authentication.',
+  ),
   'http.host.names': {
     ...list(
       'static',

@@ -16,6 +16,8 @@ export interface DoorRules {
   readonly needsLogin: boolean
   /** Callers show a certificate. */
   readonly needsCertificate: boolean
+  /** `http.anonymous.enable`, while a client listener takes unauthenticated clients too. */
+  readonly allowsAnonymous: boolean
   /** The node has a certificate, so its port speaks TLS too. */
   readonly hasTls: boolean
   /** `http.remote.access.enable`. */
@@ -33,8 +35,8 @@ export interface Visit {
   /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`, which browsers set and pages cannot. */
   readonly fetchSite: string
   readonly fetchDest: string
-  /** It comes from this machine, and not through a proxy there. */
-  readonly isNear: boolean
+  /** See `local-caller.ts`. */
+  readonly isLocal: boolean
   readonly isEncrypted: boolean
   readonly hasCertificate: boolean
 }
@@ -76,6 +78,20 @@ export function refusalOfPage(
   return forbidden('FOREIGN_PAGE', 'Pages of other origins and frames get no answer here.')
 }
 
+/** The rules for a request without credentials: with `http.anonymous.enable`, those of a cluster without authentication. */
+export function anonymousRules(rules: DoorRules): DoorRules {
+  return rules.allowsAnonymous ? { ...rules, needsLogin: false, needsCertificate: false } : rules
+}
+
+/** Denies a request for a local-only route that comes from another host or through a proxy. No credentials replace this check. */
+export function refusalOfRemote(visit: Visit): WebRefusal | undefined {
+  if (visit.isLocal) return undefined
+  return forbidden(
+    'LOCAL_ONLY',
+    'This route is only available on the node’s own host: request 127.0.0.1 directly, without a proxy.',
+  )
+}
+
 /** Refuses a caller whom no password would help. `isInvited`: it has the printed key, or asks for what is open to all machines. */
 export function refusalOfCaller(
   rules: DoorRules,
@@ -88,13 +104,13 @@ export function refusalOfCaller(
       'This cluster knows its callers by their certificates: use https, and show one.',
     )
   if (rules.needsLogin) {
-    if (visit.isNear || visit.isEncrypted || rules.takesPlainLogins) return undefined
+    if (visit.isLocal || visit.isEncrypted || rules.takesPlainLogins) return undefined
     const next = rules.hasTls
       ? 'use https, at the same port'
       : 'give a listener the protocol SASL_SSL, or put a proxy that encrypts before this port and set http.plaintext.login.enable=true'
     return forbidden('TLS_REQUIRED', `Other machines log in over TLS only: ${next}.`)
   }
-  if (visit.isNear || visit.hasCertificate || isInvited || rules.opensToOthers) return undefined
+  if (visit.isLocal || visit.hasCertificate || isInvited || rules.opensToOthers) return undefined
   return forbidden(
     'KEY_REQUIRED',
     'This cluster asks for no login, so it answers only its own machine: open the link that the node printed at its start, or set http.remote.access.enable=true.',

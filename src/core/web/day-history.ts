@@ -65,6 +65,11 @@ export class DayHistory {
     return this.#series.has(name) || this.#series.size < seriesCountMax
   }
 
+  /** The names of all series. */
+  names(): readonly string[] {
+    return [...this.#series.keys()]
+  }
+
   /** The sum of some series. */
   read(names: readonly string[], range: HistoryRange, nowMs: number): HistoryPoints {
     const ring = rings[range]

@@ -1,6 +1,7 @@
 /** Reads the body of a request within bounds, and writes answers: JSON, bytes, or server-sent events as fast as the caller takes them. */
 import { once } from 'node:events'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { HttpRefusal, type WebAnswer, type WebEvent } from './routes.ts'
@@ -55,7 +56,7 @@ export function jsonOf(body: Uint8Array): unknown {
 /** Writes an answer that has an end. */
 export async function writeWhole(
   response: ServerResponse,
-  answer: Exclude<WebAnswer, { readonly events: unknown }>,
+  answer: Exclude<WebAnswer, { readonly events: unknown } | { readonly stream: unknown }>,
   contentType: string,
 ): Promise<void> {
   const plain = 'json' in answer ? `${JSON.stringify(answer.json ?? null)}\n` : answer.bytes
@@ -72,6 +73,17 @@ export async function writeWhole(
   })
   response.setTimeout(stallMsMax)
   response.end(bytes)
+}
+
+/** Writes a body as fast as the caller reads it. A failure closes the connection, since the status has been sent. */
+export async function writeStream(
+  response: ServerResponse,
+  { stream, headers }: Extract<WebAnswer, { readonly stream: unknown }>,
+  contentType: string,
+): Promise<void> {
+  response.writeHead(200, { ...guardHeaders, 'content-type': contentType, ...headers })
+  response.setTimeout(stallMsMax)
+  await pipeline(stream, response).catch(() => response.destroy())
 }
 
 /** Begins a stream of events, and returns what sends one. A caller that takes nothing for `stallMsMax` loses its connection. */

@@ -1,100 +1,80 @@
 /**
- * `/debug/profile` tells where a node spends its time, `/debug/heap` what its memory holds. The files open in Chrome's developer
- * tools. Only programs on the same machine are answered. A heap contains records, passwords and keys, so a node that protects
- * them gives none.
+ * The routes below `/debug/`: a CPU profile and a heap snapshot, as files for Chrome's developer tools. They are for local callers only,
+ * and are authenticated and authorized like every other route.
  */
-import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { Session } from 'node:inspector/promises'
-import { isIP } from 'node:net'
-import { pipeline } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
+import { HttpRefusal, type RouteFamily, type WebAnswer, type WebRequest } from './routes.ts'
+
+/** What the debug routes need from the node. */
+export interface DebugReach {
+  /** Rejects unless the caller may alter the cluster. */
+  readonly requireOperator: () => Promise<void>
+  /** The kind of secret that the heap may contain; undefined when it has none. */
+  readonly secretInHeap: () => string | undefined
+}
 
 const secondsMax = 300
-const loopback = /^(127\.|::1$|::ffff:127\.)/
 
 /** One at a time: two profiles of one process would disturb each other. */
 let isBusy = false
 
-/** Answers a path below `/debug/`. */
-export async function answerDebug(
-  request: IncomingMessage,
-  response: ServerResponse,
-  { isProtected }: { readonly isProtected: boolean },
-): Promise<void> {
-  const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
-  const refusal =
-    isProtected && pathname === '/debug/heap'
-      ? heapRefusal
-      : refusalOf(request, pathname, searchParams.get('seconds') ?? '10')
-  if (refusal !== undefined) {
-    response.writeHead(refusal.status, { 'content-type': 'text/plain; charset=utf-8' })
-    response.end(`${refusal.why}\n`)
-    return
-  }
-  isBusy = true
-  try {
-    if (pathname === '/debug/heap') await sendHeap(response)
-    else await sendProfile(response, Number(searchParams.get('seconds') ?? 10))
-  } finally {
-    isBusy = false
-  }
+export const debugRoutes: RouteFamily<DebugReach> = {
+  audience: 'local',
+  contentType: 'application/json',
+  errorBody: ({ status, code, message }) => ({
+    error: { code, message, isRetriable: status === 429 || status === 503 },
+  }),
+  routes: [
+    { method: 'GET', path: '/debug/profile', answer: cpuProfile },
+    { method: 'GET', path: '/debug/heap', answer: heapSnapshot },
+  ],
 }
 
-interface HttpRefusal {
-  readonly status: number
-  readonly why: string
-}
-
-/** The user of the process can have its heap in another way. */
-const heapRefusal: HttpRefusal = {
-  status: 403,
-  why: 'the heap of this node has passwords or keys: start it with NODE_OPTIONS=--heapsnapshot-signal=SIGUSR2 and send it that signal',
-}
-
-function refusalOf(
-  request: IncomingMessage,
-  path: string,
-  seconds: string,
-): HttpRefusal | undefined {
-  if (path !== '/debug/heap' && path !== '/debug/profile') return { status: 404, why: 'not found' }
-  // A name could belong to a web page that had it point here, and would then read the answer.
-  const host = (request.headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
-  const isNear = loopback.test(request.socket.remoteAddress ?? '')
-  if (!isNear || (isIP(host) === 0 && host !== 'localhost'))
-    return { status: 403, why: 'only for programs on this machine: ask 127.0.0.1' }
+async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Promise<WebAnswer> {
+  await reach.requireOperator()
+  const seconds = query.get('seconds') ?? '10'
   if (!/^\d{1,3}$/.test(seconds) || Number(seconds) < 1 || Number(seconds) > secondsMax)
-    return { status: 400, why: `seconds is a whole number from 1 to ${secondsMax}` }
-  if (isBusy) return { status: 429, why: 'another profile is being taken: try again after it' }
-  return undefined
-}
-
-async function sendProfile(response: ServerResponse, seconds: number): Promise<void> {
+    throw new HttpRefusal(400, 'INVALID_ARGUMENT', `seconds is an integer from 1 to ${secondsMax}.`)
+  occupyUntil(signal)
   const session = new Session()
   session.connect()
   try {
     await session.post('Profiler.enable')
     await session.post('Profiler.start')
-    await pause(seconds * 1000)
+    await pause(Number(seconds) * 1000, undefined, { signal })
     const { profile } = await session.post('Profiler.stop')
-    response.writeHead(200, fileHeaders('cpuprofile'))
-    response.end(JSON.stringify(profile))
+    return { json: profile, headers: fileHeaders('cpuprofile') }
   } finally {
     session.disconnect()
   }
 }
 
-/** The process stands still while V8 looks at its heap: a second or two for some hundred MiB. */
-async function sendHeap(response: ServerResponse): Promise<void> {
-  const snapshot = getHeapSnapshot()
-  response.writeHead(200, fileHeaders('heapsnapshot'))
-  await pipeline(snapshot, response)
+/** Blocks the process while V8 walks its heap: a second or two for a few hundred MiB. */
+async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<WebAnswer> {
+  await reach.requireOperator()
+  // No `await` between this check and the snapshot: a secret could arrive in between.
+  const secret = reach.secretInHeap()
+  if (secret !== undefined) {
+    const message = `The heap of this node may contain ${secret}, so it is not served over HTTP. Start the node with NODE_OPTIONS=--heapsnapshot-signal=SIGUSR2 and send it that signal.`
+    throw HttpRefusal.denial({ status: 403, code: 'HEAP_HAS_SECRETS', message })
+  }
+  occupyUntil(signal)
+  return { stream: getHeapSnapshot(), headers: fileHeaders('heapsnapshot') }
+}
+
+/** The signal of a request is aborted when its response has been sent, or its caller has gone. */
+function occupyUntil(signal: AbortSignal): void {
+  signal.throwIfAborted()
+  if (isBusy)
+    throw new HttpRefusal(429, 'THROTTLED', 'Another profile is being taken: retry after it ends.')
+  isBusy = true
+  signal.addEventListener('abort', () => {
+    isBusy = false
+  })
 }
 
 function fileHeaders(extension: string): Readonly<Record<string, string>> {
-  const name = `sluice-${process.pid}.${extension}`
-  return {
-    'content-type': 'application/json',
-    'content-disposition': `attachment; filename="${name}"`,
-  }
+  return { 'content-disposition': `attachment; filename="sluice-${process.pid}.${extension}"` }
 }

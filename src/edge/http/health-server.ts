@@ -1,6 +1,6 @@
 /**
  * Opens the HTTP port. Serves `/livez` and `/readyz` for orchestrators, which answer 200, or 503 with the reason, `/metrics` for
- * Prometheus, and profiles below `/debug/`; every other path goes to the program's door. Callers with and without TLS share the port.
+ * Prometheus; these three need no authentication. Every other path goes to the program's door. Callers with and without TLS share the port.
  */
 import { type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createPort, type Socket } from 'node:net'
@@ -8,7 +8,6 @@ import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
 import { lookAtHead } from '../listener/bind.ts'
 import { type EntranceTls, handshakeByte, peerOf, TlsEntrance } from '../tls/entrance.ts'
-import { answerDebug } from './debug.ts'
 import { processMetrics, prometheusText, prometheusType } from './prometheus.ts'
 
 /** An import of `node:http` would also load its `WebSocket` with all that this needs: 13 MB, and 70 ms of a node's start. */
@@ -18,8 +17,6 @@ export interface HealthServerOptions {
   readonly host: string
   /** 0 takes a free port. */
   readonly port: number
-  /** Whether the node encrypts, or asks its callers who they are. */
-  readonly isProtected: boolean
   /** Why the node is not ready, in a sentence; undefined when it is. */
   readonly whyNotReady: () => string | undefined
   /** The metrics for `/metrics`; rejects while there are none. */
@@ -157,7 +154,6 @@ async function answerAny(
   const [path = ''] = (request.url ?? '').split('?')
   if (path === '/livez') answer(response, 200, 'live')
   else if (path === '/metrics') answerMetrics(response, options.metrics)
-  else if (path.startsWith('/debug/')) await answerDebug(request, response, options)
   else if (path === '/readyz') {
     const why = options.whyNotReady()
     if (why === undefined) answer(response, 200, 'ready')

@@ -41,6 +41,8 @@ export type WebAnswer = {
   | { readonly json: unknown }
   /** Sent as they are; without `type`, under the family's. */
   | { readonly bytes: Uint8Array | string; readonly type?: string }
+  /** A body that is too large to hold in memory. */
+  | { readonly stream: AsyncIterable<Uint8Array | string> }
   /** Sends events until it returns. `send` resolves when the caller keeps up; the request's signal says when to stop. */
   | { readonly events: (send: (event: WebEvent) => Promise<void>) => Promise<void> }
 )
@@ -59,8 +61,9 @@ export interface RouteFamily<Reach> {
   /**
    * Who is answered on a cluster without logins: `near`, callers on this machine and those with the printed key; `all`, other machines too.
    * With logins, both ask for one. `page`: files that tell nothing of the cluster, for everybody and without a login.
+   * `local`: only local callers, who must also authenticate if the cluster requires it.
    */
-  readonly audience: 'near' | 'all' | 'page'
+  readonly audience: 'local' | 'near' | 'all' | 'page'
   /** The content type of JSON answers and of errors. */
   readonly contentType: string
   /** The JSON of an error, also of those that the door gives by itself: 400, 401, 403, 404, 405, 413, 429, 500, 503. */
@@ -73,10 +76,17 @@ export class HttpRefusal extends Error implements WebRefusal {
   override readonly name = 'HttpRefusal'
   readonly status: number
   readonly code: string
+  /** Access was denied without a guard being involved, so the HTTP port has to write the audit record. */
+  readonly isDenial: boolean
 
-  constructor(status: number, code: string, message: string) {
+  constructor(status: number, code: string, message: string, isDenial = false) {
     super(message)
     this.status = status
     this.code = code
+    this.isDenial = isDenial
+  }
+
+  static denial({ status, code, message }: WebRefusal): HttpRefusal {
+    return new HttpRefusal(status, code, message, true)
   }
 }

@@ -4,22 +4,28 @@
  */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { TLSSocket } from 'node:tls'
+import { anonymous } from '../../core/api/request-context.ts'
 import {
+  anonymousRules,
   type DoorRules,
   refusalOfCaller,
   refusalOfPage,
+  refusalOfRemote,
   type Visit,
   type WebRefusal,
 } from '../../core/web/admission.ts'
+import { isLocalCaller } from '../../core/web/local-caller.ts'
 import { matchPath } from '../../core/web/path-pattern.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import { type ListenOptions } from '../../engine/ports/transport.ts'
 import { peerOf, principalOf } from '../tls/entrance.ts'
-import { beginEvents, jsonOf, readBody, writeWhole } from './answers.ts'
+import { beginEvents, jsonOf, readBody, writeStream, writeWhole } from './answers.ts'
 import {
   HttpRefusal,
   type Route,
   type RouteFamily,
   type WebAnswer,
+  type WebCaller,
   type WebRequest,
 } from './routes.ts'
 import { type WebLogins } from './web-logins.ts'
@@ -34,6 +40,7 @@ export interface WebDoorOptions<Reach> {
   readonly reachOf: (request: WebRequest) => Reach
   /** The answer to an error of the program's own; undefined for a defect. */
   readonly refusalOf: (cause: unknown) => WebRefusal | undefined
+  readonly onDenied?: ListenOptions['onHttpDenied']
 }
 
 const requestCountMax = 128
@@ -43,7 +50,6 @@ const streamCountMax = 64
 const bodyBytesMax = 1024 * 1024
 /** A stream's login is checked again after this time, and a comment keeps proxies from ending it. */
 const recheckMs = 10_000
-const proxyHeaders = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
 
 /** A request on its way through the door. */
 interface Passage<Reach> {
@@ -71,12 +77,18 @@ export class WebDoor<Reach> {
     const [path = ''] = (request.url ?? '').split('?')
     const family = await this.#options.familyOf(path)
     const passage = { request, response, family, abort }
+    let principal = anonymous
     try {
-      const principal = await this.#checks.run(async () => this.#admit(request, family))
+      principal = await this.#checks.run(async () => this.#admit(request, family))
       const answer = await this.#requests.run(async () => this.#call(passage, path, principal))
       if ('events' in answer) await this.#stream(passage, answer.events)
+      else if ('stream' in answer) await writeStream(response, answer, family.contentType)
       else await writeWhole(response, answer, family.contentType)
     } catch (cause) {
+      if (cause instanceof HttpRefusal && cause.isDenial) {
+        const route = `${request.method ?? ''} ${path.slice(0, 200)}`
+        this.#options.onDenied?.(callerOf(request, principal), { route, reason: cause.message })
+      }
       if (!abort.signal.aborted) await this.#refuse(passage, this.#refusalOf(cause, path))
     }
   }
@@ -96,7 +108,7 @@ export class WebDoor<Reach> {
       header: (name) => headerOf(request, name),
       body,
       json: () => jsonOf(body),
-      caller: { principal, clientId: 'http', peer: peerOf(request.socket) },
+      caller: callerOf(request, principal),
       signal: abort.signal,
     }
     return route.answer(asked, this.#options.reachOf(asked))
@@ -104,14 +116,18 @@ export class WebDoor<Reach> {
 
   /** The caller's principal. Throws `HttpRefusal`. */
   async #admit(request: IncomingMessage, { audience }: RouteFamily<Reach>): Promise<string> {
-    const { rules, logins } = this.#options
+    const { logins } = this.#options
     const visit = visitOf(request)
-    throwIf(refusalOfPage(rules, visit, audience === 'page'))
-    if (audience === 'page') return ''
     const authorization = headerOf(request, 'authorization')
+    const rules = logins.hasCredentials(authorization)
+      ? this.#options.rules
+      : anonymousRules(this.#options.rules)
+    throwIf(refusalOfPage(rules, visit, audience === 'page'))
+    if (audience === 'page') return anonymous
+    if (audience === 'local') throwIf(refusalOfRemote(visit))
     throwIf(refusalOfCaller(rules, visit, audience === 'all' || logins.isInvited(authorization)))
-    const principal = await logins.identify(authorization, peerOf(request.socket))
-    return rules.needsLogin ? principal : (principalOf(request.socket) ?? principal)
+    if (!rules.needsLogin) return principalOf(request.socket) ?? anonymous
+    return logins.identify(authorization, peerOf(request.socket))
   }
 
   async #stream(
@@ -206,18 +222,22 @@ function routeOf<Reach>(
 
 function visitOf(request: IncomingMessage): Visit {
   const { socket } = request
-  const { remoteAddress = '', localAddress } = socket
-  const isOwnMachine =
-    /^(127\.|::1$|::ffff:127\.)/.test(remoteAddress) || remoteAddress === localAddress
+  const { remoteAddress = '', localAddress = '', localPort = 0 } = socket
+  const host = headerOf(request, 'host')
+  const headerNames = Object.keys(request.headers)
   return {
-    host: headerOf(request, 'host'),
+    host,
     origin: headerOf(request, 'origin'),
     fetchSite: headerOf(request, 'sec-fetch-site'),
     fetchDest: headerOf(request, 'sec-fetch-dest'),
-    isNear: isOwnMachine && proxyHeaders.every((name) => request.headers[name] === undefined),
+    isLocal: isLocalCaller({ remoteAddress, localAddress, localPort, headerNames, host }),
     isEncrypted: socket instanceof TLSSocket,
     hasCertificate: principalOf(socket) !== undefined,
   }
+}
+
+function callerOf({ socket }: IncomingMessage, principal: string): WebCaller {
+  return { principal, clientId: 'http', peer: peerOf(socket) }
 }
 
 function headerOf({ headers }: IncomingMessage, name: string): string {
@@ -225,7 +245,7 @@ function headerOf({ headers }: IncomingMessage, name: string): string {
 }
 
 function throwIf(refusal: WebRefusal | undefined): void {
-  if (refusal !== undefined) throw new HttpRefusal(refusal.status, refusal.code, refusal.message)
+  if (refusal !== undefined) throw HttpRefusal.denial(refusal)
 }
 
 function busy(what: string): HttpRefusal {

@@ -45,6 +45,14 @@ export class WebLogins {
     return scheme === 'session' && this.#session(value) !== undefined
   }
 
+  /** Whether a request claims an identity. An expired session does, so that it fails instead of continuing anonymously. */
+  hasCredentials(authorization: string): boolean {
+    const { scheme, value } = partsOf(authorization)
+    if (scheme !== 'session') return authorization !== '' && scheme !== 'key'
+    const session = this.#session(value)
+    return session === undefined || this.hasCredentials(session.authorization)
+  }
+
   /** The caller's principal. Throws `HttpRefusal`. */
   async identify(authorization: string, peer: string): Promise<string> {
     const { logins } = this.#options
@@ -60,8 +68,8 @@ export class WebLogins {
           : undefined
     if (login === undefined) {
       const token = logins.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
-      const message = `This cluster asks for a login: give a name and a password (Basic)${token}.`
-      throw new HttpRefusal(401, 'LOGIN_REQUIRED', message)
+      const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
+      throw HttpRefusal.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }
     const outcome = await login.answer(scheme === 'basic' ? plainOf(value) : bearerMessage(value))
     if (outcome.ok) return outcome.value.principal ?? anonymous

@@ -25,6 +25,7 @@ interface RequestCounts {
 export class NodeCounters {
   readonly #clock: Clock
   readonly #requests = new Map<ApiName, RequestCounts>()
+  readonly #received = new Set<string>()
   #leaderElections = 0
   #uncleanElections = 0
   #fetchedBytes = 0
@@ -54,6 +55,7 @@ export class NodeCounters {
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
         const startMs = this.#clock.nowMs()
+        this.#received.add(api)
         const answer = handler.handle(api, request, context)
         answer.then(
           (outcome) => {
@@ -67,6 +69,11 @@ export class NodeCounters {
         return answer
       },
     }
+  }
+
+  /** Whether such a request has arrived since the start, answered or not. */
+  hasReceived(api: string): boolean {
+    return this.#received.has(api)
   }
 
   metrics(): readonly Metric[] {

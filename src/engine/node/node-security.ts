@@ -9,6 +9,7 @@ import { Authorizer } from '../../core/access/authorizer.ts'
 import { idleSuperUsers, superUsersOf } from '../../core/controller/security/check-entry.ts'
 import { type NodeLogin, readNodeLogin } from '../../core/security/node-login.ts'
 import { scramMechanisms } from '../../core/security/scram.ts'
+import { acceptsAnyAudience, missingAudienceMessage } from '../../core/security/token-audience.ts'
 import { type Logins } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
@@ -38,6 +39,9 @@ const startMsMax = 10_000
 export function nodeSecurity({ settings, ports, images, isPresent }: SecurityParts): NodeSecurity {
   const nodes = readNodeLogin(settings['sasl.jaas.config'])
   checkLogins(settings, nodes)
+  const mechanisms = settings['sasl.enabled.mechanisms']
+  if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
+    ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
   const superUsers = superUsersOf(settings['super.users'])
   const isGuarded = settings['authorizer.class.name'] !== ''
   if (isGuarded) {
@@ -65,7 +69,7 @@ export function nodeSecurity({ settings, ports, images, isPresent }: SecurityPar
         passwords,
         ...(tokens && { tokens }),
         nodes,
-        mechanisms: settings['sasl.enabled.mechanisms'],
+        mechanisms,
         user: (name) => images.current().users.get(name),
         hasUsers: async () =>
           images.published.until(isPresent, { timeout: { clock, ms: startMsMax } }),

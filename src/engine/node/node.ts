@@ -256,6 +256,11 @@ export class Node {
     }
   }
 
+  /** Whether a request for this operation has arrived since the start. */
+  hasReceived(api: string): boolean {
+    return this.#counters.hasReceived(api)
+  }
+
   /** The metrics for a scrape: counters since the start, and the node's present state. */
   async metrics(): Promise<readonly Metric[]> {
     const quorum = this.#quorumOpen()

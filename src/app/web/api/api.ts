@@ -58,17 +58,17 @@ async function answer(
   const { takes, kind }: Endpoint = endpoints[endpoint]
   const { settings } = reach.shared.started
   if (kind === 'records' && !settings['http.records.enable'])
-    throw new HttpRefusal(
-      403,
-      'RECORDS_HIDDEN',
-      'This node shows no records over HTTP: http.records.enable is false.',
-    )
+    throw HttpRefusal.denial({
+      status: 403,
+      code: 'RECORDS_HIDDEN',
+      message: 'This node shows no records over HTTP: http.records.enable is false.',
+    })
   if (kind === 'change' && !reach.allowsChanges)
-    throw new HttpRefusal(
-      403,
-      'CHANGES_FORBIDDEN',
-      'This node changes nothing over HTTP: http.changes.enable is false.',
-    )
+    throw HttpRefusal.denial({
+      status: 403,
+      code: 'CHANGES_FORBIDDEN',
+      message: 'This node changes nothing over HTTP: http.changes.enable is false.',
+    })
   const isGet = endpoint.startsWith('GET')
   const inQuery = isGet ? takes : kind === 'change' ? changeQuery : object({})
   // A misspelt dryRun must not make the change.

@@ -3,6 +3,7 @@ import { type ExplainRequest } from '../../../core/api/explain.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { findNode } from '../../../core/metadata/describe.ts'
 import { clusterName } from '../../../core/security/acl.ts'
+import { seriesCountMax } from '../../../core/web/day-history.ts'
 import { openApiDocument } from '../../../core/web/openapi.ts'
 import { type EventView } from '../../../core/web/views.ts'
 import { HttpRefusal } from '../../../edge/http/routes.ts'
@@ -18,7 +19,7 @@ import { topicOf, valueOf } from '../known-topics.ts'
 import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
-import { seriesName, Surveyor } from '../survey/surveyor.ts'
+import { seriesName, subjectOfSeries, Surveyor } from '../survey/surveyor.ts'
 import { type Handlers } from './handlers.ts'
 
 /** Each topic of a timeline costs a pass over the metadata log, each group a request: beyond these they are asked one by one. */
@@ -80,16 +81,17 @@ export const clusterHandlers = {
     const { clock } = reach.shared.started.ports
     const surveyor = reach.shared.part(Surveyor)
     const nowMs = clock.nowMs()
+    const totals = topic === undefined && group === undefined ? visibleTotals(reach) : undefined
     const names =
       group === undefined
-        ? [seriesName('rate', asked)]
+        ? (totals?.rate ?? [seriesName('rate', asked)])
         : surveyor
             .topicsOf(group)
             .filter((name) => reach.maySee('topic', name))
             .map((name) => seriesName('lag', { group, topic: name }))
     const { history } = surveyor
     const { startMs, stepMs, points } = history.read(names, range, nowMs)
-    const lagOfAll = topic === undefined ? history.read(['lag'], range, nowMs).points : []
+    const lagOfAll = totals === undefined ? [] : history.read(totals.lag, range, nowMs).points
     return {
       startMs: Math.round(startMs + clock.wallMs() - nowMs),
       stepMs,
@@ -155,6 +157,27 @@ export const clusterHandlers = {
     return { events: await eventsOf(reach, { type, name }), leftOut: [] }
   },
 } satisfies Partial<Handlers>
+
+/**
+ * The series whose sums are the cluster's rate and lag for this caller. The cluster's own series count every topic and group, also those
+ * for which the history had no room, so they are only for a caller from whom nothing is hidden.
+ */
+function visibleTotals(reach: Reach): Readonly<Record<'rate' | 'lag', readonly string[]>> {
+  const { history } = reach.shared.part(Surveyor)
+  const all = history.names().flatMap((name) => {
+    const { what, topic, group } = subjectOfSeries(name)
+    return topic === undefined ? [] : { name, what, topic, group }
+  })
+  const visible = all.filter(
+    ({ topic, group }) =>
+      reach.maySee('topic', topic) && (group === undefined || reach.maySee('group', group)),
+  )
+  const isComplete = history.names().length < seriesCountMax || reach.seesEverything()
+  if (visible.length === all.length && isComplete) return { rate: ['rate'], lag: ['lag'] }
+  const rates = visible.filter(({ what, topic }) => what === 'rate' && !isInternalTopic(topic))
+  const lags = visible.filter(({ what }) => what === 'lag')
+  return { rate: rates.map(({ name }) => name), lag: lags.map(({ name }) => name) }
+}
 
 async function eventsOf(reach: Reach, subject: ExplainRequest): Promise<readonly EventView[]> {
   const events = await reach.client().admin.explain(subject, { timeoutMs: 2 * brokerMsMax })

@@ -11,7 +11,7 @@ import {
 } from '../../../core/api/schemas.ts'
 import { schemaBytesMax } from '../../../core/schema/bounds.ts'
 import {
-  type HttpRefusal,
+  HttpRefusal,
   type Method,
   type Route,
   type RouteFamily,
@@ -77,7 +77,7 @@ function route(method: Method, path: string, answer: RouteHandler): Route<Regist
 function changeForbidden(): HttpRefusal {
   const message =
     'This node changes nothing over HTTP: http.changes.enable is false. Ask another node, or see: sluice schema add --help'
-  return refusal(42205, message)
+  return HttpRefusal.denial(refusal(42205, message))
 }
 
 /** Serializers register their schema at each start, also a known one: where changes are forbidden, that still gives its id. */

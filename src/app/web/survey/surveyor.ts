@@ -34,6 +34,16 @@ export function seriesName(
   return of.group === undefined ? `${what} ${of.topic}` : `${what} ${of.topic} ${of.group}`
 }
 
+/** The inverse of `seriesName`. A topic's name has no space; a group's may. */
+export function subjectOfSeries(name: string): {
+  readonly what: string
+  readonly topic: string | undefined
+  readonly group: string | undefined
+} {
+  const [what = '', topic, ...rest] = name.split(' ')
+  return { what, topic, group: rest.length === 0 ? undefined : rest.join(' ') }
+}
+
 export class Surveyor {
   readonly history = new DayHistory()
   readonly #shared: NodeReach

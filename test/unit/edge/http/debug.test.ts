@@ -1,62 +1,67 @@
-/** Profiles of a running process over its HTTP port, for programs on the same machine. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+/** The debug routes behind the HTTP port's checks. `test/e2e/route-access.test.ts` takes a heap snapshot of a real node. */
 import { request } from 'node:http'
-import { expect, test } from 'vitest'
+import { afterAll, expect, test } from 'vitest'
+import { debugRoutes } from '../../../../src/edge/http/debug.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
+import { WebDoor } from '../../../../src/edge/http/web-door.ts'
+import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
+import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 
-async function serve(isProtected = false): Promise<AsyncDisposable & { readonly port: number }> {
-  const server = await openHealthServer({
-    host: '127.0.0.1',
-    port: 0,
-    isProtected,
-    whyNotReady: () => undefined,
-    metrics: async () => Promise.resolve([]),
-  })
-  return { port: server.port, [Symbol.asyncDispose]: server.close }
-}
-
-/** The heap of a test's own process holds what all earlier files have loaded: its snapshot can take longer than a test may. */
-async function serveInNewProcess(): Promise<Disposable & { readonly port: number }> {
-  const source = new URL('../../../../src/edge/http/health-server.ts', import.meta.url).href
-  const program = `
-    import { openHealthServer } from ${JSON.stringify(source)}
-    const { port } = await openHealthServer({ host: '127.0.0.1', port: 0, isProtected: false })
-    process.stdin.on('end', () => process.exit()).resume()
-    process.stdout.write(String(port))`
-  const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
-  const port = Number(String(await once(child.stdout, 'data')))
-  return { port, [Symbol.dispose]: () => child.kill('SIGKILL') }
-}
-
-test('a profile and a heap snapshot are files for the developer tools', async () => {
-  using server = await serveInNewProcess()
-  const profile = await fetch(`http://127.0.0.1:${server.port}/debug/profile?seconds=1`)
-  expect(profile.headers.get('content-disposition')).toMatch(/\.cpuprofile"$/)
-  expect(await profile.json()).toHaveProperty('samples')
-  const heap = await fetch(`http://127.0.0.1:${server.port}/debug/heap`)
-  expect(heap.headers.get('content-disposition')).toMatch(/\.heapsnapshot"$/)
-  expect(await heap.json()).toHaveProperty('snapshot')
+const door = new WebDoor({
+  rules: {
+    needsLogin: false,
+    needsCertificate: false,
+    allowsAnonymous: false,
+    hasTls: false,
+    opensToOthers: true,
+    takesPlainLogins: false,
+    hostNames: ['sluice.example.com'],
+  },
+  logins: new WebLogins({ clock: systemClock(), logins: undefined, takeKey: () => true }),
+  telemetry: { log: () => undefined },
+  familyOf: async () => Promise.resolve(debugRoutes),
+  reachOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
+  refusalOf: () => undefined,
+})
+const { port, close } = await openHealthServer({
+  host: '127.0.0.1',
+  port: 0,
+  whyNotReady: () => undefined,
+  metrics: async () => Promise.resolve([]),
+  door: async (asked, response) => door.answer(asked, response),
 })
 
-test('a node with passwords or keys gives no heap, also not to its own machine', async () => {
-  await using server = await serve(true)
-  const heap = await fetch(`http://127.0.0.1:${server.port}/debug/heap`)
+afterAll(close)
+
+test('a CPU profile is a file for the developer tools, taken one at a time', async () => {
+  const take = async (): Promise<Response> =>
+    fetch(`http://127.0.0.1:${port}/debug/profile?seconds=1`)
+  const [profile, other] = (await Promise.all([take(), take()])).toSorted(
+    (left, right) => left.status - right.status,
+  )
+  expect(other?.status).toBe(429)
+  expect(profile?.headers.get('content-disposition')).toMatch(/\.cpuprofile"$/)
+  expect(await profile?.json()).toHaveProperty('samples')
+  await expect.poll(async () => (await take()).status, { timeout: 60_000 }).toBe(200)
+})
+
+test('a heap that may contain a secret is denied to local callers too', async () => {
+  const heap = await fetch(`http://127.0.0.1:${port}/debug/heap`)
   expect(heap.status).toBe(403)
   expect(await heap.text()).toContain('--heapsnapshot-signal')
 })
 
 test.each([
-  ['/debug/profile?seconds=0', '127.0.0.1', 400],
-  ['/debug/profile?seconds=x', '127.0.0.1', 400],
-  ['/debug/other', '127.0.0.1', 404],
-  ['/debug/heap', 'a-page-that-points-here.example', 403],
-])('%s asked of %s is answered with %d', async (path, host, status) => {
-  await using server = await serve()
+  ['/debug/profile?seconds=0', {}, 400],
+  ['/debug/profile?seconds=x', {}, 400],
+  ['/debug/other', {}, 404],
+  ['/debug/profile', { host: 'a-page-that-points-here.example' }, 403],
+  ['/debug/profile', { host: 'sluice.example.com' }, 403],
+  ['/debug/profile', { 'sec-fetch-site': 'cross-site' }, 403],
+  ['/debug/profile', { via: '1.1 proxy', authorization: 'Key printed' }, 403],
+])('%s with %j gets %d', async (path, headers, status) => {
   const answered = await new Promise((resolve, reject) => {
-    const asked = request({ port: server.port, host: '127.0.0.1', path, headers: { host } })
+    const asked = request({ port, host: '127.0.0.1', path, headers })
     asked.on('error', reject).on('response', (response) => {
       response.resume()
       resolve(response.statusCode)

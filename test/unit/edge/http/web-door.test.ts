@@ -82,6 +82,7 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
   const rules = {
     needsLogin: false,
     needsCertificate: false,
+    allowsAnonymous: false,
     hasTls: tls !== undefined,
     opensToOthers: false,
     takesPlainLogins: false,
@@ -123,7 +124,6 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
   const { port, close } = await openHealthServer({
     host: '127.0.0.1',
     port: 0,
-    isProtected: false,
     whyNotReady: () => undefined,
     metrics: async () => Promise.resolve([]),
     door: async (asked, response) => door.answer(asked, response),
@@ -166,8 +166,9 @@ test.each([
   ['/near', {}, 200],
   ['/near', { host: 'localhost:1' }, 200],
   ['/near', { host: '[::1]:1' }, 200],
-  ['/near', { host: 'Sluice.Example.com.' }, 200],
-  ['/near', { host: 'sluice-0.sluice.default.svc:7080' }, 200],
+  ['/all', { host: 'Sluice.Example.com.' }, 200],
+  ['/all', { host: 'sluice-0.sluice.default.svc:7080' }, 200],
+  ['/near', { host: 'Sluice.Example.com.' }, 403],
   ['/near', { host: 'rebound.example.com' }, 403],
   ['/page', { host: 'rebound.example.com', 'sec-fetch-dest': 'document' }, 403],
   ['/all', { host: '127.0.0.1.example.com' }, 403],

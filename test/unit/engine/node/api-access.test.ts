@@ -76,10 +76,19 @@ function sample(kind: Kind, hiddenPath = '', path = '', found: string[] = []): u
   if (kind.is === 'shape')
     return Object.fromEntries(
       // A schema with an ID of its own is an import, which needs only `alter` on the cluster.
-      Object.entries(kind.fields).filter(([key, of]) => key !== 'id' || !('isOptional' in of)).map(([key, of]) => [key, inner(of, `${path && `${path}.`}${key}`)]),
+      Object.entries(kind.fields)
+        .filter(([key, of]) => key !== 'id' || !('isOptional' in of))
+        .map(([key, of]) => [key, inner(of, path === '' ? key : `${path}.${key}`)]),
     )
   const bytes = new Uint8Array(1000)
-  const leaves = { dictionary: {}, flag: false, real: 1, bytes, 'own-bytes': bytes, records: [bytes] }
+  const leaves = {
+    dictionary: {},
+    flag: false,
+    real: 1,
+    bytes,
+    'own-bytes': bytes,
+    records: [bytes],
+  }
   return (leaves as Readonly<Record<string, unknown>>)[kind.is]
 }
 
@@ -192,7 +201,9 @@ test.each(paths)('every resource that a %s request names is authorized', async (
       const { send, handled, records } = await broker()
       const response = await send(path, 'User:ann', api, sample(apis[api].request, field))
       const hasPassed = handled.some((one) => one.includes('hidden') || one.includes(ids.hidden))
-      const isAudited = records.some((one) => !one.isAllowed && one.resource?.endsWith(' hidden'))
+      const isAudited = records.some(
+        (one) => !one.isAllowed && String(one.resource).endsWith(' hidden'),
+      )
       if (hasPassed || !response.includes('AUTHORIZATION_FAILED') || !isAudited)
         wrong.push(`${api} ${field}`)
       count += 1

@@ -1,0 +1,57 @@
+/**
+ * Decides whether the heap of this process may contain a secret, in which case `/debug/heap` is denied to every caller. Once a secret may
+ * have entered the process the result stays until a restart: nothing proves that the last reference to it is gone.
+ */
+import { type ApiName } from '../../core/api/apis.ts'
+import { protocolOf } from '../../core/config/security-protocol.ts'
+import { type Settings, settings as settingTable } from '../../core/config/settings.ts'
+import { isSecret } from '../../core/config/value.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type SystemNode } from './system-node.ts'
+
+const mirrorCredentials = 'the credentials of a mirror'
+const userCredentials = 'the credentials of users'
+
+/** Requests that carry credentials, also when they are rejected and never reach the metadata. */
+const secretRequests: Readonly<Partial<Record<ApiName, string>>> = {
+  'start-mirror': mirrorCredentials,
+  'alter-mirror': mirrorCredentials,
+  'alter-users': userCredentials,
+}
+
+/** Returns a function that names the kind of secret, or returns undefined while there is none. */
+export function watchHeapSecrets(
+  { node, settings }: SystemNode,
+  signal: AbortSignal,
+): () => string | undefined {
+  const { metadata } = node.parts()
+  let found = secretInSettings(settings)
+  const look = (): boolean => {
+    found ??= secretInMetadata(metadata.current())
+    return found !== undefined
+  }
+  metadata.published.until(look, { signal }).catch(() => undefined)
+  return () => {
+    look()
+    return found ?? Object.entries(secretRequests).find(([api]) => node.hasReceived(api))?.[1]
+  }
+}
+
+function secretInSettings(settings: Settings): string | undefined {
+  const values: Readonly<Record<string, unknown>> = settings
+  const names = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
+  const isSecured =
+    settings['authorizer.class.name'] !== '' ||
+    names.some((name) => protocolOf(settings, name) !== 'PLAINTEXT') ||
+    Object.entries(settingTable).some(([key, setting]) => isSecret(setting) && values[key] !== '')
+  if (isSecured) return 'passwords or private keys'
+  if (!settings['http.records.enable']) return 'records, which http.records.enable=false hides'
+  return /^(?:file:|$)/.test(settings['remote.log.storage.url'])
+    ? undefined
+    : 'object store credentials'
+}
+
+function secretInMetadata({ mirrors, users }: MetadataImage): string | undefined {
+  if (mirrors.sources.size > 0) return mirrorCredentials
+  return users.size > 0 ? userCredentials : undefined
+}

@@ -1,0 +1,15 @@
+/**
+ * Detects OAuth without an expected audience. Such a node accepts every token that its issuer has signed, also one that was issued for
+ * another application (RFC 7519 §4.1.3). The node warns at start, and `sluice doctor` reports it.
+ */
+
+export const missingAudienceMessage =
+  'OAUTHBEARER is enabled and sasl.oauthbearer.expected.audience is empty, so tokens issued for any other application are accepted. Set it to the audience of this cluster.'
+
+/** Takes the values of `sasl.enabled.mechanisms` and `sasl.oauthbearer.expected.audience`. */
+export function acceptsAnyAudience(
+  mechanisms: readonly string[],
+  audiences: readonly string[],
+): boolean {
+  return mechanisms.includes('OAUTHBEARER') && audiences.length === 0
+}
