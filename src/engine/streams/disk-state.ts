@@ -12,6 +12,7 @@
 import { present } from '../../base/assert.ts'
 import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { type TopicId } from '../../base/id.ts'
+import { incompleteMsMax } from '../../core/topology/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -46,11 +47,6 @@ interface Checkpoint {
   readonly holds?: string
 }
 
-/**
- * Tombstones stay in a compacted changelog for a day: rows with an older checkpoint may have missed some. A checkpoint
- * may also lie ahead of a clock that was set back; its age is unknown then, and half a day leaves room for that.
- */
-export const checkpointAgeMsMax = 43_200_000
 /** Rows that one commit writes for a checkpoint: a million are written within the 30 commits until the next. */
 const commitRowCount = 32_768
 /** From this part of its memory on, a task writes two rows for each one that comes into memory: so few are left when it is full. */
@@ -140,6 +136,10 @@ class DiskState implements TaskState {
     return this.#checkpoints.get(store)?.offset
   }
 
+  get checkpointAtMs(): number {
+    return Math.min(...Array.from(this.#checkpoints.values(), ({ savedAtMs }) => savedAtMs))
+  }
+
   held(store: StoreSpec): string | undefined {
     return this.#checkpoints.get(store)?.holds
   }
@@ -148,8 +148,8 @@ class DiskState implements TaskState {
     return this.#usedPart() > 1
   }
 
-  async save(ends?: ReadonlyMap<StoreSpec, number>): Promise<void> {
-    const savedAtMs = this.#context.clock.wallMs() // the process may stand still before it writes
+  async save(ends?: ReadonlyMap<StoreSpec, number>, completeAtMs?: number): Promise<void> {
+    const savedAtMs = completeAtMs ?? this.#context.clock.wallMs() // the process may stand still before it writes
     await this.#alone(async () => {
       const turns = new Turns(this.#context.clock)
       for (const rows of this.#all.values()) {
@@ -284,8 +284,9 @@ export async function storedOffset(
   }
 }
 
+/** Rows with an old checkpoint may have missed tombstones. The age of one that lies far ahead of the clock is unknown. */
 function isRecent({ savedAtMs }: Checkpoint, wallMs: number): boolean {
-  return Math.abs(wallMs - savedAtMs) < checkpointAgeMsMax
+  return Math.abs(wallMs - savedAtMs) < incompleteMsMax
 }
 
 async function readCheckpoint(

@@ -1,4 +1,5 @@
 /** The global tables of a process: one task of their own, which reads every partition of their topics. */
+import { CatchUp } from '../../core/topology/catch-up.ts'
 import { Task } from '../../core/topology/task.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
 import { Turns } from '../runtime/turns.ts'
@@ -18,6 +19,7 @@ export class GlobalTables {
   /** The record that is being taken. */
   #current: FailedRecord | undefined
   #inputs: readonly (readonly [topic: string, input: PartitionInput])[] = []
+  #freshness: CatchUp | undefined
 
   private constructor(part: Subtopology, host: TaskHost) {
     this.#host = host
@@ -49,6 +51,7 @@ export class GlobalTables {
   ): Promise<GlobalTables> {
     const { host, signal } = how
     const tables = new GlobalTables(part, host)
+    const startedAtMs = host.wallMs()
     const places = topics.flatMap(({ name, fullName, partitionCount }) =>
       Array.from({ length: partitionCount }, (_, partition) => ({ name, fullName, partition })),
     )
@@ -66,7 +69,21 @@ export class GlobalTables {
     const inputs = await readWhole(host.reading, wholes, { clock: host.clock, signal })
     tables.task.commit()
     tables.#inputs = inputs.map((input, at) => [places[at]?.name ?? '', input])
+    tables.#freshness = new CatchUp(
+      inputs.map(({ reader }) => reader),
+      startedAtMs,
+    )
     return tables
+  }
+
+  /** True once the tables have been behind for so long that they may have missed tombstones. */
+  get isOutdated(): boolean {
+    return this.#freshness?.isOutdated === true
+  }
+
+  /** Stops reading. */
+  close(): void {
+    for (const [, { reader }] of this.#inputs) this.#host.reading.fetcher.remove(reader)
   }
 
   /** True when `work` would do something. */
@@ -77,6 +94,7 @@ export class GlobalTables {
   /** Takes what has arrived. */
   async work(): Promise<void> {
     const turns = new Turns(this.#host.clock)
+    const hasRead = this.isReady()
     for (const [topic, input] of this.#inputs) {
       if (input.isWaiting()) await input.refill()
       for (let record = input.peek(); record !== undefined; record = input.peek()) {
@@ -86,6 +104,8 @@ export class GlobalTables {
       }
     }
     this.task.commit()
+    const { clock } = this.#host
+    this.#freshness?.update({ wallMs: clock.wallMs(), nowMs: clock.nowMs() }, hasRead)
   }
 
   #take(topic: string, record: FailedRecord): void {

@@ -16,6 +16,10 @@ export interface Changelog {
   readonly headers: readonly RecordHeader[]
   /** A longer record is refused; undefined when that is not known. */
   readonly recordBytesMax: number | undefined
+  /** From `changelogStages`. Default: 0. */
+  readonly stage?: number
+  /** Called for each record that is written. */
+  readonly onRow?: () => void
 }
 
 /**
@@ -23,7 +27,7 @@ export interface Changelog {
  * changelog by its retention.
  */
 export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): Rows {
-  const { topic, partition, headers, recordBytesMax = Infinity } = changelog
+  const { topic, partition, headers, recordBytesMax = Infinity, stage = 0, onRow } = changelog
   const headerBytes = headers.reduce(
     (sum, { name, value }) => sum + name.length + (value?.length ?? 0) + 4,
     0,
@@ -38,11 +42,14 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
       }
       rows.put(key, value)
       const hasRoom = bytes + headerBytes <= recordBytesMax
-      outputs.addRow({ topic, partition, key, value, headers: hasRoom ? headers : noHeaders })
+      const row = { topic, partition, key, value, headers: hasRoom ? headers : noHeaders }
+      outputs.addRow(row, stage)
+      onRow?.()
     },
     putLast: (key, value) => {
       rows.put(key, value)
       outputs.addLast({ topic, partition, key, value, headers })
+      onRow?.()
     },
     deleteRange: (from, to) => {
       rows.deleteRange(from, to)

@@ -46,7 +46,10 @@ export class Outputs {
   readonly #writer: OutputWriter
   #waiting = new Map<string, BytesInput[]>()
   #waitingCount = 0
-  #rows: Output[] = []
+  /** Rows for changelogs, by the stage of their store (`changelogStages`). */
+  #rows = new Map<number, Output[]>()
+  /** Bytes of the rows in stages above 0. `#rowsBytes` counts those of stage 0. */
+  #stagedBytes = 0
   #rowsBytes = 0
   #last: Output[] = []
   #letters: Letter[] = []
@@ -91,13 +94,22 @@ export class Outputs {
    * Adds a row for a changelog. A store that has the row may never make the same results again, such as the
    * deletion of a session that grew: so a crash must not keep the row without them.
    */
-  addRow(row: Output): void {
+  addRow(row: Output, stage: number): void {
     if (this.#writer.isAtomic === true) {
       this.add(row)
       return
     }
-    this.#rows.push(row)
-    this.#rowsBytes += (row.key?.length ?? 0) + (row.value?.length ?? 0) + rowOverheadBytes
+    const rows = this.#rows.get(stage) ?? []
+    if (rows.length === 0) this.#rows.set(stage, rows)
+    rows.push(row)
+    const bytes = (row.key?.length ?? 0) + (row.value?.length ?? 0) + rowOverheadBytes
+    if (stage === 0) this.#rowsBytes += bytes
+    else this.#stagedBytes += bytes
+  }
+
+  /** True when only a commit can free the memory: rows of later stages wait until every store has been flushed. */
+  isFull(): boolean {
+    return this.#stagedBytes >= rowsBytesMax
   }
 
   /** Adds a record for `flushLast`. */
@@ -107,13 +119,13 @@ export class Outputs {
 
   /** Gives the results to the producer, and the rows if too many wait. Waits while its memory is used up. */
   async send(): Promise<void> {
-    await (this.#rowsBytes < rowsBytesMax ? this.#sendWaiting() : this.#sendRows())
+    await (this.#rowsBytes < rowsBytesMax ? this.#sendWaiting() : this.#sendRows(0))
   }
 
-  async #sendRows(): Promise<void> {
-    const rows = this.#rows
-    this.#rows = []
-    this.#rowsBytes = 0
+  async #sendRows(stage: number): Promise<void> {
+    const rows = this.#rows.get(stage) ?? []
+    this.#rows.delete(stage)
+    if (stage === 0) this.#rowsBytes = 0
     await this.#sendWaiting()
     if (rows.length === 0) return
     await this.#writer.flush()
@@ -135,15 +147,24 @@ export class Outputs {
   discard(): void {
     this.#waiting = new Map()
     this.#waitingCount = 0
-    this.#rows = []
+    this.#rows = new Map()
     this.#rowsBytes = 0
+    this.#stagedBytes = 0
     this.#last = []
     this.#letters = []
   }
 
+  /** As `flush`, but leaves the rows of stages above 0. For use before the stores are flushed. */
+  async flushResults(): Promise<void> {
+    await this.#sendRows(0)
+    await this.#writer.flush()
+  }
+
   /** Resolves when all records are acknowledged; rejects if one was lost. */
   async flush(): Promise<void> {
-    await this.#sendRows()
+    const stages = [...new Set([0, ...this.#rows.keys()])].sort((one, other) => one - other)
+    this.#stagedBytes = 0
+    for (const stage of stages) await this.#sendRows(stage)
     await this.#writer.flush()
   }
 

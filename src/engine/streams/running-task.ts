@@ -3,17 +3,22 @@
  * partitions, the oldest is processed first; if a partition is known to have more, the task waits for it
  * (KIP-695).
  */
-import { type Offset, partitionIndex } from '../../base/id.ts'
+import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
+import { changelogStages } from '../../core/topology/changelog-order.ts'
+import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { RowRefusedError, RowTooLargeError } from '../../core/topology/stores/rows.ts'
+import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Task } from '../../core/topology/task.ts'
 import { changelogTopic } from '../../core/topology/topology.ts'
 import { SluiceError } from '../client/errors.ts'
 import { GroupPartition } from '../client/group/group-partition.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Turns } from '../runtime/turns.ts'
+import { type CheckedChangelog } from './changelog-checks.ts'
+import { ChangelogProgress } from './changelog-progress.ts'
 import { LeftOut } from './left-out.ts'
-import { changelogHeaders, loggedRows } from './logged-rows.ts'
+import { type Changelog, changelogHeaders, loggedRows } from './logged-rows.ts'
 import { bytesRecordOf, PartitionInput } from './partition-input.ts'
 import { changelogEnds, type ChangelogEnds, type StoreCopy } from './store-copy.ts'
 import { type FailedRecord, type TaskHost, type TaskMetrics } from './task-host.ts'
@@ -39,6 +44,7 @@ export class RunningTask {
   readonly task: Task
   readonly #host: TaskHost
   readonly #sources: readonly Source[]
+  readonly #progress: ChangelogProgress
   readonly #isCareful: boolean
   #recordCount = 0
   #failedCount = 0
@@ -51,13 +57,19 @@ export class RunningTask {
    */
   #latestMs: number
 
-  private constructor(planned: PlannedTask, host: TaskHost, state: TaskState) {
+  private constructor(
+    planned: PlannedTask,
+    host: TaskHost,
+    state: TaskState,
+    progress: ChangelogProgress,
+  ) {
+    this.#progress = progress
     this.planned = planned
     this.state = state
     this.#host = host
     this.#isCareful = host.careful.has(planned.id)
     this.#leftOut = new LeftOut(host.telemetry)
-    const { applicationId, outputs, plan, globals } = host
+    const { outputs, plan, globals } = host
     const { part, partition } = planned
     this.#latestMs = host.wallMs()
     const sinks = new Map<string, SinkTopic>()
@@ -77,12 +89,7 @@ export class RunningTask {
           const { key, value, timestampMs, headers, partition: given } = record
           outputs.add({ topic, key, value, timestampMs, headers, partition: given })
         },
-        rows: (store) => {
-          const topic = changelogTopic(applicationId, store)
-          const recordBytesMax = plan.limits.get(topic)?.recordBytesMax
-          const changelog = { topic, partition, recordBytesMax, headers: changelogHeaders(store) }
-          return loggedRows(state.rows(store), changelog, outputs)
-        },
+        rows: (store) => loggedRows(state.rows(store), this.#changelogOf(store), outputs),
         rowsMax: host.rowsMax,
         isForgiving: host.isForgiving,
         dropped: (operator, reason) => {
@@ -101,14 +108,33 @@ export class RunningTask {
         partition: new GroupPartition(reader, topic.id, {
           commit: async () => Promise.resolve(false), // the whole task is committed at once
           marked: () => undefined,
+          metadata: () => progress.metadataFor(topic),
         }),
       }
     })
   }
 
   /** Goes on with a copy of the stores, once that has everything. */
-  static async begin(copy: StoreCopy, host: TaskHost, signal: AbortSignal): Promise<RunningTask> {
-    return new RunningTask(copy.planned, host, await copy.finish(signal))
+  static async begin(
+    copy: StoreCopy,
+    changelogs: ReadonlyMap<StoreSpec, CheckedChangelog>,
+    host: TaskHost,
+    signal: AbortSignal,
+  ): Promise<RunningTask> {
+    const progress = new ChangelogProgress(copy.planned, changelogs, host)
+    return new RunningTask(copy.planned, host, await copy.finish(signal), progress)
+  }
+
+  #changelogOf(store: StoreSpec): Changelog {
+    const topic = changelogTopic(this.#host.applicationId, store)
+    return {
+      topic,
+      partition: this.planned.partition,
+      recordBytesMax: this.#host.plan.limits.get(topic)?.recordBytesMax,
+      headers: changelogHeaders(store),
+      stage: changelogStages(this.planned.part).get(store) ?? 0,
+      onRow: this.#progress.counterOf(store),
+    }
   }
 
   /** Where its changelogs end now: `save` may be told once the commit is done. */
@@ -130,11 +156,13 @@ export class RunningTask {
   }
 
   /** Begins to read where the application stopped, or at the beginning. */
-  start(committed: ReadonlyMap<string, Offset>): void {
+  start(offsets: readonly InputOffset[]): void {
     for (const { topic, input, partition } of this.#sources) {
-      const start = committed.get(`${topic.id}/${this.planned.partition}`)
+      const committed = offsets.find(({ topicId }) => topicId === topic.id)
+      const start = committed && offset(committed.offset)
       partition.phase = 'reading'
-      partition.committed = start
+      // An offset with outdated metadata is committed again, even if no record arrives.
+      partition.committed = committed?.metadata === partition.commitMetadata() ? start : undefined
       const question = start === undefined ? earliest : ({ type: 'offset', offset: start } as const)
       this.#host.reading.fetcher.add(input.reader, question)
     }
@@ -211,6 +239,9 @@ export class RunningTask {
   punctuate(): void {
     const nowMs = this.#host.wallMs()
     if (!this.task.isPunctuationDue(nowMs)) return
+    // The group fences a transaction by its offsets, and there are none until an input position is known.
+    const hasPosition = this.#sources.some(({ input }) => input.reader.position !== undefined)
+    if (this.#host.isTransactional && !hasPosition) return
     try {
       this.task.punctuate(nowMs)
       if (this.#isCareful) this.#commitEach()
@@ -226,6 +257,9 @@ export class RunningTask {
     } catch (error) {
       this.#failed(error, undefined)
     }
+    // New rows change the metadata, so even offsets that have not moved are committed.
+    if (this.#progress.commit())
+      for (const { partition } of this.#sources) partition.committed = undefined
   }
 
   /** Writes the rows that one record has changed. Throws the first error after it has written all others. */

@@ -5,11 +5,12 @@
  */
 import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
+import { CatchUp } from '../../core/topology/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { oldBucketDropper } from '../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../client/waiting.ts'
 import { Turns } from '../runtime/turns.ts'
-import { checkpointAgeMsMax, openDiskState } from './disk-state.ts'
+import { openDiskState } from './disk-state.ts'
 import { checkHeld, holderOf } from './logged-rows.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type FailedRecord, type TaskHost } from './task-host.ts'
@@ -36,16 +37,13 @@ export class StoreCopy {
   readonly #checked = new Set<StoreSpec>()
   readonly #inputs: ReadonlyMap<StoreSpec, PartitionInput>
   readonly #droppers: readonly (() => void)[]
-  /** The time of day of the last look at the changelogs. Each answer to a fetch causes one, even an empty answer. */
-  #lookedAtMs: number
-  #isOutdated = false
+  readonly #freshness: CatchUp
 
   private constructor(planned: PlannedTask, host: TaskHost, state: TaskState) {
     this.planned = planned
     this.#host = host
     this.#state = state
     this.#turns = new Turns(host.clock)
-    this.#lookedAtMs = host.wallMs()
     this.#droppers = [...planned.changelogs.keys()].flatMap((store) =>
       store.bucketLifeMs === undefined
         ? []
@@ -61,6 +59,8 @@ export class StoreCopy {
         return [store, new PartitionInput(host.restoring, reader)]
       }),
     )
+    const readers = Array.from(this.#inputs.values(), ({ reader }) => reader)
+    this.#freshness = new CatchUp(readers, Math.min(host.wallMs(), state.checkpointAtMs))
   }
 
   /** Opens what this process has of the stores, and begins to read the rest. */
@@ -79,18 +79,18 @@ export class StoreCopy {
   }
 
   /**
-   * True once the copy has stood still for so long that the changelogs may have dropped tombstones which it has not
+   * True once the copy has been behind for so long that the changelogs may have dropped tombstones which it has not
    * read. It saves nothing from then on, so its checkpoint is too old as well, and the next copy begins empty.
    */
   get isOutdated(): boolean {
-    return this.#isOutdated
+    return this.#freshness.isOutdated
   }
 
   /** Keeps the stores up to date until `signal` aborts, or the copy is outdated. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#take()
-      if (this.#isOutdated) return
+      if (this.isOutdated) return
       if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
     }
   }
@@ -113,7 +113,7 @@ export class StoreCopy {
         })
       for (;;) {
         await this.#take()
-        if (this.#isOutdated) return false
+        if (this.isOutdated) return false
         if (!isBehind()) break
         if (signal.aborted) throw cancelled('reading a changelog', 'refused')
         if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
@@ -174,13 +174,11 @@ export class StoreCopy {
         if (this.#turns.isPauseDueAfterStep()) await this.#turns.pause()
       }
     }
-    // After the rows were put, since the process may have stood still between any two of them.
-    const wallMs = this.#host.wallMs()
-    this.#isOutdated ||= wallMs - this.#lookedAtMs >= checkpointAgeMsMax
-    this.#lookedAtMs = wallMs
-    if (!isChanged || this.#isOutdated) return
+    const { clock } = this.#host
+    this.#freshness.update({ wallMs: clock.wallMs(), nowMs: clock.nowMs() }, isChanged)
+    if (!isChanged || this.isOutdated) return
     for (const dropOldBuckets of this.#droppers) dropOldBuckets()
-    await this.#state.save(this.#positions())
+    await this.#state.save(this.#positions(), this.#freshness.completeAtMs)
   }
 
   /** Looks at the first record that says what its store held. */

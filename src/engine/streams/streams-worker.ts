@@ -7,11 +7,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { copyOf } from '../../base/copy-of.ts'
-import {
-  consumerDefaults,
-  producerDefaults,
-  streamsDefaults,
-} from '../../core/config/client-defaults.ts'
+import { consumerDefaults, producerDefaults } from '../../core/config/client-defaults.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { sluiceErrorOf } from '../client/errors.ts'
@@ -21,7 +17,7 @@ import { Bell } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Turns } from '../runtime/turns.ts'
-import { judgeFailure } from './failures.ts'
+import { checkChangelogs } from './changelog-checks.ts'
 import { forgetRecords } from './forget-records.ts'
 import { GlobalTables } from './global-tables.ts'
 import { Outputs } from './outputs.ts'
@@ -35,7 +31,7 @@ import { type ProcessStreamsOptions, type StreamsClient } from './streams-option
 import { StorePositions } from './store-positions.ts'
 import { TaskGroup, type TaskMove } from './task-group.ts'
 import { topologySpec } from './topology-spec.ts'
-import { type TaskHost, type TaskMetrics } from './task-host.ts'
+import { type TaskHost, taskHostOf, type TaskMetrics } from './task-host.ts'
 import { metricsOf } from './task-metrics.ts'
 import { TaskMail } from './task-mail.ts'
 import { type TaskPlan } from './task-plan.ts'
@@ -214,15 +210,11 @@ export class StreamsWorker {
   async run(signal: AbortSignal): Promise<void> {
     const stopMember = new AbortController()
     try {
-      const { topology, plan, options } = this.#parts
-      if (topology.globals !== undefined) {
-        const how = { host: this.#host(), signal }
-        this.#globals = await GlobalTables.fill(topology.globals, plan.globalTopics, how)
-      }
+      await this.#loadGlobals(signal)
       const { stores, wallMs } = this.#host()
       if (stores !== undefined) await this.#positions.load(stores, wallMs)
       this.#lifecycle.spawn('streams-member', async () => this.#group.run(stopMember.signal))
-      const { standbyReplicas } = options
+      const { standbyReplicas } = this.#parts.options
       this.#lifecycle.spawn('streams-group', async () =>
         this.#group.watch(stopMember.signal, standbyReplicas),
       )
@@ -260,8 +252,10 @@ export class StreamsWorker {
       try {
         await this.#follow()
         await this.#globals?.work()
+        if (this.#globals?.isOutdated === true) await this.#reloadGlobals(signal)
         await this.#letTasksWork()
-        if (clock.nowMs() >= commitAtMs || this.tasks().some(({ state }) => state.isFull())) {
+        const isFull = this.#outputs.isFull() || this.tasks().some(({ state }) => state.isFull())
+        if (clock.nowMs() >= commitAtMs || isFull) {
           await this.#commit({ isWhole: clock.nowMs() >= this.#forgetAtMs })
           commitAtMs = clock.nowMs() + this.#parts.options.commitIntervalMs
         }
@@ -278,13 +272,29 @@ export class StreamsWorker {
     }
   }
 
+  async #loadGlobals(signal: AbortSignal): Promise<void> {
+    const { topology, plan } = this.#parts
+    if (topology.globals === undefined) return
+    const how = { host: this.#host(), signal }
+    this.#globals = await GlobalTables.fill(topology.globals, plan.globalTopics, how)
+  }
+
+  /** Tasks hold on to the global tables that they started with, so all of them restart. */
+  async #reloadGlobals(signal: AbortSignal): Promise<void> {
+    this.#globals?.close()
+    await this.#loadGlobals(signal).catch((cause: unknown) => {
+      if (!signal.aborted) throw cause
+    })
+    await this.#follow({ restartsAll: true })
+  }
+
   async #letTasksWork(): Promise<void> {
     for (const task of this.#tasks.values()) {
       for (let step = 0; step < turnStepCountMax; step++) {
         if (this.#isLost() || this.#parts.isPaused()) return
         await task.work(this.#turns)
         await this.#outputs.send()
-        if (!task.isReady() || this.#turns.isPauseDue()) break
+        if (!task.isReady() || this.#turns.isPauseDue() || this.#outputs.isFull()) break
       }
       await this.#turns.pause()
     }
@@ -308,13 +318,14 @@ export class StreamsWorker {
   }
 
   /** Begins and ends tasks until they are those that the group wants here. */
-  async #follow(): Promise<void> {
+  async #follow({ restartsAll = false } = {}): Promise<void> {
     const { wanted, lossCount } = this.#group
     const isLost = lossCount !== this.#seenLossCount
     this.#seenLossCount = lossCount
-    const leaving = [...this.#tasks.keys()].filter((index) => isLost || wanted?.has(index) !== true)
+    const endsAll = isLost || restartsAll
+    const leaving = [...this.#tasks.keys()].filter((at) => endsAll || wanted?.has(at) !== true)
     for (const [index, abort] of this.#starting) {
-      if (isLost || wanted?.has(index) !== true) abort.abort()
+      if (endsAll || wanted?.has(index) !== true) abort.abort()
     }
     // A transaction may be open though no task is left: the loss cut short the commit before the last one ended.
     if (isLost) await this.#transactions?.abort()
@@ -371,8 +382,10 @@ export class StreamsWorker {
     this.#lifecycle.spawn('restore-task', async () => {
       try {
         const committed = await this.#group.committed(planned, signal)
+        // Before the stores are opened: that deletes local rows which are ahead of their changelog.
+        const changelogs = await checkChangelogs(planned, committed, this.#host(), signal)
         const copy = (await this.#standbys.take(index)) ?? (await this.#openCopy(index, signal))
-        const task = await RunningTask.begin(copy, this.#host(), signal)
+        const task = await RunningTask.begin(copy, changelogs, this.#host(), signal)
         if (signal.aborted) {
           await task.close()
           return
@@ -393,7 +406,7 @@ export class StreamsWorker {
     const working = [...this.#tasks] // more tasks may begin meanwhile
     // Without a transaction a crash may keep some of the records and not others: so results come before the stores
     // that no longer make them, and the stores before the times by which they refuse records.
-    if (this.#transactions === undefined) await this.#outputs.flush()
+    if (this.#transactions === undefined) await this.#outputs.flushResults()
     if (this.#isLost()) return
     for (const [, task] of working) task.commit()
     await this.#outputs.flush()
@@ -425,33 +438,14 @@ export class StreamsWorker {
   }
 
   #host(): TaskHost {
-    const { plan, options, client } = this.#parts
-    const { clock, telemetry } = this.#cluster.ports
-    return {
-      applicationId: options.applicationId,
-      plan,
+    return taskHostOf(this.#parts, {
       reading: this.#reading,
       restoring: this.#restoring,
       outputs: this.#outputs,
       stores: this.#stores,
       globals: this.#globals?.task,
       careful: this.#careful,
-      rowsMax: options.cachedRowsMax,
-      isForgiving: options.onError !== 'fail' && options.onError !== streamsDefaults.onError,
-      clock,
-      telemetry,
-      wallMs: () => clock.wallMs(),
-      endOf: async (topic, partition, signal) => {
-        const only = { partitions: [partition], signal }
-        const [end] = await client.admin.listOffsets(topic, { type: 'latest' }, only)
-        return end?.offset ?? 0
-      },
-      failed: (error, record) => {
-        const { applicationId, onError } = options
-        const by = { applicationId, onError, telemetry, outputs: this.#outputs, clock }
-        judgeFailure({ error, record }, by)
-      },
-    }
+    })
   }
 
   async #openCopy(task: number, signal: AbortSignal): Promise<StoreCopy> {

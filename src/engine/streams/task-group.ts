@@ -5,11 +5,12 @@
  * task. Either way a task has one owner, and moves only after its old owner has given it up. The group's
  * committed offsets are those of the topics that tasks read.
  */
-import { type Offset, partitionIndex } from '../../base/id.ts'
+import { partitionIndex } from '../../base/id.ts'
 import { type DescribedMember } from '../../core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../core/api/group-offsets.ts'
 import { type StreamsStatus, type TaskList } from '../../core/api/streams-groups.ts'
 import { heirsOf } from '../../core/coordinator/assignor/heirs.ts'
+import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -21,6 +22,7 @@ import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../client/group/transactional-offsets.ts'
 import { type RightToWrite } from '../client/produce-sender.ts'
 import { Bell } from '../runtime/bell.ts'
+import { inputOffsetsOf } from './changelog-checks.ts'
 import {
   type ProcessOptions,
   StreamsTalk,
@@ -28,7 +30,7 @@ import {
   type TaskShare,
 } from './streams-talk.ts'
 import { type PlannedTask, type TaskTopic } from './task-plan.ts'
-import { type TransactionalWriter } from './transactional-writer.ts'
+import { type TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
 
 /** How long the group waits for a member that has to give up a task. */
 const rebalanceTimeoutMs = 60_000
@@ -242,19 +244,15 @@ export class TaskGroup implements TaskHolder {
   }
 
   /**
-   * The committed offsets of the application, by topic id and partition: `ID/3`. A transaction that is about to
-   * commit offsets of the task is waited for: the process that had the task before may have begun it.
+   * The committed offsets of a task. A transaction that is about to commit some of them is waited for: the previous
+   * owner of the task may have begun it.
    */
-  async committed(task: PlannedTask, signal: AbortSignal): Promise<ReadonlyMap<string, Offset>> {
+  async committed(task: PlannedTask, signal: AbortSignal): Promise<readonly InputOffset[]> {
     const { clock } = this.#parts.ports
     const isAwaited = ({ topicId, partition }: FetchedOffset): boolean =>
       partition === task.partition && task.topics.some(({ id }) => id === topicId)
     const offsets = await readStableOffsets(this.#calls, { clock, signal, isAwaited })
-    return new Map(
-      offsets.flatMap(({ topicId, partition, committed }) =>
-        committed === undefined ? [] : [[`${topicId}/${partition}`, committed.offset] as const],
-      ),
-    )
+    return inputOffsetsOf(offsets.filter(isAwaited), task.topics)
   }
 
   /**
@@ -274,7 +272,11 @@ export class TaskGroup implements TaskHolder {
    */
   #repeatOffset(): void {
     const known = [...this.#parts.partitions()].find((each) => each.committable() !== undefined)
-    if (known !== undefined) known.committed = undefined
+    if (known === undefined) {
+      const cause = new SluiceError('LEADER_NOT_AVAILABLE', 'no input position is known yet')
+      throw new TransactionUndone('a transaction without offsets cannot be fenced', { cause })
+    }
+    known.committed = undefined
   }
 
   /** Sends a heartbeat at once. True when the group answers it in time; `lossCount` tells if it had given this process up. */

@@ -1,17 +1,24 @@
 /** The parts that a task uses of the process that runs it, and the state that it reports. */
+import { streamsDefaults } from '../../core/config/client-defaults.ts'
 import { type Task } from '../../core/topology/task.ts'
+import { type Admin } from '../client/admin.ts'
 import { type ConsumedRecord } from '../client/consumed-record.ts'
 import { type Reading } from '../client/reading.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
+import { judgeFailure } from './failures.ts'
 import { type Outputs } from './outputs.ts'
 import { type StateFolder } from './state-folder.ts'
+import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { type TaskPlan } from './task-plan.ts'
 
 /** The parts that all tasks of a process share. */
 export interface TaskHost {
   readonly applicationId: string
-  readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas'>
+  readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks'>
+  readonly admin: Admin
+  /** True with exactly-once. */
+  readonly isTransactional: boolean
   /** Reads what tasks work on. */
   readonly reading: Reading
   /** Reads changelogs, and no more than them. */
@@ -36,6 +43,41 @@ export interface TaskHost {
   readonly careful: Set<string>
   /** Is told of a record that made an operator fail; throws when the application is to stop. */
   readonly failed: (error: unknown, record: FailedRecord | undefined) => void
+}
+
+/** Completes the parts that the worker owns with those that follow from the application's options. */
+export function taskHostOf(
+  app: {
+    readonly client: StreamsClient
+    readonly plan: TaskPlan
+    readonly options: Required<ProcessStreamsOptions>
+  },
+  shared: Pick<TaskHost, 'reading' | 'restoring' | 'outputs' | 'stores' | 'globals' | 'careful'>,
+): TaskHost {
+  const { plan, options, client } = app
+  const { applicationId, onError } = options
+  const { clock, telemetry } = client.connection().ports
+  return {
+    ...shared,
+    applicationId,
+    plan,
+    admin: client.admin,
+    isTransactional: options.guarantee === 'exactly-once',
+    rowsMax: options.cachedRowsMax,
+    isForgiving: onError !== 'fail' && onError !== streamsDefaults.onError,
+    clock,
+    telemetry,
+    wallMs: () => clock.wallMs(),
+    endOf: async (topic, partition, signal) => {
+      const only = { partitions: [partition], signal }
+      const [end] = await client.admin.listOffsets(topic, { type: 'latest' }, only)
+      return end?.offset ?? 0
+    },
+    failed: (error, record) => {
+      const by = { applicationId, onError, telemetry, outputs: shared.outputs, clock }
+      judgeFailure({ error, record }, by)
+    },
+  }
 }
 
 /** A record that could not be dealt with. */

@@ -16,6 +16,7 @@ import { type Deadline } from '../client/waiting.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { limitsOf, type TopicLimits } from './topic-limits.ts'
 import { type AppSchemas } from './app-schemas.ts'
+import { ChangelogTopicCheck } from './changelog-checks.ts'
 
 /** A topic, with the name that operators use and the one that it has in the cluster. */
 export interface TaskTopic {
@@ -99,13 +100,14 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
   }
   const topicsOf = (part: Subtopology): readonly TaskTopic[] =>
     part.sourceTopics.flatMap((name) => found.get(name) ?? [])
+  const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), parts)
   const tasks: PlannedTask[] = []
   for (const part of subtopologies) {
     const topics = topicsOf(part)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
     for (const store of part.stores) {
-      changelogs.set(store, await makeChangelog(store, taskCount, parts))
+      changelogs.set(store, await makeChangelog(store, taskCount, check, parts))
     }
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
@@ -152,11 +154,18 @@ async function makeTasksTopic(taskCount: number, parts: PlanParts): Promise<Task
 async function makeChangelog(
   store: StoreSpec,
   partitionCount: number,
+  check: ChangelogTopicCheck,
   parts: PlanParts,
 ): Promise<TaskTopic> {
   const name = changelogTopic(parts.applicationId, store)
   const config = changelogConfig(store)
-  return makeTopic({ name, fullName: name, partitionCount, config }, parts)
+  const wanted = { name, fullName: name, partitionCount, config }
+  if (!check.isRequired(name)) return makeTopic(wanted, parts)
+  const existing = await findTopic(name, name, parts).catch((cause: unknown) => {
+    if (isUnknownTopic(cause)) return undefined
+    throw cause
+  })
+  return withPartitionCount(check.check(store, name, existing), partitionCount, parts)
 }
 
 /** Settings of the changelog of a store. */
@@ -175,10 +184,13 @@ async function makeTopic(
   const { name, fullName, partitionCount, config } = wanted
   const options = { partitions: partitionCount, config, ifNotExists: true }
   await parts.admin.createTopic(fullName, options)
-  const topic = await findTopic(name, fullName, parts)
+  return withPartitionCount(await findTopic(name, fullName, parts), partitionCount, parts)
+}
+
+function withPartitionCount(topic: TaskTopic, partitionCount: number, parts: PlanParts): TaskTopic {
   if (topic.partitionCount === partitionCount) return topic
   throw new TopologyError(
-    `${fullName} has ${topic.partitionCount} partitions, and this topology needs ${partitionCount}: another topology ran as ${parts.applicationId}, or its topics have grown. Run it under another application id, or reset it: sluice streams reset ${parts.applicationId}`,
+    `${topic.fullName} has ${topic.partitionCount} partitions, and this topology needs ${partitionCount}: another topology ran as ${parts.applicationId}, or its topics have grown. Run it under another application id, or reset it: sluice streams reset ${parts.applicationId}`,
   )
 }
 
@@ -190,8 +202,12 @@ async function findTopic(name: string, fullName: string, parts: PlanParts): Prom
     throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', fullName)
   } catch (cause) {
     parts.cluster.release(fullName)
-    if (!(cause instanceof SluiceError) || cause.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw cause
+    if (!isUnknownTopic(cause)) throw cause
     const message = `the topology reads or writes the topic ${fullName}, which does not exist: create it first`
-    throw new SluiceError(cause.code, message, { cause })
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message, { cause })
   }
+}
+
+function isUnknownTopic(cause: unknown): boolean {
+  return cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
 }

@@ -9,10 +9,15 @@ export interface TaskState {
   readonly rows: (store: StoreSpec) => Rows
   /** The offset up to which the rows include the changelog; undefined: they include none of it. */
   readonly checkpoint: (store: StoreSpec) => number | undefined
+  /** The wall-clock time as of which the oldest checkpoint is complete; Infinity without one. */
+  readonly checkpointAtMs: number
   /** The kind of data in the store that saved the rows; undefined when there are none, or nobody said it. */
   readonly held: (store: StoreSpec) => string | undefined
-  /** Is told that the rows that were put are committed. With `ends`, they include the changelogs up to these offsets. */
-  readonly save: (ends?: ReadonlyMap<StoreSpec, number>) => Promise<void>
+  /**
+   * Marks the rows that were put as committed. With `ends`, they include the changelogs up to these offsets, and so
+   * every record written before `completeAtMs` (default: now).
+   */
+  readonly save: (ends?: ReadonlyMap<StoreSpec, number>, completeAtMs?: number) => Promise<void>
   /** To be called after the last row was restored and before the task opens its stores. */
   readonly prepare: () => Promise<void>
   /** True when the rows take more memory than they may: `save` frees it. */
@@ -29,6 +34,7 @@ export function memoryState(stores: readonly StoreSpec[]): TaskState {
   return {
     rows: rowsOf,
     checkpoint: () => undefined,
+    checkpointAtMs: Infinity,
     held: () => undefined,
     save: async () => Promise.resolve(),
     prepare: async () => Promise.resolve(),

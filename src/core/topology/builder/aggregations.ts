@@ -148,7 +148,7 @@ function inWindows<K, A>(
   const common = { store, plan: rows, value, isFinal, windowed }
   return {
     store,
-    windows: { store, isSession },
+    windows: { stores: [store], isSession },
     key: windowed as Serde<unknown>,
     rows: rows,
     operator: (aggregation, input) => {

@@ -32,7 +32,7 @@ export interface TableFace<K, V> {
   readonly rows: TablePlan<K, V>
   /** How long after its end a window still takes records; absent when the keys are not windows. */
   readonly closesAfterMs: number | undefined
-  /** Absent when the keys are not windows, and after a join, whose changes have the times of two tables. */
+  /** Absent when the keys are not windows, and after a join by foreign key, whose changes arrive through a topic. */
   readonly windows?: WindowSource | undefined
 }
 

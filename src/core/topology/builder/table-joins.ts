@@ -10,6 +10,7 @@ import {
   subscriptionSerde,
   type PartnerAnswer,
 } from '../operators/foreign-key-join.ts'
+import { joinedWindows } from '../operators/suppress.ts'
 import { joinedPlan, joinedTable, joinTable, type JoinSide } from '../operators/table-join.ts'
 import { keepingPlan, tableSource, storesOf } from '../operators/table.ts'
 import { writeTopic, type TopicSink } from '../operators/topics.ts'
@@ -102,6 +103,7 @@ function byKey(kind: JoinKind, left: Face, right: Face, { joiner, options }: Tab
     topics,
     rows,
     closesAfterMs: left.closesAfterMs,
+    windows: joinedWindows(left.windows, right.windows),
   }
 }
 

@@ -19,10 +19,27 @@ import { type TablePlan } from './table.ts'
 
 type SuppressedRecord<K, V> = StreamRecord<K, Change<V>>
 
-/** The aggregation in the same task whose windows are the rows of a table. */
+/** The aggregations in the same task whose windows are the rows of a table: one, or several after a join. */
 export interface WindowSource {
-  readonly store: StoreSpec<Store & { readonly rows: { readonly newestMs: number } }>
+  readonly stores: readonly StoreSpec<Store & { readonly rows: { readonly newestMs: number } }>[]
   readonly isSession: boolean
+  /** Whether a joined table that is no aggregation also gives changes their times. */
+  readonly hasOtherInput?: boolean
+}
+
+/** The source of the windows in a join of two tables. */
+export function joinedWindows(
+  left: WindowSource | undefined,
+  right: WindowSource | undefined,
+): WindowSource | undefined {
+  const sides = [left, right].filter((side) => side !== undefined)
+  if (sides.length === 0) return undefined
+  return {
+    stores: sides.flatMap(({ stores }) => stores),
+    // A change of one side does not show that a session of the other side has grown.
+    isSession: false,
+    hasOtherInput: sides.length === 1 || sides.some((side) => side.hasOtherInput === true),
+  }
 }
 
 const placePrefix = new Uint8Array([2])
@@ -101,7 +118,16 @@ export function changeBuffer<K, V>(
 ): StoreSpec<ChangeBuffer<K, V>> {
   const open = (rows: OpenRows): ChangeBuffer<K, V> => new ChangeBuffer(rows, key, value)
   const holds = heldData('changes that wait', { key, value })
-  return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
+  const written = { key, value }
+  return {
+    name,
+    isOrdered: true,
+    isChangeBuffer: true,
+    holds,
+    retentionMs: undefined,
+    open,
+    written,
+  }
 }
 
 export function suppress<K, V>(options: {
@@ -119,7 +145,13 @@ export function suppress<K, V>(options: {
   return (context) => {
     const buffer = context.open(options.store)
     const { windows } = options
-    const clock = windows && context.open(windows.store).rows
+    const clocks = windows?.stores.map((store) => context.open(store).rows)
+    const newestMs = (): number => {
+      if (clocks === undefined) return Infinity
+      let ms = windows?.hasOtherInput === true ? context.time.streamTimeMs : -1
+      for (const clock of clocks) ms = Math.max(ms, clock.newestMs)
+      return ms
+    }
     const deleteParts = windows?.isSession === true ? partDeleter(buffer, options.key) : undefined
     let streamTimeMs = -1
     const send = (record: SuppressedRecord<K, V>): void => {
@@ -128,7 +160,7 @@ export function suppress<K, V>(options: {
     return (record) => {
       // A window that outlived a crash has the time of records that are still to come again. That time must not
       // close other windows, whose records are still to come too.
-      const timeMs = Math.min(record.timestampMs, clock?.newestMs ?? Infinity)
+      const timeMs = Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
       deleteParts?.(record, streamTimeMs - options.waitMs)
       buffer.hold(options.timeOf(record), record)

@@ -45,6 +45,8 @@ export interface StoreSpec<S extends Store = Store> {
   readonly name: string
   /** Whether it calls `Rows.pageKeys` when it opens. */
   readonly isOrdered: boolean
+  /** Whether it holds changes that `suppress` has not sent yet. */
+  readonly isChangeBuffer?: boolean
   /** `heldData` describes the rows of the store in this text. Absent: the store is not compared with an earlier one. */
   readonly holds?: string
   /** How long rows are kept after their time; absent: until they are deleted. */

@@ -4,6 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { serde, StreamsBuilder, topic, windows } from '../../../../src/app/streams/index.ts'
+import { changelogStages } from '../../../../src/core/topology/changelog-order.ts'
 import { type OutputRecord } from '../../../../src/core/topology/record.ts'
 import { planPartitions } from '../../../../src/core/topology/partitions.ts'
 import { MemoryRows } from '../../../../src/core/topology/stores/rows.ts'
@@ -258,6 +259,62 @@ test.each([
       expect(run(...kept, row.repeated), `${countsKept} and ${heldKept} rows`).toEqual(row.finals)
     }
 })
+
+test.each([
+  {
+    window: windows.tumbling({ sizeMs: 10, graceMs: 5 }),
+    first: 'b 11',
+    finals: ['a 0 10', 'b 10 20'],
+  },
+  { window: windows.session({ gapMs: 10, graceMs: 0 }), first: 'b 9', finals: ['a 0 9', 'b 9 19'] },
+])(
+  'wherever a crash interrupts the changelogs, suppress after a join sends each $window.type once',
+  (row) => {
+    const builder = new StreamsBuilder()
+    const grouped = builder.stream(words).groupByKey()
+    const { window } = row
+    const windowed =
+      window.type === 'session' ? grouped.windowedBy(window) : grouped.windowedBy(window)
+    windowed
+      .count({ store: 'left' })
+      .leftJoin(windowed.count({ store: 'right' }), (count) => count, { value: serde.int64 })
+      .suppress({ store: 'held', until: 'window-closes' })
+      .toStream((_, { key, startMs, endMs }) => `${key} ${startMs} ${endMs}`, { key: serde.string })
+      .to(topic('out', { key: serde.string, value: serde.int64 }))
+    const topology = builder.build()
+    const stages = topology.subtopologies.flatMap((part) => [...changelogStages(part).keys()])
+    expect(stages.map(({ name }) => name)).toEqual(['held', 'right', 'left'])
+    /** Returns the results, and the rows in the order of the changelogs without the stream times, which come last. */
+    const run = (log: readonly (readonly [string, Row])[], records: readonly string[]) => {
+      const stores = stages.map(({ name }) => {
+        const added: Row[] = []
+        const rows = rowsOf(
+          log.flatMap(([store, each]) => (store === name ? [each] : [])),
+          added,
+        )
+        rows.putLast = () => undefined
+        return { name, rows, added }
+      })
+      const { task, written } = start(
+        topology,
+        0,
+        new Map(stores.map(({ name, rows }) => [name, rows])),
+      )
+      for (const [key = '', at] of records.map((text) => text.split(' ')))
+        task.process('words', record(key, Number(at)), 0)
+      task.commit()
+      const rows = stores.flatMap(({ name, added }) => added.map((each) => [name, each] as const))
+      return { rows, results: written.map(({ key }) => serde.string.deserialize(key)) }
+    }
+    const committed = run([], ['a 0']).rows
+    const repeated = [row.first, 'a 9', 'b 19']
+    const { rows } = run(committed, repeated)
+    for (let kept = 0; kept <= rows.length; kept++) {
+      const { results } = run([...committed, ...rows.slice(0, kept)], [...repeated, 'c 100'])
+      expect(results, `${kept} rows`).toEqual(row.finals)
+    }
+  },
+)
 
 test('wherever the changelog of suppress ends, a change that comes again takes no more room', () => {
   const builder = new StreamsBuilder()

@@ -1,0 +1,119 @@
+/**
+ * The metadata that a Streams application commits with each input offset: the changelogs that hold the state built up
+ * to that offset. An offset can outlive its changelogs, for example in a restore from backup, and resuming from it
+ * would then give wrong results without an error.
+ *
+ * Format: `streams1 INPUT NAME:ID:START:END NAME:ID ...`. `INPUT` and `ID` are hashes of topic IDs, and `NAME` is a hash
+ * of the changelog's name. Changelogs of other subtopologies have no offsets.
+ */
+import { utf8 } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
+
+const formatTag = 'streams1'
+/** Below the default of `offset.metadata.max.bytes`. Changelogs that do not fit are not checked. */
+const metadataBytesMax = 4000
+/** What Streams applications committed before this format. A consumer's metadata never has the count 0. */
+const legacyMetadata = 'first 0'
+
+/** The offsets of a changelog partition that a task's state depends on. `end` is a lower bound of the log end offset. */
+export interface ChangelogRange {
+  readonly start: number
+  readonly end: number
+}
+
+/** A changelog topic. */
+export interface ChangelogIdentity {
+  readonly fullName: string
+  readonly id: string
+}
+
+/** A committed offset of one of the application's input partitions. */
+export interface InputOffset {
+  readonly topicId: string
+  readonly partition: number
+  readonly offset: number
+  readonly metadata: string
+}
+
+/** What one committed offset records about one changelog. */
+interface Reference {
+  readonly idHash: string
+  /** The input topic has another ID than at the commit, as after a migration. Topic IDs cannot be compared then. */
+  readonly isMigrated: boolean
+  readonly range: ChangelogRange | undefined
+}
+
+/** Builds the metadata for an offset of the topic `inputTopicId`. */
+export function encodeOffsetMetadata(
+  inputTopicId: string,
+  changelogs: readonly (ChangelogIdentity & { readonly range?: ChangelogRange })[],
+): string {
+  let metadata = `${formatTag} ${hashOf(inputTopicId)}`
+  for (const { fullName, id, range } of changelogs) {
+    const offsets = range === undefined ? '' : `:${range.start}:${range.end}`
+    const entry = ` ${hashOf(fullName)}:${hashOf(id)}${offsets}`
+    if (metadata.length + entry.length > metadataBytesMax) break
+    metadata += entry
+  }
+  return metadata
+}
+
+/** True if an older version made progress on these offsets. Its commits do not name their changelogs. */
+export function hasLegacyProgress(offsets: readonly InputOffset[]): boolean {
+  return offsets.some(({ offset, metadata }) => offset > 0 && metadata === legacyMetadata)
+}
+
+/** True if the offsets depend on records in this changelog. False for a new store, and for one that never had a row. */
+export function dependsOn(offsets: readonly InputOffset[], changelogName: string): boolean {
+  return neededReferences(offsets, changelogName).length > 0
+}
+
+/** True if the offsets depend on records in an earlier topic with the changelog's name. */
+export function isRecreated(
+  offsets: readonly InputOffset[],
+  { fullName, id }: ChangelogIdentity,
+): boolean {
+  return neededReferences(offsets, fullName).some(
+    ({ idHash, isMigrated }) => !isMigrated && idHash !== hashOf(id),
+  )
+}
+
+/**
+ * The range that the offsets of one task depend on, or undefined if they record none. `start` is absent if the
+ * changelog is a copy, whose log may start after records that compaction had removed.
+ */
+export function requiredRange(
+  offsets: readonly InputOffset[],
+  { fullName, id }: ChangelogIdentity,
+): { readonly start: number | undefined; readonly end: number } | undefined {
+  let newest: { readonly start: number | undefined; readonly end: number } | undefined
+  for (const { idHash, range } of referencesTo(offsets, fullName)) {
+    if (range === undefined || range.end <= (newest?.end ?? -1)) continue
+    newest = { start: idHash === hashOf(id) ? range.start : undefined, end: range.end }
+  }
+  return newest
+}
+
+function neededReferences(offsets: readonly InputOffset[], name: string): readonly Reference[] {
+  const all = referencesTo(offsets, name)
+  const own = all.filter(({ range }) => range !== undefined)
+  if (own.length > 0) return own.filter(({ range }) => (range?.end ?? 0) > 0)
+  // The store's own offsets are gone with their repartition topic, so only the progress upstream is left to judge by.
+  return offsets.some(({ offset }) => offset > 0) ? all : []
+}
+
+function referencesTo(offsets: readonly InputOffset[], name: string): readonly Reference[] {
+  const nameHash = hashOf(name)
+  return offsets.flatMap(({ topicId, metadata }) => {
+    const [tag, inputHash, ...entries] = metadata.split(' ')
+    const entry = entries.find((each) => each.startsWith(`${nameHash}:`)) ?? ''
+    const [, idHash, start, end] = /^\w+:(\w+)(?::(\d+):(\d+))?$/.exec(entry) ?? []
+    if (tag !== formatTag || idHash === undefined) return []
+    const range = end === undefined ? undefined : { start: Number(start), end: Number(end) }
+    return [{ idHash, isMigrated: inputHash !== hashOf(topicId), range }]
+  })
+}
+
+function hashOf(text: string): string {
+  return (crc32c(utf8(text)) >>> 0).toString(36)
+}

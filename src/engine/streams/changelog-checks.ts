@@ -1,0 +1,165 @@
+/**
+ * Refuses to resume from committed offsets whose state is gone: the changelog is missing, was recreated, or lacks
+ * records. `core/topology/offset-metadata.ts` says what each offset depends on.
+ */
+import { type FetchedOffset } from '../../core/api/group-offsets.ts'
+import {
+  type ChangelogRange,
+  dependsOn,
+  hasLegacyProgress,
+  type InputOffset,
+  isRecreated,
+  requiredRange,
+} from '../../core/topology/offset-metadata.ts'
+import { type StoreSpec } from '../../core/topology/stores/store.ts'
+import { TopologyError } from '../../core/topology/topology-error.ts'
+import { type Admin } from '../client/admin.ts'
+import { existingTopic } from '../client/ask-any-broker.ts'
+import { CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { readStableOffsets } from '../client/group/stable-offsets.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type TaskHost } from './task-host.ts'
+import { type PlannedTask, type PlanParts, type TaskTopic } from './task-plan.ts'
+
+/** A new leader may report a high watermark that is a moment behind, so a short changelog is checked again. */
+const endAttemptCountMax = 5
+const endRetryMs = 400
+
+/** A changelog partition when its task starts. */
+export interface CheckedChangelog extends ChangelogRange {
+  /** The end offset that the committed offsets depend on. At most `end`. */
+  readonly requiredEnd: number
+}
+
+/** The committed offsets in `topics`. */
+export function inputOffsetsOf(
+  fetched: readonly FetchedOffset[],
+  topics: readonly TaskTopic[],
+): readonly InputOffset[] {
+  return fetched.flatMap(({ topicId, partition, committed }) =>
+    committed !== undefined && topics.some(({ id }) => id === topicId)
+      ? [{ topicId, partition, offset: committed.offset, metadata: committed.metadata }]
+      : [],
+  )
+}
+
+/** Checks changelog topics before the application creates the missing ones, which would hide the loss. */
+export class ChangelogTopicCheck {
+  readonly #applicationId: string
+  readonly #offsets: readonly InputOffset[]
+  readonly #isLegacyStore: (changelogName: string) => boolean
+
+  private constructor(
+    applicationId: string,
+    offsets: readonly InputOffset[],
+    isLegacyStore: (changelogName: string) => boolean,
+  ) {
+    this.#applicationId = applicationId
+    this.#offsets = offsets
+    this.#isLegacyStore = isLegacyStore
+  }
+
+  /** Reads the application's committed offsets in `inputs`. */
+  static async load(inputs: readonly TaskTopic[], parts: PlanParts): Promise<ChangelogTopicCheck> {
+    const { cluster, applicationId } = parts
+    const { signal = new AbortController().signal } = parts.deadline
+    const calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
+    const how = { clock: cluster.ports.clock, signal, isAwaited: () => false }
+    const offsets = inputOffsetsOf(await readStableOffsets(calls, how), inputs)
+    const isLegacyStore = hasLegacyProgress(offsets)
+      ? await legacyStores(calls, parts)
+      : () => false
+    return new ChangelogTopicCheck(applicationId, offsets, isLegacyStore)
+  }
+
+  /** True if the changelog must exist already. */
+  isRequired(changelogName: string): boolean {
+    return dependsOn(this.#offsets, changelogName) || this.#isLegacyStore(changelogName)
+  }
+
+  /** Throws if a required changelog is missing (undefined) or was recreated. */
+  check(store: StoreSpec, name: string, topic: TaskTopic | undefined): TaskTopic {
+    if (topic !== undefined && !isRecreated(this.#offsets, topic)) return topic
+    const problem = topic === undefined ? 'does not exist' : 'was deleted and created again'
+    throw stateLost(this.#applicationId, store, `${name} ${problem}`)
+  }
+}
+
+/**
+ * Tells a lost changelog from that of a new store when an older version committed the offsets. The coordinator knows
+ * the last topology of a streams group. Without the tasks topic, the offsets arrived without the application's topics.
+ */
+async function legacyStores(
+  calls: CoordinatorCalls,
+  { cluster, applicationId, deadline }: PlanParts,
+): Promise<(changelogName: string) => boolean> {
+  if ((await existingTopic(cluster, `${applicationId}-tasks`, deadline)) === undefined)
+    return () => true
+  const outcome = await calls.ask('describe-groups', { groupIds: [applicationId] }, deadline)
+  const { subtopologies = [] } = (outcome.ok ? outcome.value.groups[0]?.topology : undefined) ?? {}
+  const changelogs = subtopologies.flatMap(({ changelogTopics }) => changelogTopics)
+  return (changelogName) => changelogs.some(({ name }) => name === changelogName)
+}
+
+/** Throws unless the changelog partitions of a task hold everything that its committed `offsets` depend on. */
+export async function checkChangelogs(
+  { changelogs, partition }: PlannedTask,
+  offsets: readonly InputOffset[],
+  host: TaskHost,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<StoreSpec, CheckedChangelog>> {
+  const checked = Array.from(changelogs, async ([store, topic]) => {
+    const { fullName } = topic
+    const required = requiredRange(offsets, topic)
+    const [start, firstEnd] = await Promise.all([
+      startOf(host.admin, fullName, partition, signal),
+      host.endOf(fullName, partition, signal),
+    ])
+    const requiredEnd = required?.end ?? firstEnd
+    let end = firstEnd
+    for (let attempt = 1; end < requiredEnd && attempt < endAttemptCountMax; attempt++) {
+      await sleep(host.clock, endRetryMs, signal)
+      end = await host.endOf(fullName, partition, signal)
+    }
+    const name = `${fullName}-${partition}`
+    if (end < requiredEnd) {
+      const problem = `${name} ends at offset ${end} but had reached offset ${requiredEnd}`
+      throw stateLost(host.applicationId, store, problem)
+    }
+    const isTruncated = start > (required?.start ?? start) && store.retentionMs === undefined
+    if (isTruncated && !(await hasOwnRetention(host.admin, fullName)))
+      throw stateLost(
+        host.applicationId,
+        store,
+        `${name} has lost its records below offset ${start}`,
+      )
+    return [store, { start, end, requiredEnd }] as const
+  })
+  return new Map(await Promise.all(checked))
+}
+
+async function startOf(
+  admin: Admin,
+  topic: string,
+  partition: number,
+  signal: AbortSignal,
+): Promise<number> {
+  const only = { partitions: [partition], signal }
+  const [first] = await admin.listOffsets(topic, { type: 'earliest' }, only)
+  return first?.offset ?? 0
+}
+
+/** True if an operator gave the changelog a retention limit, and so chose to let old rows expire. */
+async function hasOwnRetention(admin: Admin, name: string): Promise<boolean> {
+  const entries = await admin.describeConfig({ type: 'topic', name })
+  return entries.some(
+    ({ key, value, source }) =>
+      ['retention.ms', 'retention.bytes'].includes(key) && source === 'topic' && value !== '-1',
+  )
+}
+
+function stateLost(applicationId: string, store: StoreSpec, problem: string): TopologyError {
+  return new TopologyError(
+    `Application ${applicationId} cannot resume from its committed offsets, because the state of store ${store.name} is lost: the changelog ${problem}. Restore the changelog, or rebuild the state from the input topics: sluice streams reset ${applicationId}`,
+  )
+}
