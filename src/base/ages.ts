@@ -18,6 +18,11 @@ export interface Moment {
 /** How old the thing with this key is, in ms, if it was stored at `storedAtMs` by the time of day. */
 export type AgeOf = (key: string, storedAtMs: number) => number
 
+/** A record timestamp as `AgeOf` takes it. Records without one (-1) age from the first time that they are asked about. */
+export function storedTimeOf(timestampMs: number): number {
+  return timestampMs < 0 ? Infinity : timestampMs
+}
+
 interface StoredAge {
   readonly storedAtMs: number
   /** When its age was 0, by the monotonic clock. */

@@ -25,7 +25,7 @@ export const explain = {
     /** Name of a topic or group; id of a broker; a transactional id; '' for the controller. */
     name: text,
   }),
-  /** The newest events, in order; none of a topic or broker that never was. */
+  /** The newest events, in order; none for a topic or broker that neither exists nor appears in the retained metadata log. */
   response: shape({ events: list(pastEvent) }),
 }
 export type ExplainRequest = Value<typeof explain.request>

@@ -6,7 +6,7 @@
  * Everything below `cleanedTo` was looked at before: one record a key, tombstones aside. Compacting
  * reads the keys of the dirty stretch and rewrites both. Sources: Kafka's log cleaner, KIP-354.
  */
-import { type AgeOf } from '../../base/ages.ts'
+import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
 import { offset, type Offset } from '../../base/id.ts'
 
 export interface PlannedSegment {
@@ -57,7 +57,8 @@ export function planCompaction(
       continue
     }
     // Without a least lag, clocks of producers do not count: they may be ahead.
-    if (minLagMs > 0 && ageOf(`newest/${segment.next}`, segment.maxTimestampMs) < minLagMs) break
+    const newestMs = storedTimeOf(segment.maxTimestampMs)
+    if (minLagMs > 0 && ageOf(`newest/${segment.next}`, newestMs) < minLagMs) break
     dirtyBytes += segment.bytes
     upTo = segment.next
     if (maxLagMs < Infinity)

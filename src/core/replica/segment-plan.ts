@@ -2,14 +2,14 @@
  * Which segments of a log are too old or too many: the retention of Kafka. Whole segments go, oldest
  * first, none that is not wholly below the high watermark, and a younger one keeps all that follow it.
  */
-import { type AgeOf } from '../../base/ages.ts'
+import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
 
 export interface RetainedSegment {
   readonly base: Offset
   readonly next: Offset
   readonly bytes: number
-  /** -1 when no record has a time, or compaction left none: then it is as old as the segment after it. */
+  /** -1 when no record has a time, or compaction left none: then it expires with a later segment, or by the time since it was first seen. */
   readonly maxTimestampMs: number
 }
 
@@ -29,12 +29,14 @@ export function planRetention(
   { retentionMs, retentionBytes, highWatermark, ageOf }: Retention,
 ): Offset | undefined {
   const candidates = segments.filter(({ next }) => next <= highWatermark)
-  const isYoung = ({ next, maxTimestampMs }: RetainedSegment): boolean =>
-    maxTimestampMs >= 0 && ageOf(String(next), maxTimestampMs) <= retentionMs
+  const isExpired = ({ next, maxTimestampMs }: RetainedSegment): boolean =>
+    retentionMs >= 0 && ageOf(String(next), storedTimeOf(maxTimestampMs)) > retentionMs
   // Every segment is asked about, so that its age grows from now on.
-  const young = retentionMs < 0 ? 0 : candidates.map(isYoung).indexOf(true)
-  const before = candidates.slice(0, young < 0 ? candidates.length : young)
-  let goneCount = before.findLastIndex(({ maxTimestampMs }) => maxTimestampMs >= 0) + 1
+  const expired = candidates.map(isExpired)
+  const young = candidates.findIndex(
+    ({ maxTimestampMs }, at) => maxTimestampMs >= 0 && expired[at] === false,
+  )
+  let goneCount = expired.slice(0, young < 0 ? undefined : young).lastIndexOf(true) + 1
   if (retentionBytes >= 0) {
     const kept = segments.slice(goneCount)
     let extraBytes = kept.reduce((sum, { bytes }) => sum + bytes, -retentionBytes)

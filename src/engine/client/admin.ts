@@ -288,7 +288,7 @@ export class Admin {
       const { events } = await this.#ask('explain', subject, options)
       if (events.length > 0) return events
       const code = type === 'topic' ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'BROKER_NOT_AVAILABLE'
-      const message = `the cluster never had a ${type} ${name}`
+      const message = `${type} ${name} does not exist, and the metadata log has no record of it`
       throw new SluiceError(code, message, { isRetriable: false })
     }
     const calls = new CoordinatorCalls(this.#cluster, { type, key: name })

@@ -3,7 +3,7 @@
  * watermark all replicas have the same records, so nobody need be asked. One log at a time in each directory,
  * the dirtiest first; `core/replica/compaction-plan.ts` decides what is due.
  */
-import { type AgeOf, Ages } from '../../base/ages.ts'
+import { type AgeOf, Ages, storedTimeOf } from '../../base/ages.ts'
 import {
   dynamicSetting,
   type ConfigLayers,
@@ -77,8 +77,9 @@ export class Compactions {
    */
   #endOldSegment(hosted: HostedPartition): void {
     const segment = hosted.log.segments().at(-1)
-    if (segment === undefined || segment.firstTimestampMs < 0) return
-    const ageMs = this.#agesOf(hosted)(`first/${segment.base}`, segment.firstTimestampMs)
+    if (segment === undefined || segment.bytes === 0) return
+    const firstMs = storedTimeOf(segment.firstTimestampMs)
+    const ageMs = this.#agesOf(hosted)(`first/${segment.base}`, firstMs)
     if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.settleSoon()
   }
 

@@ -14,6 +14,7 @@ import {
   type SinceSnapshot,
   type SnapshotLimits,
 } from '../../core/raft/snapshot-policy.ts'
+import { maxTimestampMs } from '../../core/record/batch-header.ts'
 import { type SnapshotId } from '../../core/api/quorum.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -21,6 +22,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Bell } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
+import { SteadyTime } from '../runtime/steady-time.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type MetadataPublisher } from './metadata-publisher.ts'
 import { type Quorum } from './raft-driver.ts'
@@ -44,15 +46,19 @@ export interface TakenSnapshot {
 
 /** Pause after a disk took no snapshot. */
 const retryMs = 60_000
+/** `SteadyTime` has to see the clock every few minutes to notice a jump. */
+const waitMsMax = 300_000
 
 export class SnapshotKeeper {
   readonly #parts: KeeperParts
   readonly #limits: SnapshotLimits
   readonly #ages = new Ages()
+  readonly #time: SteadyTime
   #latest: TakenSnapshot | undefined
 
   constructor(parts: KeeperParts) {
     this.#parts = parts
+    this.#time = new SteadyTime(parts.clock)
     this.#limits = limitsIn(parts.settings)
   }
 
@@ -65,7 +71,7 @@ export class SnapshotKeeper {
     const { clock, metadata, files } = this.#parts
     let last = { bytes: 0, atMs: clock.nowMs(), damagedCount: files.damagedCount() }
     while (!signal.aborted) {
-      const ms = clock.nowMs() - last.atMs
+      const ms = this.#time.now().nowMs - last.atMs
       const since = { bytes: metadata.logBytes() - last.bytes, ms }
       const isDamaged = files.damagedCount() > last.damagedCount
       if (!isDamaged && !isSnapshotDue(since, this.#limits)) {
@@ -85,8 +91,8 @@ export class SnapshotKeeper {
   async #wait(since: SinceSnapshot, signal: AbortSignal): Promise<void> {
     const { clock, metadata, files } = this.#parts
     const ms = since.bytes > 0 ? msToSnapshot(since, this.#limits) : Infinity
-    const timeout = ms === Infinity ? {} : { timeout: { clock, ms } }
-    await Bell.any([metadata.published, files.damaged], { signal, ...timeout })
+    const timeout = { clock, ms: Math.min(ms, waitMsMax) }
+    await Bell.any([metadata.published, files.damaged], { signal, timeout })
   }
 
   /** False when the disk did not take it; the quorum goes on without. */
@@ -99,7 +105,7 @@ export class SnapshotKeeper {
       this.#latest = { bytes, atMs: clock.nowMs() }
       const ms = Math.round(clock.nowMs() - fromMs)
       telemetry.log('info', 'snapshot-taken', { ...id, bytes, ms })
-      quorum.snapshotTaken(id, knowsSnapshots(image) && this.#isCutDue(bytes))
+      quorum.snapshotTaken(id, knowsSnapshots(image) && (await this.#isCutDue(bytes)))
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
@@ -123,14 +129,29 @@ export class SnapshotKeeper {
     }
   }
 
-  #isCutDue(snapshotBytes: number): boolean {
-    const { clock, log } = this.#parts
-    const segments = log.segments()
-    const [oldest] = segments
-    const bytes = segments.reduce((sum, segment) => sum + segment.bytes, snapshotBytes)
-    const ageOf = this.#ages.at({ nowMs: clock.nowMs(), wallMs: clock.wallMs() })
-    const oldestMs = oldest === undefined ? 0 : ageOf('oldest', oldest.firstTimestampMs)
+  async #isCutDue(snapshotBytes: number): Promise<boolean> {
+    const { log } = this.#parts
+    const bytes = log.segments().reduce((sum, segment) => sum + segment.bytes, snapshotBytes)
+    const oldestAtMs = await this.#oldestTimestampMs()
+    const ageOf = this.#ages.at(this.#time.now())
+    const oldestMs = oldestAtMs === undefined ? 0 : ageOf('oldest', oldestAtMs)
     return isCutDue({ bytes, oldestMs }, this.#limits)
+  }
+
+  /**
+   * The timestamp of the first batch that has one. The batch that `format` writes has 0, and the first segment may begin with records below
+   * the log start offset, so the segment's own timestamp is of no use.
+   */
+  async #oldestTimestampMs(): Promise<number | undefined> {
+    const { log, metadata } = this.#parts
+    try {
+      const query = { timestampMs: 1, from: log.startOffset(), upTo: metadata.current().offset }
+      const batch = await log.batchAtTime(query)
+      return batch && maxTimestampMs(batch, 0)
+    } catch (cause) {
+      if (!(cause instanceof StorageFault)) throw cause
+      return undefined // the size limit still applies
+    }
   }
 }
 

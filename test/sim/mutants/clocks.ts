@@ -97,8 +97,8 @@ export const clockMutants: readonly Mutant[] = [
   {
     name: 'the metadata log stays uncut for as long as the clock was ahead when it began',
     file: 'src/engine/quorum/snapshot-keeper.ts',
-    find: "ageOf('oldest', oldest.firstTimestampMs)",
-    replacement: 'clock.wallMs() - oldest.firstTimestampMs',
+    find: "ageOf('oldest', oldestAtMs)",
+    replacement: 'this.#parts.clock.wallMs() - oldestAtMs',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/client/quiet-log-clocks.test.ts',

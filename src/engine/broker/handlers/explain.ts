@@ -16,6 +16,7 @@ import { type Historian, type LogEntry } from '../../../core/metadata/history/en
 import { TopicHistorian } from '../../../core/metadata/history/topic-historian.ts'
 import { decodeRecord } from '../../../core/metadata/record-codec.ts'
 import {
+  baseOffset,
   baseTimestampMs,
   forEachBatch,
   isControl,
@@ -40,8 +41,20 @@ export async function explain(
   const { type, name } = request
   if (type === 'group') return parts.groups.explain(name, context)
   if (type === 'transaction') return parts.transactions.explain(name, context)
-  const events = await readHistory(parts, historianOf(parts, request), context)
-  return { ok: true, value: { events } }
+  const { events, partialSinceMs } = await readHistory(parts, historianOf(parts, request), context)
+  // Clients take an empty list for a subject that does not exist.
+  if (events.length > 0 || partialSinceMs === undefined || !exists(parts, request))
+    return { ok: true, value: { events } }
+  const subject = type === 'controller' ? 'the controller' : `${type} ${name}`
+  const what = `no change to ${subject} is recorded since this time; earlier events are no longer available`
+  const why = 'only the recent part of the metadata log is retained and searched'
+  return { ok: true, value: { events: [{ atMs: partialSinceMs, what, why }] } }
+}
+
+function exists({ metadata }: AnsweringParts, { type, name }: ExplainRequest): boolean {
+  const { topicIds, brokers } = metadata.current()
+  if (type === 'topic') return topicIds.has(name)
+  return type === 'controller' || brokers.has(nodeId(Number(name)))
 }
 
 function historianOf({ metadata }: AnsweringParts, { type, name }: ExplainRequest): Historian {
@@ -50,24 +63,28 @@ function historianOf({ metadata }: AnsweringParts, { type, name }: ExplainReques
   return new BrokerHistorian(nodeId(Number(name)))
 }
 
+/** `partialSinceMs` is present when only a part of the log was read: the time of its first entry. */
 async function readHistory(
   { metadata, readMetadataLog, ports }: AnsweringParts,
   historian: Historian,
   { deadlineAtMs }: RequestContext,
-): Promise<readonly PastEvent[]> {
+): Promise<{ readonly events: readonly PastEvent[]; readonly partialSinceMs?: number }> {
   const end = metadata.current().offset
   let events: PastEvent[] = []
   let at = offset(Math.max(0, end - recordCountMax))
+  let first: { readonly offset: Offset; readonly atMs: number } | undefined
   while (at < end && ports.clock.nowMs() < deadlineAtMs) {
     const slices = await readMetadataLog(at)
     if (slices.length === 0) break
     for (const slice of slices) {
+      first ??= { offset: baseOffset(slice, 0), atMs: baseTimestampMs(slice, 0) }
       for (const entry of entriesIn(slice, at)) events.push(...historian.read(entry))
       at = endOf(slice, at)
     }
     events = events.slice(-eventCountMax)
   }
-  return events
+  if (first?.offset === 0 && at >= end) return { events }
+  return { events, partialSinceMs: first?.atMs ?? Math.round(ports.clock.wallMs()) }
 }
 
 function endOf(bytes: Uint8Array, after: Offset): Offset {

@@ -42,8 +42,12 @@ test('a leader that died is why another one leads, and it returns when it is in 
 test('a topic or broker that never was is refused at once', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await expect(why(client, { type: 'topic', name: 'nix' })).rejects.toThrow('never had a topic')
-  await expect(why(client, { type: 'broker', name: '9' })).rejects.toThrow('never had a broker')
+  await expect(why(client, { type: 'topic', name: 'nix' })).rejects.toThrow(
+    'topic nix does not exist',
+  )
+  await expect(why(client, { type: 'broker', name: '9' })).rejects.toThrow(
+    'broker 9 does not exist',
+  )
 })
 
 test('a group tells who joined, who left or fell silent, and what moved because of it', async () => {

@@ -30,7 +30,7 @@ test('the metadata log is cut in time though the clocks were an hour ahead when 
     }
     const start = (): number =>
       present(cluster.partsOf(node), 'a running node').metadataLog.startOffset()
-    // The record at offset 0 has no time of day. So the follower falls behind, and begins its log at a snapshot of the leader.
+    // The follower falls behind, and begins its log at a snapshot of the leader.
     cluster.stop(node, 'kill')
     await stage.sleep(10_000)
     await causeSnapshots()

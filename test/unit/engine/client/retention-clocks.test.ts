@@ -1,0 +1,247 @@
+/** Every retention setting keeps data for its period and then lets it go, whatever the timestamps and the wall clocks do. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { epoch, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { type ClusterClient } from '../../../../src/engine/client/client.ts'
+import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+
+const periodMs = 60_000
+const period = String(periodMs)
+const yearMs = 365 * 86_400_000
+const settings = {
+  'remote.log.manager.task.interval.ms': '2000',
+  'remote.log.keep.after.delete.ms': period,
+  'log.retention.check.interval.ms': '2000',
+  'log.cleaner.backoff.ms': '2000',
+  'offsets.retention.minutes': '1',
+  'offsets.retention.check.interval.ms': '2000',
+  'transactional.id.expiration.ms': period,
+  'producer.id.expiration.ms': period,
+  'metadata.log.max.record.bytes.between.snapshots': '1',
+  'metadata.max.retention.bytes': '-1',
+  'metadata.max.retention.ms': period,
+}
+const compacted = { 'cleanup.policy': 'compact', 'segment.ms': '1000' }
+const remote = { 'remote.storage.enable': 'true' }
+const topics = {
+  'retention.ms': { 'retention.ms': period },
+  'remote-retention.ms': { ...remote, 'retention.ms': period, 'local.retention.ms': '0' },
+  'local.retention.ms': { ...remote, 'retention.ms': '-1', 'local.retention.ms': period },
+  'segment.ms': { 'retention.ms': '-1', 'segment.ms': period },
+  'min.compaction.lag.ms': { ...compacted, 'min.compaction.lag.ms': period },
+  'delete.retention.ms': {
+    ...compacted,
+    'delete.retention.ms': period,
+    'min.cleanable.dirty.ratio': '0',
+  },
+}
+
+interface Case {
+  readonly name: string
+  /** The timestamp of the records, from the broker's time. */
+  readonly timestampOf?: (nowMs: number) => number
+  /** How far the wall clock jumps after the records are written, and whether it comes back. */
+  readonly jump?: { readonly byMs: number; readonly returns: boolean }
+  /** The settings that have expired at once, as they do in Kafka. */
+  readonly expired?: readonly string[]
+}
+
+const cases: readonly Case[] = [
+  { name: 'current timestamps' },
+  {
+    name: 'timestamps of 0',
+    timestampOf: () => 0,
+    expired: ['retention.ms', 'remote-retention.ms', 'local.retention.ms', 'min.compaction.lag.ms'],
+  },
+  { name: 'timestamps of -1', timestampOf: () => -1 },
+  { name: 'timestamps in the future', timestampOf: (nowMs) => nowMs + 3_000_000 },
+  { name: 'a clock that jumps ahead', jump: { byMs: yearMs, returns: false } },
+  { name: 'a clock that jumps ahead and back', jump: { byMs: yearMs, returns: true } },
+  { name: 'a clock that is set back', jump: { byMs: -yearMs, returns: false } },
+]
+
+/** The settings whose data is still there. */
+async function retained(stage: TieredStage, deletedId: string): Promise<readonly string[]> {
+  const { admin } = stage
+  const replica = (name: string) => present(stage.replica(1, name), name)
+  const holds = async (name: string) => (await offsetsIn(stage.client, name)).includes(0)
+  const found = {
+    'retention.ms': replica('retention.ms').firstOffset() === 0,
+    'remote-retention.ms': replica('remote-retention.ms').firstOffset() === 0,
+    'local.retention.ms': replica('local.retention.ms').log.startOffset() === 0,
+    'segment.ms': replica('segment.ms').log.segments().length <= 1,
+    'min.compaction.lag.ms': await holds('min.compaction.lag.ms'),
+    'delete.retention.ms': await holds('delete.retention.ms'),
+    'offsets.retention.minutes': (await admin.groups.list()).length > 0,
+    'transactional.id.expiration.ms': (await admin.transactions.list()).length > 0,
+    'producer.id.expiration.ms': await hasProducers(stage),
+    'remote.log.keep.after.delete.ms': stage
+      .keys('.records')
+      .some((key) => key.includes(deletedId)),
+    'metadata.max.retention.ms': metadataStart(stage) === 0,
+  }
+  return Object.entries(found).flatMap(([key, isThere]) => (isThere ? [key] : []))
+}
+
+async function offsetsIn(client: ClusterClient, topic: string): Promise<readonly number[]> {
+  await using consumer = client.consumer({ from: 'earliest' })
+  const offsets: number[] = []
+  for await (const record of consumer.subscribe(topic, { until: 'end' }))
+    offsets.push(record.offset)
+  return offsets
+}
+
+function metadataStart(stage: TieredStage): number {
+  return present(
+    stage.on.cluster.partsOf(stage.node(1)),
+    'a running node',
+  ).metadataLog.startOffset()
+}
+
+/** Changes the metadata, which causes a snapshot: the metadata log is truncated only after one. */
+async function causeSnapshot(stage: TieredStage): Promise<void> {
+  const changes = { 'num.partitions': String(Math.round(stage.on.nowMs())) }
+  await stage.admin.alterConfig({ type: 'cluster', name: '' }, changes)
+}
+
+async function placeOf({ admin }: TieredStage, topic: string) {
+  return { topicId: (await admin.describeTopic(topic)).id, partition: partitionIndex(0) }
+}
+
+async function hasProducers(stage: TieredStage): Promise<boolean> {
+  const partitions = [await placeOf(stage, 'ledger')]
+  const outcome = await stage.client
+    .connection()
+    .request(nodeId(1), 'describe-producers', { partitions }, { timeoutMs: 5000 })
+  return outcome.ok && outcome.value.partitions[0]?.producers.length === 1
+}
+
+/** Writes a batch directly, since the SDK does not send a timestamp of -1. */
+async function write(
+  stage: TieredStage,
+  topic: string,
+  { key, value, timestampMs }: { key: string; value?: string; timestampMs: number },
+): Promise<void> {
+  const records = encodeBatch({
+    records: [{ key: utf8(key), ...(value !== undefined && { value: utf8(value) }), timestampMs }],
+    baseOffset: offset(0),
+    leaderEpoch: epoch(0),
+  })
+  const partitions = [{ ...(await placeOf(stage, topic)), records }]
+  const outcome = await stage.client
+    .connection()
+    .request(nodeId(1), 'produce', { acks: 'all', partitions }, { timeoutMs: 5000 })
+  expect(outcome.ok && outcome.value.partitions[0]?.error).toBeUndefined()
+}
+
+test.each(cases)('every retention setting holds with $name', async (how) => {
+  const { timestampOf = (nowMs) => nowMs, jump, expired = [] } = how
+  const play = async (stage: TieredStage): Promise<void> => {
+    const { admin, on } = stage
+    const { machine } = stage.node(1)
+    const timestampMs = (): number =>
+      timestampOf(Math.round(on.cluster.clock.wallMs() + machine.wallSkewMs))
+    for (const [name, config] of Object.entries({
+      ...topics,
+      ledger: { 'retention.ms': '-1' },
+      deleted: remote,
+    }))
+      await admin.createTopic(name, { partitions: 1, config })
+    await stage.send(0, 1, 'deleted')
+    await stage.client
+      .producer({ transactionalId: 'till' })
+      .transaction(async (transaction) => transaction.send('ledger', { value: 'x' }))
+    await admin.groups.resetOffsets('billing', 'latest', { topic: 'ledger' })
+    for (const name of Object.keys(topics)) {
+      const value = name === 'delete.retention.ms' ? {} : { value: 'old' }
+      await write(stage, name, { key: 'k', ...value, timestampMs: timestampMs() })
+    }
+    await write(stage, 'min.compaction.lag.ms', {
+      key: 'k',
+      value: 'new',
+      timestampMs: timestampMs(),
+    })
+    stage.replica(1, 'segment.ms')?.log.settleSoon()
+    await on.sleep(5000)
+    const { id } = await admin.describeTopic('deleted')
+    await admin.deleteTopic('deleted')
+    /** Segments roll, and logs are compacted, only when more records follow. */
+    const pass = async (ms: number): Promise<void> => {
+      for (let step = 0; step < 3; step++) {
+        for (const name of ['segment.ms', 'min.compaction.lag.ms', 'delete.retention.ms']) {
+          const stampMs = jump === undefined ? timestampMs() : -1
+          await write(stage, name, { key: 'other', value: 'x'.repeat(100), timestampMs: stampMs })
+          stage.replica(1, name)?.log.settleSoon()
+        }
+        await causeSnapshot(stage)
+        await on.sleep(ms / 3)
+      }
+    }
+    await pass(15_000)
+    machine.wallSkewMs += jump?.byMs ?? 0
+    await pass(15_000)
+    if (jump?.returns === true) machine.wallSkewMs -= jump.byMs
+    await pass(15_000)
+    const all = [
+      ...Object.keys(topics),
+      'offsets.retention.minutes',
+      'transactional.id.expiration.ms',
+      'producer.id.expiration.ms',
+      'remote.log.keep.after.delete.ms',
+      'metadata.max.retention.ms',
+    ]
+    expect(await retained(stage, id)).toEqual(all.filter((key) => !expired.includes(key)))
+    await pass(periodMs)
+    expect(await retained(stage, id)).toEqual([])
+  }
+  await onTiers(1, play, settings)
+})
+
+test('a metadata log that was truncated keeps its new records for the whole period, also after a restart', async () => {
+  const play = async (stage: TieredStage): Promise<void> => {
+    const change = async (count: number, pauseMs: number): Promise<void> => {
+      for (let step = 0; step < count; step++) {
+        await causeSnapshot(stage)
+        await stage.on.sleep(pauseMs)
+      }
+    }
+    await change(3, 100)
+    stage.restart([1])
+    await change(3, 100)
+    expect(metadataStart(stage)).toBe(0)
+    await stage.on.sleep(periodMs)
+    await change(4, 100)
+    const start = metadataStart(stage)
+    expect(start).toBeGreaterThan(0)
+    await change(4, periodMs / 8)
+    expect(metadataStart(stage)).toBe(start)
+  }
+  await onTiers(1, play, settings)
+})
+
+test('why does not deny a topic, a broker or the controller whose events have left the metadata log', async () => {
+  const play = async (stage: TieredStage): Promise<void> => {
+    for (const name of ['kept', 'deleted']) await stage.admin.createTopic(name, { partitions: 1 })
+    await stage.admin.deleteTopic('deleted')
+    await stage.on.sleep(1000)
+    for (let step = 0; step < 4; step++) {
+      await causeSnapshot(stage)
+      await stage.on.sleep(100)
+    }
+    for (const [type, name] of [
+      ['topic', 'kept'],
+      ['broker', '1'],
+      ['controller', ''],
+    ] as const)
+      expect(await stage.admin.explain({ type, name })).toMatchObject([
+        { what: expect.stringContaining('earlier events are no longer available') as unknown },
+      ])
+    await expect(stage.admin.explain({ type: 'topic', name: 'deleted' })).rejects.toMatchObject({
+      code: 'UNKNOWN_TOPIC_OR_PARTITION',
+      message: expect.stringContaining('does not exist, and') as unknown,
+    })
+  }
+  await onTiers(1, play, { ...settings, 'metadata.max.retention.bytes': '0' })
+})
