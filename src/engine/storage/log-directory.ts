@@ -104,8 +104,11 @@ export class LogDirectory {
       throw isFile ? new StorageFault('denied', `${path} is a file, not a directory`) : cause
     })
     if (names.includes(markerName)) throw new StorageFault('exists', `${path} is formatted already`)
-    if (names.length > 0)
-      throw new StorageFault('denied', `${path} is not empty and was not made by sluice format`)
+    // The root of every ext4 volume has this directory.
+    const [foreign] = names.filter((name) => name !== 'lost+found')
+    if (foreign === undefined) return
+    const message = `${path} is not empty and was not made by sluice format: it contains ${foreign}. Empty it, or use a subdirectory of it`
+    throw new StorageFault('denied', message)
   }
 
   /** Recovers what is there; rejects with `StorageFault` and a sentence that names the directory. */

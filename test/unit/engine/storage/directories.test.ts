@@ -30,9 +30,12 @@ test('format refuses a directory that is formatted, and one that holds anything 
     const file = await ports.files.open('/b/letters', { mode: 'create' })
     await file.write(0, [utf8('dear')])
     await expect(LogDirectory.format({ ...ports, ...owner, path: '/b' })).rejects.toThrow(
-      '/b is not empty',
+      /^\/b is not empty .* it contains letters/,
     )
     expect(await ports.files.list('/b')).toEqual(['letters'])
+    for (const path of ['/ext4', '/ext4/lost+found']) await ports.files.makeDirectory(path)
+    await LogDirectory.format({ ...ports, ...owner, path: '/ext4' })
+    expect(await ports.files.list('/ext4')).toContain('lost+found')
   })
 })
 
