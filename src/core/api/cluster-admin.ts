@@ -162,8 +162,10 @@ export const electLeaders = {
   /** Moves leadership to the preferred replica; absent partitions: all. */
   request: shape({
     partitions: optional(list(shape({ topic: text, partition }))),
-    /** Gives partitions without a leader any live replica, though committed records may be lost with it. */
+    /** Elects the live replica with the most complete log where there is no leader. Committed records may be lost. */
     isUnclean: optional(mark),
+    /** With `isUnclean`: elects even an empty replica on a replaced disk while other replicas are offline. */
+    isForced: optional(mark),
   }),
   /** Partitions where something was asked for or changed. */
   response: shape({ partitions: list(shape({ topic: text, partition, error: optional(error) })) }),

@@ -129,6 +129,6 @@ export class Controller {
   }
 
   #view(): ClusterView {
-    return { image: this.#image, viewer: this.#viewer }
+    return { image: this.#image, viewer: this.#viewer, logReports: this.#facts.logReports }
   }
 }

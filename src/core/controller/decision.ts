@@ -8,6 +8,7 @@ import { applyRecords } from '../metadata/delta/apply.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type MetadataRecord } from '../metadata/records/record.ts'
 import { type Decision as MachineDecision } from '../term/machine.ts'
+import { type LogReports } from './election/log-reports.ts'
 
 /** The records and the answer, or a refusal. */
 export type Decision<T> = MachineDecision<MetadataRecord, T>
@@ -16,11 +17,13 @@ export type Decision<T> = MachineDecision<MetadataRecord, T>
 export interface ClusterView {
   readonly image: MetadataImage
   readonly viewer: ConfigViewer
+  /** Absent where only an image is at hand: then logs are known only from registrations. */
+  readonly logReports?: LogReports | undefined
 }
 
 /** An image that is ahead of the log by the records of one decision. */
 export class Draft {
-  readonly #viewer: ConfigViewer
+  readonly #base: ClusterView
   readonly #records: MetadataRecord[] = []
   #image: MetadataImage
   /** How many of the records are in the image. */
@@ -28,7 +31,7 @@ export class Draft {
 
   constructor(view: ClusterView) {
     this.#image = view.image
-    this.#viewer = view.viewer
+    this.#base = view
   }
 
   /**
@@ -41,7 +44,7 @@ export class Draft {
       this.#image = applyRecords(this.#image, this.#records.slice(this.#appliedCount), at).image
       this.#appliedCount = this.#records.length
     }
-    return { image: this.#image, viewer: this.#viewer }
+    return { ...this.#base, image: this.#image }
   }
 
   /** All records so far. */

@@ -4,6 +4,7 @@
  */
 import { type IncarnationId, type NodeId, type Offset, type TopicId } from '../../base/id.ts'
 import { type QuorumReplica } from '../api/quorum.ts'
+import { type LogReports } from './election/log-reports.ts'
 
 /** A controller that votes, or only follows the metadata log. */
 export interface FollowingController extends QuorumReplica {
@@ -22,4 +23,5 @@ export interface SoftFacts {
   readonly newTopicId: () => TopicId
   /** The controllers, this one included, as the leader of the quorum sees them. */
   readonly controllers: () => readonly FollowingController[]
+  readonly logReports?: LogReports
 }

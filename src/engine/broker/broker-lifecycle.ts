@@ -245,6 +245,7 @@ export class BrokerLifecycle {
       waitMsMax: mayHold ? holdMs : 0,
       offlineDirectoryIds: directories.offlineIds(),
       movedReplicas: replicas.moved(),
+      leaderless: { logs: replicas.leaderless.next() },
     }
     const outcome = await this.#send(request, signal, isOverdue)
     if (typeof outcome === 'string') return outcome

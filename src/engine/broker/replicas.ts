@@ -14,6 +14,7 @@
  * - While a log is being dropped nobody opens it; if it is wanted again by then, a new one is made after it.
  */
 import {
+  partitionEpoch,
   partitionIndex,
   type DirectoryId,
   type NodeId,
@@ -52,9 +53,11 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { AbsentLogs, directoryOf } from './absent-logs.ts'
 import { type BrokerIdentity, isPresentImage } from './broker-identity.ts'
-import { HostedPartition, type HostPartition, logPolicy } from '../partitions/hosted-partition.ts'
+import { HostedPartition, type HostPartition } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type IsrChanges } from './isr-changes.ts'
+import { LeaderlessLogs } from './leaderless-logs.ts'
+import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerUpkeep } from '../partitions/producer-upkeep.ts'
 import { type ReplicaLinks } from './replica-links.ts'
 
@@ -81,6 +84,8 @@ export class Replicas {
   readonly #parts: ReplicasParts
   readonly #partitions: Partitions
   readonly #absent: AbsentLogs
+  readonly #creator: LogCreator
+  readonly leaderless: LeaderlessLogs
   readonly #opening = new Set<string>()
   readonly #dropping = new Set<string>()
   /** Rings after each image that was replayed here. */
@@ -99,6 +104,10 @@ export class Replicas {
     this.#parts = parts
     this.#partitions = parts.partitions
     this.#absent = new AbsentLogs(parts)
+    this.#creator = new LogCreator(parts)
+    this.leaderless = new LeaderlessLogs(parts.identity.nodeId, (id) =>
+      this.#opening.has(partitionKey(id)) ? 'creating' : this.#partitions.find(id)?.log,
+    )
   }
 
   /** The offset up to which the metadata log is applied here. */
@@ -141,6 +150,7 @@ export class Replicas {
       topicId,
       partition,
       directoryId: log.home().directoryId,
+      partitionEpoch: this.#image.topics.get(topicId)?.partitions[partition]?.partitionEpoch ?? partitionEpoch(0),
     }))
   }
 
@@ -252,6 +262,7 @@ export class Replicas {
       if (registration === known?.partitions[index]) continue
       const id = { topicId: topic.id, partition: partitionIndex(index) }
       const hosted = this.#partitions.find(id)
+      this.leaderless.note(id, registration)
       if (!registration.replicas.includes(nodeId)) {
         if (hosted !== undefined) this.#leave(hosted)
       } else if (hosted === undefined) this.#open(topic.name, id)
@@ -263,7 +274,9 @@ export class Replicas {
   *#dropTopic(topic: TopicImage | undefined): Generator<undefined> {
     if (topic === undefined) return
     for (const index of topic.partitions.keys()) {
-      const hosted = this.#partitions.find({ topicId: topic.id, partition: partitionIndex(index) })
+      const id = { topicId: topic.id, partition: partitionIndex(index) }
+      const hosted = this.#partitions.find(id)
+      this.leaderless.note(id, undefined)
       if (hosted !== undefined) this.#drop(hosted)
       yield
     }
@@ -336,41 +349,18 @@ export class Replicas {
     if (this.#opening.has(key)) return
     this.#opening.add(key)
     this.#parts.background.spawn('open-log', async (signal) => {
-      const log = await this.#create(topicName, id, signal).finally(() => this.#opening.delete(key))
+      const plan = (): LogPlan | undefined =>
+        this.#isReplica(this.#image, id)
+          ? { directoryId: this.#directoryOf(this.#image, id), config: this.#configOf(topicName) }
+          : undefined
+      const log = await this.#creator
+        .create({ topicName, id, plan }, signal)
+        .finally(() => this.#opening.delete(key))
       if (log === undefined) return
       if (this.#isReplica(this.#image, log)) this.#host(topicName, log)
       else await this.#dropLog(log, signal)
       this.#grown.ring()
     })
-  }
-
-  /**
-   * Makes the log as soon as the directory that the image names takes writes. Undefined when that directory
-   * is not open here.
-   */
-  async #create(
-    topicName: string,
-    id: PartitionId,
-    signal: AbortSignal,
-  ): Promise<PartitionLog | undefined> {
-    const { directories, ports } = this.#parts
-    while (!signal.aborted && this.#isReplica(this.#image, id)) {
-      const config = this.#configOf(topicName)
-      const home = directories.withId(this.#directoryOf(this.#image, id))
-      if (home === undefined || home.state() === 'offline') return undefined
-      try {
-        return await directories.createLog(home, {
-          topicId: id.topicId,
-          partition: id.partition,
-          policy: logPolicy(config),
-        })
-      } catch (cause) {
-        if (!(cause instanceof StorageFault)) throw cause
-        ports.telemetry.log('error', 'log-not-created', { topic: topicName, ...id, cause })
-        await directories.stateChanged.wait({ signal, timeout: { clock: ports.clock, ms: 1000 } })
-      }
-    }
-    return undefined
   }
 
   #host(topicName: string, log: PartitionLog): void {
@@ -445,7 +435,8 @@ export class Replicas {
 
   /**
    * Whether the log is from an earlier stay of this replica, and of no use: records may have been compacted away on the
-   * others since then, or its directory has failed, and the image names another one.
+   * others since then, its directory has failed, or the image names another one: if that log were used and its
+   * directory removed before the controller hears of it, an empty log in the named directory would count as complete.
    */
   #isLeftOver(
     { log, state, knowsPresent }: HostedPartition,
@@ -455,6 +446,7 @@ export class Replicas {
     if (!this.#isPresent(this.#image)) return false
     const before = knowsPresent ? state.registration() : undefined
     if (!mayHaveLeft(this.#parts.identity.nodeId, before, registration)) return false
+    if (this.#directoryOf(this.#image, log) !== log.home().directoryId) return true
     return log.home().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
   }
 

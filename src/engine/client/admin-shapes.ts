@@ -1,5 +1,6 @@
 /** The arguments and results of `client.admin`, and the texts of the configs among them. */
 import { type Offset, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type ElectLeadersRequest } from '../../core/api/cluster-admin.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type PartitionDescription } from '../../core/api/metadata.ts'
@@ -84,6 +85,28 @@ export interface DeletedPartition {
   readonly partition: PartitionIndex
   /** No in-sync replica has anything below it; it may be higher than what was asked for. */
   readonly lowWatermark: Offset
+}
+
+/** The kind of election that `admin.electLeaders` requests. */
+export interface ElectLeadersOptions {
+  /** Elects the online replica with the most complete log of each partition without a leader. May lose acknowledged records. */
+  readonly unclean?: boolean
+  /** With `unclean`: elects even an empty replica on a replaced disk while other replicas are offline, which erases their logs. */
+  readonly force?: boolean
+}
+
+/** The request for an election. */
+export function electionOf(
+  partitions: ElectLeadersRequest['partitions'],
+  { unclean = false, force = false }: ElectLeadersOptions,
+): ElectLeadersRequest {
+  if (force && !unclean)
+    throw new SluiceError('INVALID_REQUEST', 'The option force applies only with unclean: true.')
+  return {
+    ...(partitions !== undefined && { partitions }),
+    ...(unclean && { isUnclean: true }),
+    ...(force && { isForced: true }),
+  }
 }
 
 /** A partition whose leadership was asked for. */

@@ -21,6 +21,8 @@ import {
   type CreatedTopic,
   type DeletedPartition,
   type ElectedPartition,
+  electionOf,
+  type ElectLeadersOptions,
   type ListOffsetsOptions,
   type NewTopicOptions,
   type PartitionOffset,
@@ -410,12 +412,12 @@ export class Admin {
     }
   }
 
-  /** Moves leadership to the preferred replicas of some partitions (default: of all). */
+  /** Moves leadership to the preferred replicas of some partitions (default: of all), or elects `unclean` leaders. */
   async electLeaders(
     partitions?: readonly NamedPlace[],
-    options: CallOptions = {},
+    options: CallOptions & ElectLeadersOptions = {},
   ): Promise<readonly ElectedPartition[]> {
-    const request = partitions === undefined ? {} : { partitions: partitions.map(placeOf) }
+    const request = electionOf(partitions?.map(placeOf), options)
     return (await this.#ask('elect-leaders', request, options)).partitions
   }
 

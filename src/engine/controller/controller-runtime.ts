@@ -34,6 +34,10 @@ const answerMarginMs = 200
 /** A broker gets its leaderships back after so long in service. */
 const settledAfterMs = 2000
 
+/** How long a requested unclean election waits for brokers to report their logs. */
+const logReportsWaitMs = 2000
+const logReportsPauseMs = 20
+
 export interface ControllerOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'transport' | 'telemetry'>
   readonly settings: Settings
@@ -82,6 +86,7 @@ export class ControllerRuntime {
     }
     hear(active, request, this.#nowMs())
     remember(active, request)
+    if ('isUnclean' in request) await this.#awaitLogReports(active, context.deadlineAtMs)
     const outcome = await active.term.handle(api, request)
     if (outcome.ok) note(active, request, outcome.value, this.#nowMs())
     if (outcome.ok && 'isCaughtUp' in outcome.value && 'waitMsMax' in request) {
@@ -98,6 +103,18 @@ export class ControllerRuntime {
 
   #nowMs(): number {
     return this.#options.ports.clock.nowMs()
+  }
+
+  /** Brokers report their logs as soon as they learn that a partition has no leader, which a client may learn first. */
+  async #awaitLogReports({ term, heartbeats }: ActiveTerm, deadlineAtMs: number): Promise<void> {
+    const untilMs = Math.min(deadlineAtMs - answerMarginMs, this.#nowMs() + logReportsWaitMs)
+    const { brokers, offset } = term.controller.image()
+    const isBehind = (): boolean =>
+      [...brokers.values()].some(
+        ({ id, isFenced }) => !isFenced && (heartbeats.appliedOffsetOf(id) ?? 0) < offset,
+      )
+    while (term.isOn() && this.#nowMs() < untilMs && isBehind())
+      await sleep(this.#options.ports.clock, logReportsPauseMs, term.signal)
   }
 
   /** Holds back the answer to a heartbeat when there is no news: as long as its connection lives, the broker does. */
@@ -172,6 +189,10 @@ export class ControllerRuntime {
         isSettled: (id) => heartbeats.isSettled(id, clock.nowMs(), settledAfterMs),
         newTopicId: () => topicId(entropy.uuid()),
         controllers: () => controllersOf(quorum),
+        logReports: {
+          of: (broker, place) => heartbeats.logOf(broker, place),
+          isActiveFor: (id, ms) => heartbeats.isSettled(id, clock.nowMs(), ms),
+        },
       },
     })
     const term = new ControllerTerm({ epoch, controller, log: quorum, clock, telemetry })
@@ -268,6 +289,7 @@ function hear(active: ActiveTerm, request: Apis[ControllerApi]['request'], nowMs
   if (broker?.epoch !== request.brokerEpoch) return
   const applied = 'metadataOffset' in request ? request.metadataOffset : undefined
   active.heartbeats.hear(broker, nowMs, applied)
+  if ('movedReplicas' in request) active.heartbeats.noteLogs(request)
 }
 
 function remember(active: ActiveTerm, request: Apis[ControllerApi]['request']): void {

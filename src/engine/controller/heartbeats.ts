@@ -3,6 +3,8 @@
  * every broker in service a fresh session, because it cannot know what the one before it heard.
  */
 import { type BrokerEpoch, type IncarnationId, type NodeId, type Offset } from '../../base/id.ts'
+import { type BrokerHeartbeatRequest, type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
+import { type LogReports } from '../../core/controller/election/log-reports.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Bell } from '../runtime/bell.ts'
 
@@ -18,6 +20,8 @@ export interface BrokerSession {
   appliedOffset: Offset | undefined
   /** When it came into service, if it is. */
   activeSinceMs: number | undefined
+  /** Its reports on partitions without a leader. */
+  logs: Map<string, LeaderlessLog> | 'unsupported'
 }
 
 const processCountMax = 8
@@ -45,6 +49,26 @@ export class Heartbeats {
     session.heardAtMs = nowMs
     session.presentAtMs = nowMs
     if (appliedOffset !== undefined) session.appliedOffset = appliedOffset
+  }
+
+  /** Keeps the log reports of a heartbeat. One without any says that the earlier ones are obsolete. */
+  noteLogs({ brokerId, brokerEpoch, leaderless }: BrokerHeartbeatRequest): void {
+    const session = this.#sessions.get(brokerId)
+    if (session?.epoch !== brokerEpoch) return
+    if (leaderless === undefined) {
+      session.logs = 'unsupported'
+      return
+    }
+    if (session.logs === 'unsupported' || leaderless.logs.length === 0) session.logs = new Map()
+    for (const log of leaderless.logs) session.logs.set(`${log.topicId}/${log.partition}`, log)
+  }
+
+  /** See `LogReports.of`. */
+  logOf(...[broker, place]: Parameters<LogReports['of']>): ReturnType<LogReports['of']> {
+    const session = this.#sessions.get(broker.id)
+    if (session?.epoch !== broker.epoch) return 'pending'
+    if (session.logs === 'unsupported') return session.logs
+    return session.logs.get(`${place.topicId}/${place.partition}`) ?? 'pending'
   }
 
   /** Notes that a heartbeat of the broker is held until the returned function is called. */
@@ -145,6 +169,7 @@ export class Heartbeats {
       presentAtMs: nowMs,
       appliedOffset: undefined,
       activeSinceMs: undefined,
+      logs: new Map(),
     }
     this.#sessions.set(broker.id, session)
     return session

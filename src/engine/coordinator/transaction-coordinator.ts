@@ -28,7 +28,6 @@ import {
 import {
   Transactions,
   type EndingTransaction,
-  type InitTransactions,
   type NextTransaction,
 } from '../../core/coordinator/transaction/transactions.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -223,7 +222,11 @@ export class TransactionCoordinator {
 
   /** A producer begins under its transactional id; the producer that had it before is shut out. */
   async init(
-    request: Omit<InitTransactions, 'newProducerId'>,
+    request: {
+      readonly transactionalId: string
+      readonly timeoutMs: number
+      readonly current?: ProducerIdentity
+    },
     context: RequestContext,
   ): Promise<Outcome<ProducerIdentity>> {
     const { transactionalId, timeoutMs } = request
@@ -232,8 +235,6 @@ export class TransactionCoordinator {
       const message = `A transaction of “${transactionalId}” may take 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), not ${timeoutMs}.`
       return refuse('INVALID_TRANSACTION_TIMEOUT', message)
     }
-    if ((request.incarnationId?.length ?? 0) > 64)
-      return refuse('INVALID_REQUEST', 'An incarnation ID may have at most 64 characters.')
     const newProducerId = await this.#options.newProducerId(context)
     if (!newProducerId.ok) return newProducerId
     const asked = { ...request, newProducerId: newProducerId.value }

@@ -3,10 +3,12 @@
  * not run. Its copy of the metadata log becomes the cluster's, with everything in it, and whatever the lost voters
  * committed beyond its end is gone: so the caller is told where it ends, and decides.
  */
-import { type ClusterId, epoch, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
+import { type ClusterId, type DirectoryId, epoch, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { type DataLoss, planDataLoss, recoveredImage } from '../../core/controller/cluster/recovery.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { machineOf } from '../../core/metadata/machines.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
 import { epochAfterLoss, offsetAfterLoss } from '../../core/raft/recovery.ts'
@@ -28,7 +30,7 @@ import { planListeners, rolesOf } from './listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
 /** A controller's copy of the metadata log. */
-export interface LastCopy {
+export interface LastCopy extends DataLoss {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
   /** The voters that it knows. */
@@ -37,11 +39,15 @@ export interface LastCopy {
   readonly epoch: Epoch
   /** When its newest record was written; absent if none has a time. */
   readonly writtenAtMs?: number
+  /** The brokers whose disks count as lost in the lists of partitions. */
+  readonly lostBrokers: readonly NodeId[]
 }
 
 export interface RecoverQuorum {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly settings: Settings
+  /** The nodes whose log directories are lost. Default: the other voters. */
+  readonly lostBrokers?: readonly number[]
   /** Whether to go on with this copy. Nothing has been changed when it is called. */
   readonly decide: (copy: LastCopy) => Promise<boolean>
 }
@@ -83,16 +89,17 @@ export async function recoverQuorum(options: RecoverQuorum): Promise<boolean> {
   })
 }
 
-async function takeOver(
-  found: RecoverQuorum & {
-    readonly path: string
-    readonly directory: LogDirectory
-    readonly election: ElectionStore
-    readonly clusterId: ClusterId
-    readonly nodeId: NodeId
-    readonly endpoint: Endpoint
-  },
-): Promise<boolean> {
+/** A stopped controller whose metadata directory is open. */
+interface StoppedNode extends RecoverQuorum {
+  readonly path: string
+  readonly directory: LogDirectory
+  readonly election: ElectionStore
+  readonly clusterId: ClusterId
+  readonly nodeId: NodeId
+  readonly endpoint: Endpoint
+}
+
+async function takeOver(found: StoppedNode): Promise<boolean> {
   const { ports, path, directory, election, clusterId, nodeId, endpoint, settings } = found
   const log = directory.find(metadataTopicId, metadataPartition)
   const identity = { clusterId, nodeId, directoryId: directory.directoryId }
@@ -117,6 +124,12 @@ async function takeOver(
   const { endOffset, epochs, start } = raft.log
   const last = epochs.at(-1)?.epoch ?? start?.epoch ?? epoch(0)
   const writtenAtMs = await log.greatestTimestampMs({ upTo: endOffset, below: Infinity })
+  const known = await imageAtEnd(log, image)
+  const otherVoters = voters.map((voter) => voter.nodeId).filter((id) => id !== nodeId)
+  const lostBrokers = brokersOn(known, found.lostBrokers ?? otherVoters, found.lostBrokers !== undefined)
+  const ownIds = await ownDirectoryIds(found)
+  const isLost = (id: NodeId, directoryId: DirectoryId | undefined): boolean =>
+    lostBrokers.includes(id) || (id === nodeId && !ownIds.has(directoryId))
   const isWanted = await found.decide({
     clusterId,
     nodeId,
@@ -124,19 +137,41 @@ async function takeOver(
     endOffset,
     epoch: last,
     ...(writtenAtMs > 0 && { writtenAtMs }),
+    lostBrokers,
+    ...planDataLoss(known, isLost),
   })
   if (!isWanted) return false
-  const known = await imageAtEnd(log, image)
-  const next = {
-    epoch: epochAfterLoss(epoch(Math.max(last, election.load()?.epoch ?? 0))),
-    endOffset: offsetAfterLoss(endOffset),
-  }
+  // Of more than three voters a second one may have survived, so elections wait for all of them unless told otherwise.
+  const isKnown = found.lostBrokers !== undefined || voters.length <= 3
+  await continueAlone(found, {
+    log,
+    snapshots,
+    image: recoveredImage(known, isKnown ? lostBrokers : []),
+    next: {
+      epoch: epochAfterLoss(epoch(Math.max(last, election.load()?.epoch ?? 0))),
+      endOffset: offsetAfterLoss(endOffset),
+    },
+  })
+  return true
+}
+
+/** Writes `image` as the newest snapshot, with this node as the only voter. */
+async function continueAlone(
+  { ports, directory, election, nodeId, endpoint }: StoppedNode,
+  plan: {
+    readonly log: PartitionLog
+    readonly snapshots: SnapshotFiles
+    readonly image: MetadataImage
+    readonly next: { readonly epoch: Epoch; readonly endOffset: Offset }
+  },
+): Promise<void> {
+  const { log, snapshots, image, next } = plan
   const self = { nodeId, directoryId: directory.directoryId }
   const alone = new VoterSet([{ ...self, endpoints: [endpoint] }])
   // First, as in an election: no record of an epoch is written before the epoch is saved.
   await election.save({ epoch: next.epoch })
   const writer = await snapshots.write(next)
-  const state = { ...known, offset: next.endOffset, epoch: next.epoch }
+  const state = { ...image, offset: next.endOffset, epoch: next.epoch }
   for (const bytes of encodeSnapshot({ image: state, voters: alone })) await writer.append(bytes)
   // From here on the node goes on alone: a log that ends before the newest snapshot gives way to it at the next start.
   await writer.finish()
@@ -145,7 +180,39 @@ async function takeOver(
   const record = encodeControlRecord({ type: 'leader-change', ...change }, ports.clock.wallMs())
   const place = { baseOffset: next.endOffset, leaderEpoch: next.epoch, isControl: true }
   await log.append(encodeBatch({ records: [record], ...place }))
-  return true
+}
+
+/** The brokers of these nodes, additional broker processes included. With `mustExist`, throws for an unknown node. */
+function brokersOn(
+  image: MetadataImage,
+  nodeIds: readonly number[],
+  mustExist: boolean,
+): readonly NodeId[] {
+  const brokers = [...image.brokers.values()].toSorted((left, right) => left.id - right.id)
+  const unknown = nodeIds.find((id) => !brokers.some((broker) => broker.id === id))
+  if (mustExist && unknown !== undefined) {
+    const message = `Broker ${unknown} is not registered. The brokers are ${brokers.map(({ id }) => id).join(', ')}.`
+    throw new StartFailure('INVALID_CONFIG', message)
+  }
+  return brokers
+    .filter((broker) => nodeIds.includes(broker.id) || nodeIds.includes(machineOf(broker)))
+    .map(({ id }) => id)
+}
+
+/** The IDs of this node's log directories that can still be read. */
+async function ownDirectoryIds({
+  ports,
+  settings,
+}: RecoverQuorum): Promise<ReadonlySet<DirectoryId | undefined>> {
+  const ids = new Set<DirectoryId>()
+  for (const path of pathsOf(settings).data) {
+    try {
+      ids.add((await checkDirectory(ports.files, path, {})).directoryId)
+    } catch (cause) {
+      if (!(cause instanceof StartFailure)) throw cause
+    }
+  }
+  return ids
 }
 
 /** The state after all records of the log, whether they are known to be committed or not. */

@@ -9,11 +9,12 @@ import {
   type BrokerHeartbeatResponse,
 } from '../../api/broker-heartbeat.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
+import { type BrokerRegistration, type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { isActive } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
+import { planChange } from '../replication/plan-change.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 import { fence, fillVacancies, leaveIsrs } from './departure.ts'
 
@@ -34,6 +35,7 @@ export function decideHeartbeat(
   noteOfflineDirectories(draft, broker, request)
   const mayShutdown = request.wantsShutdown && stepShutdown(draft, broker, facts)
   if (!request.wantsShutdown) stepFence(draft, broker, { ...request, isCaughtUp })
+  electByReports(draft, request)
   const after = draft.view().image.brokers.get(broker.id) ?? broker
   return decided(draft.records(), { isCaughtUp, isFenced: after.isFenced, mayShutdown })
 }
@@ -63,15 +65,32 @@ function noteMovedReplicas(
   { movedReplicas }: BrokerHeartbeatRequest,
 ): void {
   const { image } = draft.view()
-  for (const { topicId, partition, directoryId } of movedReplicas) {
+  for (const { topicId, partition, directoryId, partitionEpoch } of movedReplicas) {
     const registration = image.topics.get(topicId)?.partitions[partition]
     const at = registration?.replicas.indexOf(broker.id) ?? -1
     if (registration === undefined || at < 0 || registration.directories[at] === directoryId)
       continue
+    // A late heartbeat may name a directory that the log has left again. The broker repeats a report that still holds.
+    if (partitionEpoch !== undefined && partitionEpoch !== registration.partitionEpoch) continue
     const directories = registration.directories.with(at, directoryId)
     draft.add([{ type: 'partition-change', topicId, partition, directories }])
   }
   if (movedReplicas.length > 0) leaveIsrs(draft, broker)
+}
+
+/** Repeats the elections that may have waited for this broker's reports, or for the end of a grace period. */
+function electByReports(draft: Draft, { leaderless }: BrokerHeartbeatRequest): void {
+  const view = draft.view()
+  const seen = new Set<PartitionRegistration>()
+  for (const { topicId, partition } of leaderless?.logs ?? []) {
+    const topic = view.image.topics.get(topicId)
+    const known = topic?.partitions[partition]
+    if (topic === undefined || known === undefined) continue
+    if (known.leader !== undefined || seen.has(known)) continue
+    seen.add(known)
+    const change = planChange(view, { topic, partition }, {})
+    if (change !== undefined) draft.add([change])
+  }
 }
 
 function noteOfflineDirectories(

@@ -18,6 +18,7 @@ import {
 } from '../../metadata/image/image.ts'
 import { machineOf } from '../../metadata/machines.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
+import { isLostLog } from '../election/log-reports.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type PartitionPlace } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
@@ -125,29 +126,36 @@ function isSameDisk(before: BrokerRegistration, request: RegisterBrokerRequest):
   return request.directories.some(({ directoryId }) => before.directoryIds.includes(directoryId))
 }
 
-// The logs that were reported as unclean, and all logs of directories in which whole logs may be missing: a
-// missing log would be made anew, empty, and count as a member of its ISR.
-function uncleanLogsOf(
-  view: ClusterView,
-  { brokerId, directories }: RegisterBrokerRequest,
-): readonly UncleanLog[] {
+// The logs that were reported as unclean, and those that are or may be missing: a missing log is created again, empty,
+// and must not count as complete. A lost log stays listed through restarts until its replica is in the ISR again.
+function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): readonly UncleanLog[] {
+  const { brokerId, directories } = request
   const reported = directories.flatMap((directory) => directory.uncleanLogs)
   const holed = new Set(
     directories.flatMap(({ mayMissLogs, directoryId }) => (mayMissLogs ? [directoryId] : [])),
   )
-  if (holed.size === 0) return reported
   const known = new Set(reported.map(nameOf))
-  const isThere = (partition: PartitionRegistration): boolean => {
-    const at = partition.directories[partition.replicas.indexOf(brokerId)]
-    return at !== undefined && holed.has(at)
-  }
-  const missing = partitionsWhere(view.image, isThere)
-    .map(({ topic, partition }) => ({ topicId: topic.id, partition }))
-    .filter((place) => !known.has(nameOf(place)))
+  const lost = new Set(view.image.brokers.get(brokerId)?.uncleanLogs.filter(isLostLog).map(nameOf))
+  const missing = partitionsWhere(view.image, ({ replicas }) => replicas.includes(brokerId))
+    .map((place) => {
+      const { replicas, directories: homes } = registrationAt(place)
+      const home = homes[replicas.indexOf(brokerId)]
+      const id = { topicId: place.topic.id, partition: place.partition }
+      const isGone = home !== undefined && (holed.has(home) || isRemoved(home, request))
+      return isGone || (lost.size > 0 && lost.has(nameOf(id))) ? id : undefined
+    })
+    .filter((id) => id !== undefined)
+    .filter((id) => !known.has(nameOf(id)))
   return [
     ...reported,
     ...missing.map((place) => ({ ...place, reason: 'corrupt' as const, endOffset: offset(0) })),
   ]
+}
+
+// A directory that merely could not be opened may come back with its replicas, so they wait for it.
+function isRemoved(id: DirectoryId, request: RegisterBrokerRequest): boolean {
+  if (request.hasUnopenedDirectory) return false
+  return !request.directories.some(({ directoryId }) => directoryId === id)
 }
 
 function nameOf({ topicId, partition }: Pick<UncleanLog, 'topicId' | 'partition'>): string {
@@ -166,9 +174,7 @@ function endPreviousLife(
   const isHere = ({ replicas }: PartitionRegistration): boolean => replicas.includes(brokerId)
   const changes = partitionsWhere(view.image, isHere).map((place) => {
     const directories = movedDirectories(place, request, placement)
-    const isUnclean =
-      directories !== undefined ||
-      unclean.has(nameOf({ topicId: place.topic.id, partition: place.partition }))
+    const isUnclean = unclean.has(nameOf({ topicId: place.topic.id, partition: place.partition }))
     const intent: ChangeIntent = {
       ...(isUnclean && { unclean: brokerId }),
       ...(directories !== undefined && { assignment: { directories } }),
@@ -178,8 +184,7 @@ function endPreviousLife(
   draft.add(changes.filter((change) => change !== undefined))
 }
 
-// When a replica's directory was taken out of the configuration, the replica starts empty in another one. A
-// directory that merely could not be opened may come back with its replicas, so they wait for it.
+// When a replica's directory was taken out of the configuration, the replica starts empty in another one.
 function movedDirectories(
   place: PartitionPlace,
   request: RegisterBrokerRequest,
@@ -189,9 +194,7 @@ function movedDirectories(
   const at = replicas.indexOf(request.brokerId)
   const ids = request.directories.map(({ directoryId }) => directoryId)
   const present = directories[at]
-  if (request.hasUnopenedDirectory || present === undefined || ids.includes(present)) {
-    return undefined
-  }
+  if (present === undefined || !isRemoved(present, request)) return undefined
   const next = placement.takeAmong(ids)
   return next === undefined ? undefined : directories.with(at, next)
 }

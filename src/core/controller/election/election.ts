@@ -4,9 +4,12 @@
  *     clean      a member of the ISR (or, when asked for, the preferred replica if it is in it)
  *     eligible   a member of the ELR: has everything below the high watermark (KIP-966)
  *     at risk    all of the last ISR and ELR are back, none of them corrupt: the longest
- *     unclean    any live replica, where the topic allows it: loses records
+ *     unclean    the live replica with the most complete log, where that is allowed: may lose records
+ *
+ * After `sluice quorum recover`, `after-recovery.ts` takes the place of the first three.
  */
 import { type NodeId } from '../../../base/id.ts'
+import { electAfterRecovery } from './after-recovery.ts'
 import { type Ballot } from './ballot.ts'
 import { electClean } from './clean.ts'
 import { electEligible } from './eligible.ts'
@@ -21,8 +24,12 @@ export interface Elected {
 
 /** The next leader, or undefined while no replica may lead. */
 export function elect(ballot: Ballot): Elected | undefined {
+  if (ballot.isRecovering) return electAfterRecovery(ballot) ?? asUnclean(electUnclean(ballot))
   const safe = electPreferred(ballot) ?? electClean(ballot) ?? electEligible(ballot)
   if (safe !== undefined) return { leader: safe, isUnclean: false }
-  const risky = electAtRisk(ballot) ?? electUnclean(ballot)
-  return risky === undefined ? undefined : { leader: risky, isUnclean: true }
+  return asUnclean(electAtRisk(ballot) ?? electUnclean(ballot))
+}
+
+function asUnclean(leader: NodeId | undefined): Elected | undefined {
+  return leader === undefined ? undefined : { leader, isUnclean: true }
 }

@@ -13,6 +13,8 @@ import { isEligible, registrationAt, type PartitionPlace } from '../replication/
 import { partitionsWhere } from '../replication/partitions.ts'
 import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
 import { type SoftFacts } from '../soft-facts.ts'
+import { ballotOf } from './ballot.ts'
+import { candidatesOf, obstacleOf } from './unclean.ts'
 
 type Election = ElectLeadersResponse['partitions'][number]
 
@@ -28,6 +30,7 @@ export function decideElectLeaders(
   request: ElectLeadersRequest,
 ): Decision<ElectLeadersResponse> {
   const isUnclean = request.isUnclean === true
+  const isForced = request.isForced === true
   const draft = new Draft(view)
   const isLed = ({ leader, replicas }: PartitionRegistration): boolean =>
     isUnclean ? leader !== undefined : leader === replicas[0]
@@ -48,17 +51,33 @@ export function decideElectLeaders(
       const message = isUnclean ? 'It has a leader.' : 'The preferred replica leads already.'
       return failed(one, 'ELECTION_NOT_NEEDED', message)
     }
-    if (isUnclean && !known.replicas.some((replica) => isEligible(view.image, known, replica)))
-      return failed(one, 'LEADER_NOT_AVAILABLE', 'None of its replicas runs.')
+    const place = { topic, partition: partitionIndex(one.partition) }
+    const obstacle = isUnclean ? describeObstacle(view, place, isForced) : undefined
+    if (obstacle !== undefined) return failed(one, 'LEADER_NOT_AVAILABLE', obstacle)
     if (!isUnclean && !canReturn(view.image, known)) {
       const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
       return failed(one, 'PREFERRED_LEADER_NOT_AVAILABLE', message)
     }
-    places.push({ topic, partition: partitionIndex(one.partition) })
+    places.push(place)
     return { topic: one.topic, partition: one.partition }
   })
-  move(draft, places, isUnclean ? { mayBeUnclean: true } : { wantsPreferred: true })
+  move(draft, places, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
   return decided(draft.records(), { partitions })
+}
+
+/** Why an unclean election of a partition cannot take place now; undefined when it can. */
+function describeObstacle(
+  view: ClusterView,
+  place: PartitionPlace,
+  isForced: boolean,
+): string | undefined {
+  const candidates = candidatesOf(ballotOf(view, { place, partition: registrationAt(place) }, {}))
+  const obstacle = obstacleOf(candidates)
+  const [offline, pending] = [candidates.offline.join(', '), candidates.pending.join(', ')]
+  if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
+  if (obstacle === undefined || isForced) return undefined
+  if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
+  return `Its online replicas are empty because their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${place.topic.name} --force`
 }
 
 function failed(

@@ -19,8 +19,17 @@ export function isEligible(
   partition: PartitionRegistration,
   replica: NodeId,
 ): boolean {
+  return isActive(image.brokers.get(replica)) && hasDirectory(image, partition, replica)
+}
+
+/** True when the replica's directory was online when its broker was last heard of. */
+export function hasDirectory(
+  image: MetadataImage,
+  partition: PartitionRegistration,
+  replica: NodeId,
+): boolean {
   const broker = image.brokers.get(replica)
-  if (!isActive(broker)) return false
+  if (broker === undefined) return false
   const directoryId = partition.directories[partition.replicas.indexOf(replica)]
   return directoryId !== undefined && broker.directoryIds.includes(directoryId)
 }

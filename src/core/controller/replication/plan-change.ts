@@ -11,11 +11,12 @@
  * brings its last new replica into the ISR.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { minInsyncReplicas, topicConfig } from '../../config/effective-config.ts'
-import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
+import { minInsyncReplicas } from '../../config/effective-config.ts'
+import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { settledReplicas } from '../../metadata/image/move.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { type ClusterView } from '../decision.ts'
+import { ballotOf } from '../election/ballot.ts'
 import { elect, type Elected } from '../election/election.ts'
 import { completedMove, type Assignment } from '../moves/completion.ts'
 import { isEligible, registrationAt, type PartitionPlace } from './eligibility.ts'
@@ -34,8 +35,10 @@ export interface ChangeIntent {
   /** This replica leaves the ISR and does not lead now. */
   readonly leaving?: NodeId
   readonly wantsPreferred?: boolean
-  /** An administrator takes any live replica as leader, though committed records may be lost with it. */
+  /** An administrator takes the best live replica as leader, though committed records may be lost with it. */
   readonly mayBeUnclean?: boolean
+  /** With `mayBeUnclean`: see `Ballot.isForced`. */
+  readonly isForced?: boolean
   /** Where the replicas are from now on, as far as that changes. */
   readonly assignment?: Partial<Assignment>
 }
@@ -113,15 +116,10 @@ function membersOf(
     (id) => partition.lastKnownElr.includes(id) || (id === intent.unclean && members.includes(id)),
   )
   const elected = elect({
-    replicas,
-    leader: partition.leader,
+    ...ballotOf(view, { place, partition }, intent),
     isr,
     elr,
     lastKnownElr: lost,
-    wantsPreferred: intent.wantsPreferred === true,
-    allowsUnclean: () => intent.mayBeUnclean === true || allowsUnclean(view, place),
-    isEligible: (id) => id !== intent.leaving && isEligible(view.image, partition, id),
-    uncleanLogOf: (id) => uncleanLogOf(view, place, id),
   })
   const nextIsr =
     elected === undefined || isr.includes(elected.leader)
@@ -136,27 +134,6 @@ function membersOf(
     ? []
     : lost.filter((id) => !nextIsr.includes(id) && !nextElr.includes(id))
   return { assignment: partition, isr: nextIsr, elr: nextElr, lastKnownElr, elected }
-}
-
-function allowsUnclean(view: ClusterView, place: PartitionPlace): boolean {
-  return topicConfig(view.image, view.viewer, place.topic.name)['unclean.leader.election.enable']
-}
-
-/** The unclean logs of a registration by partition. After a power loss there are as many as the broker has replicas. */
-const uncleanByPlace = new WeakMap<readonly UncleanReplica[], ReadonlyMap<string, UncleanReplica>>()
-
-function uncleanLogOf(
-  view: ClusterView,
-  place: PartitionPlace,
-  replica: NodeId,
-): UncleanReplica | undefined {
-  const logs = view.image.brokers.get(replica)?.uncleanLogs ?? []
-  if (logs.length === 0) return undefined
-  const byPlace =
-    uncleanByPlace.get(logs) ??
-    new Map(logs.toReversed().map((log) => [`${log.topicId}/${log.partition}`, log]))
-  uncleanByPlace.set(logs, byPlace)
-  return byPlace.get(`${place.topic.id}/${place.partition}`)
 }
 
 function emptyChange(

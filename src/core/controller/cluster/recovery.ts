@@ -1,0 +1,112 @@
+/**
+ * The metadata with which a cluster continues after `sluice quorum recover`. All brokers are stopped then, and the lost
+ * controllers may have committed changes that this image lacks. So every broker is fenced, no partition has a leader, and
+ * epochs and producer IDs skip whatever may have been handed out. `election/after-recovery.ts` elects the next leaders.
+ */
+import { assert } from '../../../base/assert.ts'
+import { epoch, partitionEpoch, type DirectoryId, type NodeId } from '../../../base/id.ts'
+import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
+import { isLostLog } from '../election/log-reports.ts'
+
+/** More changes than one partition sees while a controller's copy of the metadata falls behind. */
+const epochStep = 1_000_000
+const epochMax = 0x7fffffff
+/** More producer IDs than are handed out meanwhile. A reused ID would make new records look like duplicates. */
+const producerIdStep = 1_000_000_000
+
+/**
+ * Whether a partition has had no leader since a recovery. Its leader epoch says so, which needs no metadata record that
+ * older releases cannot read.
+ */
+export function isRecovering({ leader, leaderEpoch }: PartitionRegistration): boolean {
+  return leader === undefined && leaderEpoch > 0 && leaderEpoch % epochStep === 0
+}
+
+/** The image to continue with. The registrations of `lostBrokers` have no directories, so no election waits for them. */
+export function recoveredImage(
+  image: MetadataImage,
+  lostBrokers: readonly NodeId[],
+): MetadataImage {
+  let { brokers, topics } = image
+  for (const broker of image.brokers.values()) {
+    // An earlier run of the command may have taken a broker for lost that is not.
+    const kept =
+      broker.directoryIds.length > 0 ? broker.directoryIds : directoriesOf(image, broker.id)
+    brokers = brokers.set(broker.id, {
+      ...broker,
+      isFenced: true,
+      inControlledShutdown: false,
+      directoryIds: lostBrokers.includes(broker.id) ? [] : kept,
+    })
+  }
+  for (const topic of image.topics.values())
+    topics = topics.set(topic.id, { ...topic, partitions: topic.partitions.map(recovered) })
+  return { ...image, brokers, topics, nextProducerId: image.nextProducerId + producerIdStep }
+}
+
+function recovered({ leader: _, ...partition }: PartitionRegistration): PartitionRegistration {
+  const { replicas, isr, elr } = partition
+  return {
+    ...partition,
+    isr: [],
+    elr: replicas.filter((id) => isr.includes(id) || elr.includes(id)),
+    leaderEpoch: epoch(skipped(partition.leaderEpoch)),
+    partitionEpoch: partitionEpoch(skipped(partition.partitionEpoch)),
+  }
+}
+
+function skipped(known: number): number {
+  const next = (Math.floor(known / epochStep) + 2) * epochStep
+  assert(next < epochMax, `no epochs are left after ${known}`)
+  return next
+}
+
+function directoriesOf(image: MetadataImage, id: NodeId): readonly DirectoryId[] {
+  const ids = new Set<DirectoryId>()
+  for (const { partitions } of image.topics.values())
+    for (const { replicas, directories } of partitions) {
+      const directoryId = directories[replicas.indexOf(id)]
+      if (directoryId !== undefined) ids.add(directoryId)
+    }
+  return [...ids]
+}
+
+/** A partition by name, and the brokers of its replicas. */
+export interface AffectedPartition {
+  readonly topic: string
+  readonly partition: number
+  readonly replicas: readonly NodeId[]
+}
+
+/** What the loss of some disks costs. */
+export interface DataLoss {
+  /** No replica is left. */
+  readonly lostPartitions: readonly AffectedPartition[]
+  /** Only replicas that were out of sync are left: the newest records may be lost. */
+  readonly incompletePartitions: readonly AffectedPartition[]
+}
+
+/** Finds the partitions that lose records with the directories for which `isLost` holds. */
+export function planDataLoss(
+  image: MetadataImage,
+  isLost: (broker: NodeId, directoryId: DirectoryId | undefined) => boolean,
+): DataLoss {
+  const wiped = new Set<string>()
+  for (const { id, uncleanLogs } of image.brokers.values())
+    for (const log of uncleanLogs)
+      if (isLostLog(log)) wiped.add(`${id}/${log.topicId}/${log.partition}`)
+  const lostPartitions: AffectedPartition[] = []
+  const incompletePartitions: AffectedPartition[] = []
+  const topics = [...image.topics.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  for (const topic of topics)
+    for (const [partition, { replicas, directories, isr, elr }] of topic.partitions.entries()) {
+      const left = replicas.filter(
+        (id, at) => !isLost(id, directories[at]) && !wiped.has(`${id}/${topic.id}/${partition}`),
+      )
+      const affected = { topic: topic.name, partition, replicas }
+      if (left.length === 0) lostPartitions.push(affected)
+      else if (!left.some((id) => isr.includes(id) || elr.includes(id)))
+        incompletePartitions.push(affected)
+    }
+  return { lostPartitions, incompletePartitions }
+}

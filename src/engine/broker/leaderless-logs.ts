@@ -1,0 +1,44 @@
+/**
+ * This broker's replicas of partitions that have no leader. Heartbeats report where their logs end, so that the
+ * controller can elect the most complete one. No leader appends to such a log, so a report holds for its leader epoch.
+ */
+import { offset, type Epoch, type NodeId } from '../../base/id.ts'
+import { type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
+import { type PartitionRegistration } from '../../core/metadata/image/image.ts'
+import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
+import { type PartitionLog } from '../storage/partition-log.ts'
+
+/** Keeps a heartbeat far below the frame limit of the controller listener. */
+const reportedCountMax = 4000
+
+export class LeaderlessLogs {
+  readonly #nodeId: NodeId
+  readonly #logOf: (id: PartitionId) => PartitionLog | 'creating' | undefined
+  readonly #replicas = new Map<string, PartitionId & { readonly leaderEpoch: Epoch }>()
+
+  constructor(nodeId: NodeId, logOf: (id: PartitionId) => PartitionLog | 'creating' | undefined) {
+    this.#nodeId = nodeId
+    this.#logOf = logOf
+  }
+
+  /** Takes a partition's new state; undefined when its topic is deleted. */
+  note(id: PartitionId, registration: PartitionRegistration | undefined): void {
+    if (registration?.leader === undefined && registration?.replicas.includes(this.#nodeId) === true)
+      this.#replicas.set(partitionKey(id), { ...id, leaderEpoch: registration.leaderEpoch })
+    else if (this.#replicas.size > 0) this.#replicas.delete(partitionKey(id))
+  }
+
+  /** The reports for the next heartbeat. If there are too many for one, they take turns. */
+  next(): readonly LeaderlessLog[] {
+    const due = [...this.#replicas].slice(0, reportedCountMax)
+    return due.map(([key, replica]) => {
+      this.#replicas.delete(key)
+      this.#replicas.set(key, replica)
+      const log = this.#logOf(replica)
+      if (log === undefined) return { ...replica, endOffset: offset(0), isOffline: true }
+      if (log === 'creating') return { ...replica, endOffset: offset(0) }
+      const lastEpoch = log.lastEpoch()
+      return { ...replica, endOffset: log.endOffset(), ...(lastEpoch !== undefined && { lastEpoch }) }
+    })
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Creates the logs of new replicas, as soon as their directories take writes. A directory that rejects them is logged
+ * once, not once for each partition and attempt.
+ */
+import { type DirectoryId } from '../../base/id.ts'
+import { type TopicConfig } from '../../core/config/topic-settings.ts'
+import { type PartitionId } from '../../core/replica/fetch-plan.ts'
+import { logPolicy } from '../partitions/hosted-partition.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type LogDirectories } from '../storage/log-directories.ts'
+import { type PartitionLog } from '../storage/partition-log.ts'
+
+/** Where and how the newest image wants a log. */
+export interface LogPlan {
+  readonly directoryId: DirectoryId | undefined
+  readonly config: TopicConfig
+}
+
+interface LogCreatorParts {
+  readonly ports: Pick<Ports, 'clock' | 'telemetry'>
+  readonly directories: LogDirectories
+}
+
+const retryMs = 1000
+
+export class LogCreator {
+  readonly #parts: LogCreatorParts
+  /** Directories in which the last attempt failed. */
+  readonly #failing = new Set<DirectoryId>()
+
+  constructor(parts: LogCreatorParts) {
+    this.#parts = parts
+  }
+
+  /** Undefined when `plan` no longer wants the log, or its directory is not open here. */
+  async create(
+    wanted: {
+      readonly topicName: string
+      readonly id: PartitionId
+      readonly plan: () => LogPlan | undefined
+    },
+    signal: AbortSignal,
+  ): Promise<PartitionLog | undefined> {
+    const { directories, ports } = this.#parts
+    const { topicName, id } = wanted
+    while (!signal.aborted) {
+      const plan = wanted.plan()
+      const home = directories.withId(plan?.directoryId)
+      if (plan === undefined || home === undefined || home.state() === 'offline') return undefined
+      try {
+        const log = await directories.createLog(home, { ...id, policy: logPolicy(plan.config) })
+        this.#failing.delete(home.directoryId)
+        return log
+      } catch (cause) {
+        if (!(cause instanceof StorageFault)) throw cause
+        if (!this.#failing.has(home.directoryId)) {
+          const fields = { topic: topicName, ...id, path: home.path, cause }
+          ports.telemetry.log('error', 'log-not-created', fields)
+        }
+        this.#failing.add(home.directoryId)
+        await directories.stateChanged.wait({ signal, timeout: { clock: ports.clock, ms: retryMs } })
+      }
+    }
+    return undefined
+  }
+}
