@@ -4,6 +4,7 @@
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
+import { type BrokerFacts, isFaulty } from '../doctor/leaderless-advice.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'
 import { describeFailure } from './failure.ts'
@@ -48,6 +49,21 @@ async function isFailureWithoutController(client: Client, cause: unknown): Promi
 /** Ids of the brokers that do not serve. */
 export function brokersDown({ brokers }: Pick<MetadataResponse, 'brokers'>): readonly number[] {
   return brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)
+}
+
+/** Finds the brokers that are down, and those with log directories that cannot be used. */
+export async function gatherBrokerFacts({ admin }: Client): Promise<BrokerFacts> {
+  const cluster = await admin.describeCluster()
+  const serving = cluster.brokers.filter(({ isFenced }) => !isFenced)
+  const faulty = await Promise.all(
+    serving.map(async ({ id }) =>
+      admin.describeLogDirs(id, { topics: [], timeoutMs: askAfterFailureMs }).then(
+        (directories) => (directories.some(isFaulty) ? [id] : []),
+        () => [id],
+      ),
+    ),
+  )
+  return { fencedIds: brokersDown(cluster), faultyIds: faulty.flat() }
 }
 
 /** `Broker 3 is down`, `Brokers 3 and 4 are down`. */

@@ -1,8 +1,16 @@
-/** `sluice elect preferred`: leadership goes back to the first replica of each partition. */
+/** `sluice elect …`: returns leadership to the preferred replicas, or elects leaders outside the ISR. */
 import { type Command } from 'commander'
+import { mapBounded } from '../../engine/runtime/gate.ts'
+import { named } from '../doctor/check-cluster.ts'
+import { type Client } from '../sdk/client.ts'
+import { brokersDown } from './absent-nodes.ts'
+import { confirm } from './confirm.ts'
 import { withClient } from './connect.ts'
-import { CommandError } from './failure.ts'
+import { CommandError, exitStatus } from './failure.ts'
 import { Shell, wholeNumber } from './shell.ts'
+
+/** Topics that are described at the same time. */
+const atOnceMax = 16
 
 interface ElectOptions {
   readonly topic?: string
@@ -15,7 +23,7 @@ export function addCommand(program: Command): void {
     .description('Move leadership.')
     .addHelpText(
       'after',
-      '\nExamples:\n  sluice elect preferred\n  sluice elect preferred --topic orders --partition 0',
+      '\nExamples:\n  sluice elect preferred\n  sluice elect preferred --topic orders --partition 0\n  sluice elect unclean --topic orders',
     )
   elect
     .command('preferred')
@@ -23,6 +31,85 @@ export function addCommand(program: Command): void {
     .option('--topic <name>', 'only this topic')
     .option('--partition <n>', 'only this partition of it')
     .action(preferred)
+  elect
+    .command('unclean')
+    .description('elect the most complete online replica where there is no leader; may lose records')
+    .option('--topic <name>', 'only this topic')
+    .option('--partition <n>', 'only this partition of it')
+    .option('--force', 'also elect while replicas are offline; their additional records are erased when they return')
+    .option('--yes', 'do not ask for confirmation')
+    .action(unclean)
+}
+
+interface UncleanOptions extends ElectOptions {
+  readonly force?: boolean
+  readonly yes?: boolean
+}
+
+async function unclean(options: UncleanOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { force = false } = options
+  const results = await withClient(shell, async (client) => {
+    const places = await findLeaderless(client, options)
+    const due = places.filter(({ downIds }) => force || downIds.length === 0)
+    const held = places
+      .filter((place) => !due.includes(place))
+      .map(({ topic, partition, downIds }) => {
+        const message = `Broker ${downIds.join(', ')} is down and may have more records. Start it, or give its records up with --force.`
+        return { topic, partition, error: { code: 'LEADER_NOT_AVAILABLE', message } }
+      })
+    if (due.length === 0) return held
+    const names = named(due.map(({ topic, partition }) => `${topic}-${partition}`))
+    const question = `Acknowledged records of ${names} may be lost. Elect leaders?`
+    if ((options.yes ?? (await confirm(question))) !== true) {
+      const message = `Nothing was changed. To elect leaders of ${names} without confirmation, add --yes.`
+      throw new CommandError('FAILED', message)
+    }
+    const wanted = due.map(({ topic, partition }) => ({ topic, partition }))
+    return [...(await client.admin.electLeaders(wanted, { unclean: true, force })), ...held]
+  })
+  const failed = results.filter(
+    ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
+  )
+  shell.answer(
+    results.map((one) => ({ ...one, error: one.error ?? null })),
+    [
+      results.length === 0
+        ? 'No election is needed: every partition has a leader.'
+        : `${results.length - failed.length} of ${results.length} partitions have a leader again.`,
+      ...failed.map((one) => `${one.topic}-${one.partition}: ${one.error?.message ?? ''}`),
+    ].join('\n'),
+  )
+  if (failed.length > 0) process.exitCode = exitStatus.failed
+}
+
+/** The chosen partitions that have no leader, each with the brokers of its replicas that are down. */
+async function findLeaderless(
+  { admin }: Client,
+  options: ElectOptions,
+): Promise<readonly { topic: string; partition: number; downIds: readonly number[] }[]> {
+  const only =
+    options.partition === undefined ? undefined : wholeNumber(options.partition, { what: '--partition' })
+  if (only !== undefined && options.topic === undefined)
+    throw new CommandError('USAGE', '--partition requires --topic.')
+  const down = brokersDown(await admin.describeCluster())
+  const names =
+    options.topic === undefined
+      ? (await admin.listTopics({ internal: true })).map(({ name }) => name)
+      : [options.topic]
+  const found = await mapBounded(atOnceMax, names, async (topic) => {
+    const { partitions } = await admin.describeTopic(topic)
+    if (only !== undefined && only >= partitions.length)
+      throw new CommandError('FAILED', `Topic ${topic} has no partition ${only}.`)
+    return partitions
+      .filter(({ leader, partition }) => leader === undefined && (only ?? partition) === partition)
+      .map(({ partition, replicas }) => ({
+        topic,
+        partition,
+        downIds: replicas.filter((id) => down.includes(id)),
+      }))
+  })
+  return found.flat()
 }
 
 async function preferred(options: ElectOptions, command: Command): Promise<void> {

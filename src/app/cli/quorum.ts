@@ -27,12 +27,19 @@ To replace controller 3, whose disk is lost, while most of the controllers run:
 A node of sluice cluster has its settings in .sluice/cluster/node-3/node.properties; sluice cluster start 3 starts it.`
 
 const recoverHelp = `
-For the day when most controllers are lost for good, and with them the quorum: one that is left goes on alone. Stop all nodes first.
-The command says what the node knows, then asks:
-  sluice quorum recover --config node-1.properties
-Ask each node that is left, and go on with the one whose copy ends last. Brokers have a copy, too: to go on with that of a broker, give it
-the role controller and a controller listener. Then start this node, the brokers, and new controllers, which get their votes as here:
-  sluice quorum add-voter --help`
+Use this only when most controllers have lost their disks. It makes one surviving controller the only voter.
+  1. Stop all nodes.
+  2. On each surviving controller, see where its metadata ends, and which partitions are lost. Nothing changes until you confirm:
+       sluice quorum recover --config node-1.properties --lost-brokers 2,3
+     Brokers have a copy of the metadata too. To use it, give the broker the controller role and a controller listener.
+  3. Confirm on the node whose metadata ends last.
+  4. Start the other surviving nodes, then that node. Each partition is led by its most complete surviving replica.
+  5. Start the lost nodes with empty disks. Partitions below min.insync.replicas can be read and written once they have caught up:
+       sluice start --config node-2.properties --format-if-new --cluster-id ID --no-initial-controllers
+  6. Make the other controllers voters again:
+       sluice quorum add-voter 2
+  7. Restart the lost partitions, if there are any, with empty logs:
+       sluice elect unclean`
 
 export function addCommand(program: Command): void {
   const quorum = program
@@ -65,9 +72,10 @@ export function addCommand(program: Command): void {
     })
   quorum
     .command('recover')
-    .description('go on with one controller that is left, when most of them are lost')
+    .description('continue with one surviving controller after most of them are lost')
     .option('-c, --config <file>', 'settings of this node, which does not run')
     .option('--set <key=value>', 'a setting (repeatable)', collect)
+    .option('--lost-brokers <ids>', "brokers whose log directories are lost, or 'none' (default: those of the other voters)")
     .option('--yes', 'do not ask')
     .addHelpText('after', recoverHelp)
     .action(recover)
@@ -76,6 +84,7 @@ export function addCommand(program: Command): void {
 interface RecoverOptions {
   readonly config?: string
   readonly set?: readonly string[]
+  readonly lostBrokers?: string
   readonly yes?: boolean
 }
 
@@ -91,14 +100,16 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
   const isRecovered = await recoverQuorum({
     ports: storagePorts(),
     settings,
+    ...(options.lostBrokers !== undefined && { lostBrokers: brokerIdsOf(options.lostBrokers) }),
     decide: async (copy) => {
       found = copy
       shell.note(describeCopy(copy))
+      shell.note(describeLoss(copy))
       return options.yes ?? (await confirm(`Go on with node ${copy.nodeId} alone?`)) ?? false
     },
   })
   const next = isRecovered
-    ? `Node ${found?.nodeId ?? ''} is the only voter now. Start it, then the brokers.`
+    ? `Node ${found?.nodeId ?? ''} is the only voter now. Start the other surviving nodes, then this one. For the remaining steps see: sluice quorum recover --help`
     : 'Nothing was changed. To go on with this copy without a question: --yes'
   if (!isRecovered) process.exitCode = exitStatus.failed
   shell.answer({ ...found, isRecovered }, next)
@@ -110,6 +121,19 @@ function describeCopy({ nodeId, voters, endOffset, epoch, writtenAtMs }: LastCop
 What the cluster decided later is lost: topics, settings, users and rights, and which replicas were in sync. Records that were
 acknowledged later may be lost with it.
 No other node may run now. The lost controllers may come back only with empty disks: with the old ones they would be a second quorum.`
+}
+
+function brokerIdsOf(text: string): readonly number[] {
+  if (text === 'none') return []
+  return text.split(',').map((id) => wholeNumber(id.trim(), { what: '--lost-brokers' }))
+}
+
+function describeLoss({ lostBrokers, lostPartitions, incompletePartitions }: LastCopy): string {
+  const namesOf = (partitions: LastCopy['lostPartitions']): string =>
+    partitions.map(({ topic, partition }) => `${topic}-${partition}`).join(', ') || 'none'
+  return `Brokers whose disks count as lost: ${lostBrokers.join(', ') || 'none'}. If that is wrong, name them with --lost-brokers.
+Lost partitions (no replica is left): ${namesOf(lostPartitions)}
+Partitions that may lose their newest records (only out-of-sync replicas are left): ${namesOf(incompletePartitions)}`
 }
 
 interface ChangeOptions {

@@ -3,7 +3,8 @@ import { type Command } from 'commander'
 import { type PartitionDetail, type TopicDetail } from '../../engine/client/admin-shapes.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { pairOf } from '../config/read-config.ts'
-import { noteAbsentReplicas, withState } from './absent-nodes.ts'
+import { adviseLeaderless } from '../doctor/leaderless-advice.ts'
+import { gatherBrokerFacts, noteAbsentReplicas, withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { noteIdleSettings } from './idle-settings.ts'
@@ -129,15 +130,18 @@ async function describe(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const described = await withState(shell, async ({ admin }) => {
+  const { described, brokers } = await withState(shell, async (client) => {
+    const { admin } = client
     const { internal = false } = options
     const names =
       name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]
     // Each description asks for the metadata of all topics that are described at the same time: without a
     // bound the work would grow with the square of their number.
-    return mapBounded(atOnceMax, names, async (one) =>
+    const topics = await mapBounded(atOnceMax, names, async (one) =>
       printed(await admin.describeTopic(one), options),
     )
+    const isLed = topics.every(({ partitions }) => partitions.every(({ leader }) => leader !== null))
+    return { described: topics, brokers: isLed ? undefined : await gatherBrokerFacts(client) }
   })
   await shell.answerTable(name === undefined ? described : described[0], {
     head: ['TOPIC', 'PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'ISR', 'ELR', 'HIGH-WATERMARK'],
@@ -154,19 +158,13 @@ async function describe(
       ]),
     ),
   })
-  for (const topic of described) adviseLeaderless(shell, topic)
-}
-
-/** No live replica may lead: says what the user can do. */
-function adviseLeaderless(shell: Shell, { name, partitions }: PrintedTopic): void {
-  const indexes = partitions.filter(({ leader }) => leader === null).map((one) => one.partition)
-  if (indexes.length === 0) return
-  shell.note(
-    `No replica that is up is known to have all acknowledged records of ${name}-${indexes.join(',')}. ` +
-      'Start the brokers that are down, and look for directories that are offline or were found damaged ' +
-      '(log-directory-damaged in the log of a broker); to go on with what is left and lose the rest, set this ' +
-      `and take it back once there is a leader: sluice config set topic ${name} unclean.leader.election.enable=true`,
-  )
+  if (brokers === undefined) return
+  for (const topic of described) {
+    const leaderless = topic.partitions.filter(({ leader }) => leader === null)
+    if (leaderless.length === 0) continue
+    const names = `${topic.name}-${leaderless.map(({ partition }) => partition).join(',')}`
+    shell.note(`${names} has no leader. ${adviseLeaderless(leaderless, brokers, topic.name)}`)
+  }
 }
 
 interface PrintedTopic extends Omit<TopicDetail, 'partitions'> {

@@ -9,6 +9,7 @@ import { missingAudienceMessage } from '../../core/security/token-audience.ts'
 import { commandLine } from '../../core/web/command-line.ts'
 import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
+import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 
 /** A log directory of a broker that answers. */
 type BrokerDirectory = StoreDirectory & Pick<DescribedLogDir, 'state'>
@@ -85,7 +86,7 @@ const brokers: Check = ({ metadata }) => {
 const quorum: Check = ({ quorum: known }) => {
   if (known === undefined) {
     const why = 'No controller is active, so nothing can be changed and nothing fails over'
-    return bad('controller', `${why}: start controllers until a majority of them runs.`)
+    return bad('controller', `${why}: start controllers until a majority of them runs. If most of their disks are lost: sluice quorum recover --help`)
   }
   const late = known.voters.filter(({ lagMs }) => lagMs > voterLagMsMax)
   if (late.length === 0)
@@ -98,14 +99,18 @@ const quorum: Check = ({ quorum: known }) => {
   )
 }
 
-const leaders: Check = ({ metadata }) => {
+const leaders: Check = ({ metadata, directories, silent }) => {
   const places = placesWhere(metadata, ({ leader }) => leader === undefined)
   if (places.length === 0) return ok('leaders', 'Every partition has a leader.')
-  const why = `${named(places)} can be neither read nor written, since nobody leads`
-  return bad(
-    'leaders',
-    `${why}: start the brokers that hold them: sluice topic describe --unavailable --internal`,
+  const partitions = metadata.topics.flatMap((topic) => topic.partitions)
+  const advice = adviseLeaderless(
+    partitions.filter(({ leader }) => leader === undefined),
+    {
+      fencedIds: metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id),
+      faultyIds: [...new Set([...silent, ...directories.filter(isFaulty).map(({ broker }) => broker)])],
+    },
   )
+  return bad('leaders', `${named(places)} cannot be read or written: there is no leader. ${advice}`)
 }
 
 const replicas: Check = ({ metadata }) => {

@@ -6,6 +6,7 @@ export {
   type CreatedTopic,
   type DeletedPartition,
   type ElectedPartition,
+  type ElectLeadersOptions,
   type ListOffsetsOptions,
   type NewTopicOptions,
   type PartitionDetail,

@@ -1,0 +1,43 @@
+/**
+ * The next step for partitions without a leader, for `sluice doctor` and `sluice topic describe`. An unclean election is
+ * advised only when every replica is online, so that no replica that could still return has more records.
+ */
+import { type DescribedLogDir } from '../../core/api/log-directories.ts'
+
+/** The replication state that the advice depends on. */
+interface LeaderlessPartition {
+  readonly replicas: readonly number[]
+  readonly elr: readonly number[]
+}
+
+/** What is known about the brokers. */
+export interface BrokerFacts {
+  readonly fencedIds: readonly number[]
+  /** Brokers with a log directory that is full or offline, or that did not respond. */
+  readonly faultyIds: readonly number[]
+}
+
+/** Whether a directory may hold logs that cannot be opened now. */
+export function isFaulty({ state }: Pick<DescribedLogDir, 'state'>): boolean {
+  return state === 'full' || state === 'offline'
+}
+
+/** One or more sentences. With `topic`, an advised command is limited to that topic. */
+export function adviseLeaderless(
+  partitions: readonly LeaderlessPartition[],
+  { fencedIds, faultyIds }: BrokerFacts,
+  topic?: string,
+): string {
+  // An ELR member has every acknowledged record, so the other replicas of its partition do not matter.
+  const awaited = new Set(partitions.flatMap(({ elr, replicas }) => (elr.length > 0 ? elr : replicas)))
+  const down = fencedIds.filter((id) => awaited.has(id))
+  if (down.length > 0)
+    return `Start broker ${down.join(', ')}. If its disk is lost, start it with an empty one: sluice quorum remove-voter --help`
+  const faulty = faultyIds.filter((id) => awaited.has(id))
+  if (faulty.length > 0)
+    return `Repair or replace the log directories of broker ${faulty.join(', ')}: sluice logdirs list`
+  if (partitions.some(({ elr }) => elr.length > 0))
+    return 'A replica with all acknowledged records is starting. If no leader follows, see: sluice logdirs list'
+  const command = `sluice elect unclean${topic === undefined ? '' : ` --topic ${topic}`}`
+  return `All replicas are online, but none is known to have all acknowledged records. To continue with the most complete one: ${command}`
+}
