@@ -14,6 +14,7 @@ export const scenarios = {
   mirror: async () => (await import('./mirror/run-mirror-seed.ts')).runMirrorSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
   later: async () => (await import('./later/run-later-seed.ts')).runLaterSeed,
+  recovery: async () => (await import('./recovery/run-recovery-seed.ts')).runRecoverySeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>
 
 export type Scenario = keyof typeof scenarios

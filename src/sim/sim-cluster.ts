@@ -66,7 +66,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   readonly nodes: readonly ClusterNode[]
   /** Virtual time, for code outside of all machines. */
   readonly clock: Clock
-  readonly #clusterId: ReturnType<typeof clusterId>
+  readonly clusterId: ReturnType<typeof clusterId>
   readonly #violate: (violation: Violation) => void
   readonly #onStarted: StartedNode | undefined
   readonly #portsOf: PortsOfNode | undefined
@@ -114,7 +114,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     )
     this.network.links.delays = shape.delays
     const ids = simEntropy(scheduler.random.fork('ids'))
-    this.#clusterId = clusterId(ids.uuid())
+    this.clusterId = clusterId(ids.uuid())
     const skews = scheduler.random.fork('wall-clocks')
     this.nodes = shape.nodes.map((planned) => ({
       planned,
@@ -172,7 +172,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       await formatNode({
         ports: machine.start().ports,
         settings,
-        clusterId: this.#clusterId,
+        clusterId: this.clusterId,
         nodeId: nodeId(planned.id),
         initialControllers,
       })
@@ -200,7 +200,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     Node.start({
       ports,
       settings: node.settings,
-      clusterId: this.#clusterId,
+      clusterId: this.clusterId,
       nodeId: nodeId(node.planned.id),
       onFailure: failed,
     }).then((started) => {

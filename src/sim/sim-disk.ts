@@ -151,6 +151,13 @@ export class SimDisk {
     }
   }
 
+  /** Removes a directory and everything below it, as when its volume is replaced by an empty one. */
+  wipe(directory: string): void {
+    for (const names of [this.#names, this.#durableNames])
+      for (const path of [...names.keys()])
+        if (path === directory || path.startsWith(`${directory}/`)) names.delete(path)
+  }
+
   /** Flips one bit of a file for good. */
   flipBit(path: string, position: number, bit = 0): void {
     const entry = this.find(path)

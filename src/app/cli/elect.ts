@@ -33,10 +33,15 @@ export function addCommand(program: Command): void {
     .action(preferred)
   elect
     .command('unclean')
-    .description('elect the most complete online replica where there is no leader; may lose records')
+    .description(
+      'elect the most complete online replica where there is no leader; may lose records',
+    )
     .option('--topic <name>', 'only this topic')
     .option('--partition <n>', 'only this partition of it')
-    .option('--force', 'also elect while replicas are offline; their additional records are erased when they return')
+    .option(
+      '--force',
+      'also elect while replicas are offline; their additional records are erased when they return',
+    )
     .option('--yes', 'do not ask for confirmation')
     .action(unclean)
 }
@@ -89,7 +94,9 @@ async function findLeaderless(
   options: ElectOptions,
 ): Promise<readonly { topic: string; partition: number; downIds: readonly number[] }[]> {
   const only =
-    options.partition === undefined ? undefined : wholeNumber(options.partition, { what: '--partition' })
+    options.partition === undefined
+      ? undefined
+      : wholeNumber(options.partition, { what: '--partition' })
   if (only !== undefined && options.topic === undefined)
     throw new CommandError('USAGE', '--partition requires --topic.')
   const down = brokersDown(await admin.describeCluster())

@@ -75,7 +75,10 @@ export function addCommand(program: Command): void {
     .description('continue with one surviving controller after most of them are lost')
     .option('-c, --config <file>', 'settings of this node, which does not run')
     .option('--set <key=value>', 'a setting (repeatable)', collect)
-    .option('--lost-brokers <ids>', "brokers whose log directories are lost, or 'none' (default: those of the other voters)")
+    .option(
+      '--lost-brokers <ids>',
+      "brokers whose log directories are lost, or 'none' (default: those of the other voters)",
+    )
     .option('--yes', 'do not ask')
     .addHelpText('after', recoverHelp)
     .action(recover)

@@ -140,7 +140,9 @@ async function describe(
     const topics = await mapBounded(atOnceMax, names, async (one) =>
       printed(await admin.describeTopic(one), options),
     )
-    const isLed = topics.every(({ partitions }) => partitions.every(({ leader }) => leader !== null))
+    const isLed = topics.every(({ partitions }) =>
+      partitions.every(({ leader }) => leader !== null),
+    )
     return { described: topics, brokers: isLed ? undefined : await gatherBrokerFacts(client) }
   })
   await shell.answerTable(name === undefined ? described : described[0], {

@@ -86,7 +86,10 @@ const brokers: Check = ({ metadata }) => {
 const quorum: Check = ({ quorum: known }) => {
   if (known === undefined) {
     const why = 'No controller is active, so nothing can be changed and nothing fails over'
-    return bad('controller', `${why}: start controllers until a majority of them runs. If most of their disks are lost: sluice quorum recover --help`)
+    return bad(
+      'controller',
+      `${why}: start controllers until a majority of them runs. If most of their disks are lost: sluice quorum recover --help`,
+    )
   }
   const late = known.voters.filter(({ lagMs }) => lagMs > voterLagMsMax)
   if (late.length === 0)
@@ -107,7 +110,9 @@ const leaders: Check = ({ metadata, directories, silent }) => {
     partitions.filter(({ leader }) => leader === undefined),
     {
       fencedIds: metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id),
-      faultyIds: [...new Set([...silent, ...directories.filter(isFaulty).map(({ broker }) => broker)])],
+      faultyIds: [
+        ...new Set([...silent, ...directories.filter(isFaulty).map(({ broker }) => broker)]),
+      ],
     },
   )
   return bad('leaders', `${named(places)} cannot be read or written: there is no leader. ${advice}`)

@@ -29,7 +29,9 @@ export function adviseLeaderless(
   topic?: string,
 ): string {
   // An ELR member has every acknowledged record, so the other replicas of its partition do not matter.
-  const awaited = new Set(partitions.flatMap(({ elr, replicas }) => (elr.length > 0 ? elr : replicas)))
+  const awaited = new Set(
+    partitions.flatMap(({ elr, replicas }) => (elr.length > 0 ? elr : replicas)),
+  )
   const down = fencedIds.filter((id) => awaited.has(id))
   if (down.length > 0)
     return `Start broker ${down.join(', ')}. If its disk is lost, start it with an empty one: sluice quorum remove-voter --help`

@@ -23,7 +23,10 @@ export class LeaderlessLogs {
 
   /** Takes a partition's new state; undefined when its topic is deleted. */
   note(id: PartitionId, registration: PartitionRegistration | undefined): void {
-    if (registration?.leader === undefined && registration?.replicas.includes(this.#nodeId) === true)
+    if (
+      registration?.leader === undefined &&
+      registration?.replicas.includes(this.#nodeId) === true
+    )
       this.#replicas.set(partitionKey(id), { ...id, leaderEpoch: registration.leaderEpoch })
     else if (this.#replicas.size > 0) this.#replicas.delete(partitionKey(id))
   }
@@ -38,7 +41,11 @@ export class LeaderlessLogs {
       if (log === undefined) return { ...replica, endOffset: offset(0), isOffline: true }
       if (log === 'creating') return { ...replica, endOffset: offset(0) }
       const lastEpoch = log.lastEpoch()
-      return { ...replica, endOffset: log.endOffset(), ...(lastEpoch !== undefined && { lastEpoch }) }
+      return {
+        ...replica,
+        endOffset: log.endOffset(),
+        ...(lastEpoch !== undefined && { lastEpoch }),
+      }
     })
   }
 }

@@ -59,7 +59,10 @@ export class LogCreator {
           ports.telemetry.log('error', 'log-not-created', fields)
         }
         this.#failing.add(home.directoryId)
-        await directories.stateChanged.wait({ signal, timeout: { clock: ports.clock, ms: retryMs } })
+        await directories.stateChanged.wait({
+          signal,
+          timeout: { clock: ports.clock, ms: retryMs },
+        })
       }
     }
     return undefined

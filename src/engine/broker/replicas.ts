@@ -150,7 +150,8 @@ export class Replicas {
       topicId,
       partition,
       directoryId: log.home().directoryId,
-      partitionEpoch: this.#image.topics.get(topicId)?.partitions[partition]?.partitionEpoch ?? partitionEpoch(0),
+      partitionEpoch:
+        this.#image.topics.get(topicId)?.partitions[partition]?.partitionEpoch ?? partitionEpoch(0),
     }))
   }
 

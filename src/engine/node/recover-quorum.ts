@@ -3,10 +3,21 @@
  * not run. Its copy of the metadata log becomes the cluster's, with everything in it, and whatever the lost voters
  * committed beyond its end is gone: so the caller is told where it ends, and decides.
  */
-import { type ClusterId, type DirectoryId, epoch, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
+import {
+  type ClusterId,
+  type DirectoryId,
+  epoch,
+  type Epoch,
+  type NodeId,
+  type Offset,
+} from '../../base/id.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { type DataLoss, planDataLoss, recoveredImage } from '../../core/controller/cluster/recovery.ts'
+import {
+  type DataLoss,
+  planDataLoss,
+  recoveredImage,
+} from '../../core/controller/cluster/recovery.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { machineOf } from '../../core/metadata/machines.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
@@ -126,7 +137,11 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
   const writtenAtMs = await log.greatestTimestampMs({ upTo: endOffset, below: Infinity })
   const known = await imageAtEnd(log, image)
   const otherVoters = voters.map((voter) => voter.nodeId).filter((id) => id !== nodeId)
-  const lostBrokers = brokersOn(known, found.lostBrokers ?? otherVoters, found.lostBrokers !== undefined)
+  const lostBrokers = brokersOn(
+    known,
+    found.lostBrokers ?? otherVoters,
+    found.lostBrokers !== undefined,
+  )
   const ownIds = await ownDirectoryIds(found)
   const isLost = (id: NodeId, directoryId: DirectoryId | undefined): boolean =>
     lostBrokers.includes(id) || (id === nodeId && !ownIds.has(directoryId))

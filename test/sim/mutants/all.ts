@@ -9,6 +9,7 @@ import { mirrorMutants } from './mirror.ts'
 import { type Mutant } from './mutant.ts'
 import { queueMutants } from './queues.ts'
 import { raftMutants } from './raft.ts'
+import { recoveryMutants } from './recovery.ts'
 import { replicaMutants } from './replica.ts'
 import { scenarioMutants } from './scenarios.ts'
 import { serviceMutants } from './service.ts'
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotMutants,
   ...storageMutants,
   ...controllerMutants,
+  ...recoveryMutants,
   ...replicaMutants,
   ...serviceMutants,
   ...logLifeMutants,

@@ -9,7 +9,11 @@ import {
   type BrokerHeartbeatResponse,
 } from '../../api/broker-heartbeat.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { type BrokerRegistration, type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
+import {
+  type BrokerRegistration,
+  type MetadataImage,
+  type PartitionRegistration,
+} from '../../metadata/image/image.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { isActive } from '../replication/eligibility.ts'

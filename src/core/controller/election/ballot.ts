@@ -35,7 +35,10 @@ export interface Ballot {
 /** The ballot of a partition as it is. A change that is under way replaces ISR and ELR in it. */
 export function ballotOf(
   view: ClusterView,
-  { place, partition }: { readonly place: PartitionPlace; readonly partition: PartitionRegistration },
+  {
+    place,
+    partition,
+  }: { readonly place: PartitionPlace; readonly partition: PartitionRegistration },
   intent: {
     readonly leaving?: NodeId
     readonly wantsPreferred?: boolean

@@ -128,7 +128,8 @@ function leaderChange(of: {
     return { what: 'nobody leads', why }
   }
   if (record.isUnclean === true) {
-    const why = 'no replica was known to have every acknowledged record, and this was the most complete one online'
+    const why =
+      'no replica was known to have every acknowledged record, and this was the most complete one online'
     return { what: `broker ${leader} leads, and acknowledged records may be lost`, why }
   }
   const moved = record.replicas === undefined ? undefined : 'replicas have left the partition'

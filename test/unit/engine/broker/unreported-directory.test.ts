@@ -86,11 +86,20 @@ test('a replica that returns to a broker does not use its old log in another dir
     await reassign([2])
     await reassign([2, 3])
     stage.cluster.start(stage.node(3))
-    await stage.until(() => stage.replica(2, 't')?.state.registration()?.addingReplicas.length === 0 && stage.replica(3, 't')?.log.endOffset() === 1)
+    await stage.until(
+      () =>
+        stage.replica(2, 't')?.state.registration()?.addingReplicas.length === 0 &&
+        stage.replica(3, 't')?.log.endOffset() === 1,
+    )
     await stopFollower(stage)
     expect(await loseDirectory(stage)).toBe(1)
   }
-  await onBrokers(5, play, settings, withHeartbeats(() => []))
+  await onBrokers(
+    5,
+    play,
+    settings,
+    withHeartbeats(() => []),
+  )
 })
 
 /** Stops broker 2, which stays in the ELR. */

@@ -1,0 +1,91 @@
+/** The operator of the `recovery` scenario, who follows the runbooks for lost disks and for a lost quorum. */
+import { present } from '../../base/assert.ts'
+import { nodeId } from '../../base/id.ts'
+import { type ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { formatNode } from '../../engine/node/format-node.ts'
+import { type LastCopy, recoverQuorum } from '../../engine/node/recover-quorum.ts'
+import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
+
+const timeoutMs = 3000
+
+/** Asks each surviving controller where its metadata ends, and recovers the quorum on the one that has the most. */
+export async function recoverOnBest(
+  survivors: readonly ClusterNode[],
+  lostBrokers: readonly number[] | undefined,
+): Promise<LastCopy> {
+  const run = async ({ machine, settings }: ClusterNode, isWanted: boolean): Promise<LastCopy> => {
+    let found: LastCopy | undefined
+    await recoverQuorum({
+      ports: machine.start().ports,
+      settings,
+      ...(lostBrokers !== undefined && { lostBrokers }),
+      decide: async (copy) => {
+        found = copy
+        return Promise.resolve(isWanted)
+      },
+    })
+    machine.kill()
+    return present(found, 'a copy of the metadata')
+  }
+  const copies: { readonly node: ClusterNode; readonly copy: LastCopy }[] = []
+  for (const node of survivors) copies.push({ node, copy: await run(node, false) })
+  copies.sort((a, b) =>
+    a.copy.epoch === b.copy.epoch
+      ? b.copy.endOffset - a.copy.endOffset
+      : b.copy.epoch - a.copy.epoch,
+  )
+  return run(present(copies[0], 'a surviving controller').node, true)
+}
+
+/** Formats the directories that a node has lost. */
+export async function formatLost(cluster: SimCluster, node: ClusterNode): Promise<void> {
+  await formatNode({
+    ports: node.machine.start().ports,
+    settings: node.settings,
+    clusterId: cluster.clusterId,
+    nodeId: nodeId(node.planned.id),
+    initialControllers: [],
+    ignoreFormatted: true,
+  })
+  node.machine.kill()
+}
+
+/** One step towards a quorum of all controllers with their present disks. True when there is none left to take. */
+export async function restoreVoter(
+  { admin }: ClusterClient,
+  controllers: readonly number[],
+): Promise<boolean> {
+  const step = async (): Promise<boolean> => {
+    const { voters, observers } = await admin.describeQuorum({ timeoutMs })
+    const isVoter = (id: number): boolean => voters.some((voter) => voter.nodeId === id)
+    const missing = controllers.find((id) => !isVoter(id))
+    const replaced = observers.find((observer) =>
+      voters.some(
+        (one) => one.nodeId === observer.nodeId && one.directoryId !== observer.directoryId,
+      ),
+    )
+    if (missing !== undefined) await admin.addVoter(missing, { timeoutMs })
+    else if (replaced !== undefined) await admin.removeVoter(replaced.nodeId, { timeoutMs })
+    return missing === undefined && replaced === undefined
+  }
+  return (await orUndefined(step)) ?? false
+}
+
+/** Requests unclean elections; without `partitions`, wherever there is no leader. */
+export async function electUnclean(
+  { admin }: ClusterClient,
+  partitions?: readonly { readonly topic: string; readonly partition: number }[],
+): Promise<void> {
+  await orUndefined(async () => admin.electLeaders(partitions, { unclean: true, timeoutMs }))
+}
+
+/** Commands fail while nodes are down; the operator repeats them. */
+async function orUndefined<T>(command: () => Promise<T>): Promise<T | undefined> {
+  try {
+    return await command()
+  } catch (cause) {
+    if (!(cause instanceof SluiceError)) throw cause
+    return undefined
+  }
+}

@@ -1,0 +1,92 @@
+/** The acknowledged records of one seed, and which of them were on disks that survive. */
+import { textOf } from '../../base/bytes.ts'
+import { type ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
+import { type Violation } from '../checker/history.ts'
+
+export const partitionCount = 3
+
+interface AckedRecord {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly value: string
+}
+
+export class RecordLedger {
+  readonly #topics: readonly string[]
+  readonly #acked: AckedRecord[] = []
+  readonly #expected = new Set<AckedRecord>()
+  /** The brokers with a surviving replica, by partition name. */
+  readonly #survivors = new Map<string, readonly number[]>()
+  #sentCount = 0
+
+  constructor(topics: readonly string[]) {
+    this.#topics = topics
+  }
+
+  /** Sends a record to every partition from a new producer. With `mustSurvive`, a failed send is thrown. */
+  async sendToAll(client: ClusterClient, { mustSurvive = false } = {}): Promise<void> {
+    const producer = client.producer({ deliveryTimeoutMs: mustSurvive ? 30_000 : 3000 })
+    const send = async (topic: string, partition: number): Promise<void> => {
+      this.#sentCount += 1
+      const value = `record-${this.#sentCount}`
+      try {
+        const { offset } = await producer.send(topic, { partition, value })
+        const record = { topic, partition, offset, value }
+        this.#acked.push(record)
+        if (mustSurvive) this.#expected.add(record)
+      } catch (cause) {
+        if (mustSurvive || !(cause instanceof SluiceError)) throw cause
+      }
+    }
+    const partitions = Array.from({ length: partitionCount }, (_, index) => index)
+    await Promise.all(
+      this.#topics.flatMap((topic) => partitions.map(async (index) => send(topic, index))),
+    )
+    await producer.close()
+  }
+
+  /** Notes a replica whose disk survives, at the moment when its broker stops. */
+  noteSurvivor(broker: number, { topicName, partition, log }: HostedPartition): void {
+    const name = `${topicName}-${partition}`
+    this.#survivors.set(name, [...this.survivorsOf(name), broker])
+    for (const record of this.#acked) {
+      const isHere = record.topic === topicName && record.partition === partition
+      if (isHere && record.offset < log.durableOffset()) this.#expected.add(record)
+    }
+  }
+
+  survivorsOf(partitionName: string): readonly number[] {
+    return this.#survivors.get(partitionName) ?? []
+  }
+
+  /** Stops expecting the records of a topic's partitions that have several surviving replicas. */
+  excuseContested(topic: string): void {
+    for (const record of this.#expected)
+      if (record.topic === topic && this.survivorsOf(`${topic}-${record.partition}`).length > 1)
+        this.#expected.delete(record)
+  }
+
+  expectedCount(): number {
+    return this.#expected.size
+  }
+
+  /** Reads all topics, and reports each expected record that is not at its offset. */
+  async check(client: ClusterClient): Promise<readonly Violation[]> {
+    const found = new Map<string, string>()
+    for (const topic of this.#topics) {
+      const records = client.consumer().subscribe(topic, { from: 'beginning', until: 'end' })
+      for await (const { partition, offset, value } of records)
+        found.set(`${topic}-${partition}@${offset}`, textOf(value ?? new Uint8Array()))
+    }
+    return [...this.#expected].flatMap(({ topic, partition, offset, value }) => {
+      const place = `${topic}-${partition}@${offset}`
+      if (found.get(place) === value) return []
+      const survivors = this.survivorsOf(`${topic}-${partition}`).join(', ')
+      const message = `${place} is ${found.get(place) ?? 'missing'}, not ${value}; the disks of broker ${survivors} survived`
+      return [{ rule: 'recovery', message }]
+    })
+  }
+}

@@ -1,0 +1,54 @@
+/** Injected bugs in elections after the loss of disks, and in `sluice quorum recover`. */
+import { type Mutant } from './mutant.ts'
+
+const staged = { scenario: 'recovery', seedCountMax: 1 } as const
+const inOutage = { ...staged, stagedIn: 'test/unit/engine/node/disk-loss.test.ts' }
+const inMove = { ...staged, stagedIn: 'test/unit/engine/broker/unreported-directory.test.ts' }
+
+/** One edit each. */
+export const recoveryMutants: readonly Mutant[] = [
+  {
+    name: 'recovery: the lost brokers keep their leaderships and ISR memberships',
+    file: 'src/engine/node/recover-quorum.ts',
+    find: 'recoveredImage(known, isKnown ? lostBrokers : [])',
+    replacement: 'known',
+    scenario: 'recovery',
+    seedCountMax: 12,
+  },
+  {
+    name: 'recovery: a replica on a replaced disk wins while the survivor is down',
+    file: 'src/core/controller/election/unclean.ts',
+    find: 'isBestWiped: best !== undefined && isWiped(best),',
+    replacement: 'isBestWiped: false,',
+    scenario: 'recovery',
+    seedCountMax: 12,
+  },
+  {
+    name: 'recovery: an unclean election picks the first replica, not the longest log',
+    file: 'src/core/controller/election/unclean.ts',
+    find: 'longest(logs.filter((each) => !isWiped(each))) ?? logs[0]',
+    replacement: 'logs.find((each) => !isWiped(each)) ?? logs[0]',
+    ...inOutage,
+  },
+  {
+    name: 'recovery: producer IDs that the lost controllers handed out are reused',
+    file: 'src/core/controller/cluster/recovery.ts',
+    find: 'image.nextProducerId + producerIdStep',
+    replacement: 'image.nextProducerId',
+    ...inOutage,
+  },
+  {
+    name: 'recovery: a late heartbeat names a directory that the log has left',
+    file: 'src/core/controller/cluster/heartbeat.ts',
+    find: 'partitionEpoch !== undefined && partitionEpoch !== registration.partitionEpoch',
+    replacement: 'false',
+    ...inMove,
+  },
+  {
+    name: 'recovery: a returning replica uses its old log in another directory',
+    file: 'src/engine/broker/replicas.ts',
+    find: 'if (this.#directoryOf(this.#image, log) !== log.home().directoryId) return true',
+    replacement: '',
+    ...inMove,
+  },
+]

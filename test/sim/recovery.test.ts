@@ -1,0 +1,11 @@
+import { expect, test } from 'vitest'
+import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { runRecoverySeed } from '../../src/sim/recovery/run-recovery-seed.ts'
+import { runSeeds } from '../../src/sim/run-seeds.ts'
+
+test('after the loss of disks and the documented recovery, every record of a surviving disk is readable', async () => {
+  const verdict = await runSeeds(runRecoverySeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
+  expect(verdict.broken).toBeUndefined()
+  expect(verdict.counts['quorum recoveries']).toBeGreaterThan(0)
+  expect(verdict.counts['surviving records']).toBeGreaterThan(50)
+})

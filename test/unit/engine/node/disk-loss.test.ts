@@ -1,0 +1,212 @@
+/** Elections after disks are lost, on three brokers with three separate controllers. The partition has replicas 3, 2, 1. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { type ClusterClient } from '../../../../src/engine/client/client.ts'
+import { formatLost, recoverOnBest } from '../../../../src/sim/recovery/operator.ts'
+import { onCluster, type Stage } from '../client/cluster.ts'
+
+class Outage {
+  readonly client: ClusterClient
+  readonly stage: Stage
+
+  constructor(stage: Stage) {
+    this.stage = stage
+    this.client = stage.newClient({ connectTimeoutMs: 60_000 })
+  }
+
+  node(id: number) {
+    return present(this.stage.cluster.nodes[id - 1], 'a node')
+  }
+
+  /** As the active controller has it. */
+  partition() {
+    const active = this.stage.cluster.nodes.find(({ node }) => node?.status().isActiveController)
+    const image = active?.node?.parts().metadata.current()
+    return [...(image?.topics.values() ?? [])].find(({ name }) => name === 't')?.partitions[0]
+  }
+
+  /** Stops the brokers in this order. Each has one record more than the one before, and only the last is in the ELR. */
+  async stopInOrder(...ids: readonly number[]) {
+    const config = { 'min.insync.replicas': '1' }
+    await this.client.admin.createTopic('t', { assignments: [[3, 2, 1]], config })
+    for (const id of ids) {
+      await this.client.producer().send('t', { value: `before ${id} stops` })
+      this.stage.cluster.stop(this.node(id), 'power-loss')
+      await this.stage.until(() => this.partition()?.isr.some((one) => one === id) === false)
+    }
+  }
+
+  async replace(...ids: readonly number[]) {
+    for (const id of ids) {
+      this.stage.cluster.stop(this.node(id), 'power-loss')
+      for (const path of ['/data', '/metadata']) this.node(id).machine.disk.wipe(path)
+      await formatLost(this.stage.cluster, this.node(id))
+    }
+  }
+
+  async start(...ids: readonly number[]) {
+    for (const id of ids) this.stage.cluster.start(this.node(id))
+    await this.stage.until(() =>
+      ids.every((id) => id > 3 || this.node(id).node?.status().broker?.state === 'running'),
+    )
+  }
+
+  /** Loses controllers 5 and 6, and recovers the quorum on 4. */
+  async recover(lostBrokers?: readonly number[]) {
+    await this.stage.sleep(500)
+    for (const node of this.stage.cluster.nodes) this.stage.cluster.stop(node, 'power-loss')
+    const copy = await recoverOnBest([this.node(4)], lostBrokers)
+    await this.start(4)
+    return copy
+  }
+
+  async leader() {
+    await this.stage.until(() => this.partition()?.leader !== undefined)
+    return this.partition()?.leader
+  }
+
+  async expectNoLeader() {
+    await this.stage.sleep(20_000)
+    expect(this.partition()).not.toHaveProperty('leader')
+  }
+
+  async recordCount() {
+    const values = []
+    for await (const record of this.client
+      .consumer()
+      .subscribe('t', { from: 'beginning', until: 'end' }))
+      values.push(record)
+    return values.length
+  }
+}
+
+async function inOutage(work: (outage: Outage) => Promise<void>): Promise<void> {
+  await onCluster(
+    3,
+    async (stage) => {
+      const outage = new Outage(stage)
+      await work(outage)
+      await outage.client.close()
+    },
+    { isSplit: true },
+  )
+}
+
+const ways = {
+  setting: async ({ client }: Outage) =>
+    client.admin.alterConfig(
+      { type: 'topic', name: 't' },
+      { 'unclean.leader.election.enable': 'true' },
+    ),
+  request: async ({ client }: Outage) => client.admin.electLeaders(undefined, { unclean: true }),
+}
+
+for (const [way, elect] of Object.entries(ways)) {
+  test(`an unclean election by ${way} picks the most complete log, also after a controller failover`, async () => {
+    await inOutage(async (outage) => {
+      await outage.stopInOrder(2, 1, 3)
+      await outage.replace(3)
+      await outage.start(1, 2, 3)
+      const { cluster } = outage.stage
+      const active = cluster.nodes.find(({ node }) => node?.status().isActiveController)
+      cluster.stop(present(active, 'a controller'), 'kill')
+      await outage.stage.until(() => outage.partition() !== undefined)
+      await elect(outage)
+      expect(await outage.leader()).toBe(1)
+      expect(await outage.recordCount()).toBe(2)
+    })
+  })
+
+  test(`an unclean election by ${way} does not pick a replaced disk while the survivor is down`, async () => {
+    await inOutage(async (outage) => {
+      await outage.stopInOrder(3, 2, 1)
+      await outage.replace(2, 3)
+      await outage.start(2, 3)
+      // The controller must remember the loss through another registration.
+      outage.stage.cluster.stop(outage.node(3), 'kill')
+      await outage.start(3)
+      await elect(outage)
+      await outage.expectNoLeader()
+      await outage.start(1)
+      expect(await outage.leader()).toBe(1)
+      expect(await outage.recordCount()).toBe(3)
+    })
+  })
+}
+
+test('a forced election gives up the log of an offline replica', async () => {
+  await inOutage(async (outage) => {
+    await outage.stopInOrder(3, 2, 1)
+    await outage.replace(3)
+    await outage.start(3)
+    const { admin } = outage.client
+    const [rejected] = await admin.electLeaders(undefined, { unclean: true })
+    expect(rejected?.error?.message).toContain('would erase the log on broker 2, 1')
+    await admin.electLeaders(undefined, { unclean: true, force: true })
+    expect(await outage.leader()).toBe(3)
+  })
+})
+
+test('after a recovery an out-of-sync survivor leads, and is listed, when the other brokers are lost', async () => {
+  await inOutage(async (outage) => {
+    await outage.stopInOrder(1, 2, 3)
+    expect(await outage.recover([1, 2, 3])).toMatchObject({ lostPartitions: [{ topic: 't' }] })
+    // A second run corrects the first.
+    expect(await outage.recover([2, 3])).toMatchObject({
+      lostPartitions: [],
+      incompletePartitions: [{ topic: 't', partition: 0 }],
+    })
+    await outage.start(1)
+    expect(await outage.leader()).toBe(1)
+    expect(await outage.recordCount()).toBe(1)
+  })
+})
+
+test('after a recovery the election waits for an in-sync survivor that starts last, whatever the topic allows', async () => {
+  await inOutage(async (outage) => {
+    await outage.stopInOrder(3, 2, 1)
+    await outage.recover()
+    await outage.replace(3)
+    await outage.start(2, 3)
+    await ways.setting(outage)
+    await outage.expectNoLeader()
+    await outage.start(1)
+    expect(await outage.leader()).toBe(1)
+    expect(await outage.recordCount()).toBe(3)
+  })
+})
+
+test('after a recovery an in-sync survivor leads although nobody said that the other brokers are lost', async () => {
+  await inOutage(async (outage) => {
+    await outage.stopInOrder(3, 2, 1)
+    await outage.recover()
+    await outage.start(1)
+    expect(await outage.leader()).toBe(1)
+    expect(outage.partition()?.uncleanElectionCount).toBe(0)
+  })
+})
+
+test('a recovery from stale metadata elects the longest log, and reuses no leader epoch or producer ID', async () => {
+  await inOutage(async (outage) => {
+    const { client, stage } = outage
+    await client.admin.createTopic('t', {
+      assignments: [[3, 2, 1]],
+      config: { 'min.insync.replicas': '1' },
+    })
+    await stage.sleep(500)
+    stage.cluster.stop(outage.node(4), 'power-loss')
+    for (const id of [3, 2]) {
+      stage.cluster.stop(outage.node(id), 'power-loss')
+      await stage.until(() => outage.partition()?.leader === id - 1)
+      await client.producer().send('t', { value: 'unknown to controller 4' })
+    }
+    await outage.recover()
+    await outage.start(3, 2)
+    await outage.start(1)
+    expect(await outage.leader()).toBe(1)
+    const later = stage.newClient()
+    for (const value of ['a', 'b']) await later.producer().send('t', { value })
+    await later.close()
+    expect(await outage.recordCount()).toBe(4)
+  })
+})
