@@ -132,9 +132,11 @@ function brokerIdsOf(text: string): readonly number[] {
 }
 
 function describeLoss({ lostBrokers, lostPartitions, incompletePartitions }: LastCopy): string {
+  const listOf = (items: readonly (string | number)[]): string =>
+    items.length === 0 ? 'none' : items.join(', ')
   const namesOf = (partitions: LastCopy['lostPartitions']): string =>
-    partitions.map(({ topic, partition }) => `${topic}-${partition}`).join(', ') || 'none'
-  return `Brokers whose disks count as lost: ${lostBrokers.join(', ') || 'none'}. If that is wrong, name them with --lost-brokers.
+    listOf(partitions.map(({ topic, partition }) => `${topic}-${partition}`))
+  return `Brokers whose disks count as lost: ${listOf(lostBrokers)}. If that is wrong, name them with --lost-brokers.
 Lost partitions (no replica is left): ${namesOf(lostPartitions)}
 Partitions that may lose their newest records (only out-of-sync replicas are left): ${namesOf(incompletePartitions)}`
 }

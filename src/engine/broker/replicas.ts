@@ -14,7 +14,6 @@
  * - While a log is being dropped nobody opens it; if it is wanted again by then, a new one is made after it.
  */
 import {
-  partitionEpoch,
   partitionIndex,
   type DirectoryId,
   type NodeId,
@@ -146,13 +145,12 @@ export class Replicas {
 
   /** Replicas whose directory is not the one that the newest image names. */
   moved(): readonly MovedReplica[] {
-    return [...this.#misplaced].slice(0, movedCountMax).map(({ topicId, partition, log }) => ({
-      topicId,
-      partition,
-      directoryId: log.home().directoryId,
-      partitionEpoch:
-        this.#image.topics.get(topicId)?.partitions[partition]?.partitionEpoch ?? partitionEpoch(0),
-    }))
+    return [...this.#misplaced].slice(0, movedCountMax).flatMap(({ topicId, partition, log }) => {
+      const known = this.#image.topics.get(topicId)?.partitions[partition]
+      if (known === undefined) return []
+      const { directoryId } = log.home()
+      return [{ topicId, partition, directoryId, partitionEpoch: known.partitionEpoch }]
+    })
   }
 
   /** Waits until a present image names the directory that the log is in; false when the partition goes or `signal` aborts first. */

@@ -44,7 +44,8 @@ export function recoveredImage(
   return { ...image, brokers, topics, nextProducerId: image.nextProducerId + producerIdStep }
 }
 
-function recovered({ leader: _, ...partition }: PartitionRegistration): PartitionRegistration {
+function recovered(before: PartitionRegistration): PartitionRegistration {
+  const { leader: _, ...partition } = before
   const { replicas, isr, elr } = partition
   return {
     ...partition,

@@ -20,7 +20,9 @@ class Outage {
 
   /** As the active controller has it. */
   partition() {
-    const active = this.stage.cluster.nodes.find(({ node }) => node?.status().isActiveController)
+    const active = this.stage.cluster.nodes.find(
+      ({ node }) => node?.status().isActiveController === true,
+    )
     const image = active?.node?.parts().metadata.current()
     return [...(image?.topics.values() ?? [])].find(({ name }) => name === 't')?.partitions[0]
   }
@@ -108,7 +110,7 @@ for (const [way, elect] of Object.entries(ways)) {
       await outage.replace(3)
       await outage.start(1, 2, 3)
       const { cluster } = outage.stage
-      const active = cluster.nodes.find(({ node }) => node?.status().isActiveController)
+      const active = cluster.nodes.find(({ node }) => node?.status().isActiveController === true)
       cluster.stop(present(active, 'a controller'), 'kill')
       await outage.stage.until(() => outage.partition() !== undefined)
       await elect(outage)
