@@ -1,7 +1,7 @@
 /**
- * The whole gate (`npm run check`); `--static` leaves the tests out. Tests of real processes and clocks wait much, so the static
- * steps and the tests that only compute run beside them, at the lowest priority. The last line is `N passed, N failed`, each
- * static step counted as one. What failed stands once more right above it, for whoever sees only the end of the output.
+ * Runs the static checks and the fast tests. `--all` adds the tests of real processes, containers and browsers; `--static` runs no tests.
+ * Those slow tests mostly wait, so everything else runs beside them at the lowest priority. The last line is `N passed, N failed`,
+ * with each static check counted as one. Failures are repeated just above it.
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -49,17 +49,20 @@ const steps: readonly Step[] = [
 
 async function main(): Promise<void> {
   const startedAtMs = performance.now()
-  const total = process.argv.includes('--static') ? await runAll(steps) : await runEverything()
+  const total = process.argv.includes('--static') ? await runAll(steps) : await runWithTests()
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
   process.stdout.write(`\nThe gate took ${seconds} s.\n`)
   process.stdout.write(describeOutcome(total))
   process.exitCode = total.failures.length === 0 ? 0 : 1
 }
 
-async function runEverything(): Promise<Outcome> {
-  const waiting = runTests('!computing', 'foreground')
+/** The vitest projects of the fast tier besides `computing`. */
+const fastProjects = ['quick', 'alone']
+
+async function runWithTests(): Promise<Outcome> {
+  const waiting = runTests(process.argv.includes('--all') ? ['!computing'] : fastProjects, 'foreground')
   const checked = await runAll(steps)
-  const computed = await runTests('computing', 'background')
+  const computed = await runTests(['computing'], 'background')
   const waited = await waiting
   process.stdout.write(computed.output)
   return [waited, computed].reduce(add, checked)
@@ -90,7 +93,7 @@ async function runStep(step: Step): Promise<Outcome> {
 }
 
 async function runTests(
-  project: string,
+  projects: readonly string[],
   ground: Ground,
 ): Promise<Outcome & { readonly output: string }> {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
@@ -101,14 +104,14 @@ async function runTests(
         tool('vitest/vitest.mjs'),
         ...['run', '--config', 'test/vitest.config.ts', '--reporter=default', '--reporter=json'],
         `--outputFile.json=${report}`,
-        `--project=${project}`,
+        ...projects.map((project) => `--project=${project}`),
       ],
       ground,
     )
     const { passed, failures } = outcomeOfReport(readFileSync(report, 'utf8'), root)
     if (status === 0 || failures.length > 0) return { passed, failures, output }
     const why = `Vitest ended with status ${status} though no test failed: see "Unhandled Errors" above.`
-    return { passed, failures: [{ name: `the project ${project}`, why }], output }
+    return { passed, failures: [{ name: `the projects ${projects.join(', ')}`, why }], output }
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
