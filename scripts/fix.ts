@@ -5,7 +5,7 @@ import { join } from 'node:path'
 const root = new URL('..', import.meta.url).pathname
 const commands = [
   ['scripts/generate-grpc-types.ts'],
-  ['scripts/write-reference.ts'],
+  ['scripts/docs.ts'],
   ['node_modules/oxlint/bin/oxlint', '-c', 'scripts/lint/oxlint.json', '--fix'].concat([
     'src',
     'test',

@@ -7,15 +7,15 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { brokenLinks } from '../../scripts/docs/links.ts'
 
 const root = new URL('../..', import.meta.url).pathname
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
@@ -61,7 +61,7 @@ beforeAll(() => {
   const listed = run(root, 'git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'])
   const names = listed
     .split('\0')
-    .filter((name) => /^(src|proto|cluster|scripts|test\/(bench|examples)|[^/]+$)/.test(name))
+    .filter((name) => /^(src|proto|cluster|docs|scripts|test\/(bench|examples)|[^/]+$)/.test(name))
   const archive = join(scratch, 'files.tar')
   run(root, 'tar', ['--ignore-failed-read', '-cf', archive, ...names])
   run(checkout, 'tar', ['-xf', archive])
@@ -115,8 +115,8 @@ afterAll(() => {
 
 test('installed without optional packages, the README’s program runs imported, required and bundled', async () => {
   const origin = isFromGit ? `git+file://${checkout}` : checkout
-  run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin])
-  const project = projectWith('project', ['--omit=optional', join(scratch, 'sluice-0.1.0.tgz')])
+  const tarball = run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin]).trim()
+  const project = projectWith('project', ['--omit=optional', join(scratch, tarball)])
   const command = join(project, 'node_modules/.bin/sluice')
   const sluice = (...args: string[]): string => run(project, command, args)
   expect(run(project, 'npx', ['--no-install', 'sluice', '--version'])).toMatch(/^sluice \d/)
@@ -170,36 +170,11 @@ test('installed without optional packages, the README’s program runs imported,
   }
 })
 
-test('each link in the pages of the package leads to a file and a heading that it has', () => {
+test('the package has the manual, and every link in it works', () => {
   const installed = join(scratch, 'project/node_modules/sluice')
-  const names = readdirSync(installed, { recursive: true, encoding: 'utf8' })
-  const pages = names.filter((name) => name.endsWith('.md')).map((name) => join(installed, name))
-  const dead = pages.flatMap((page) =>
-    [...readFileSync(page, 'utf8').matchAll(/\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)/g)]
-      .filter(([, path = '', heading = '']) => !leads(resolve(dirname(page), path), heading, page))
-      .map(([link]) => `${page.slice(installed.length)}: ${link}`),
-  )
-  expect(dead).toEqual([])
-  expect(pages.length).toBeGreaterThan(8)
+  expect(existsSync(join(installed, 'docs/reference/configuration.md'))).toBe(true)
+  expect(brokenLinks(installed)).toEqual([])
 })
-
-function leads(path: string, heading: string, page: string): boolean {
-  if (!existsSync(path)) return false
-  if (heading === '') return true
-  const target = readFileSync(path === dirname(page) ? page : path, 'utf8')
-  const slugs = [...target.matchAll(/^#+ (.*)$/gm)].map(([, title = '']) =>
-    title
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\d _-]/gu, '')
-      .replaceAll(' ', '-'),
-  )
-  // The second heading of a name gets -1.
-  const headings = slugs.map((slug, index) => {
-    const before = slugs.slice(0, index).filter((other) => other === slug).length
-    return before === 0 ? slug : `${slug}-${before}`
-  })
-  return headings.includes(heading)
-}
 
 test('the testkit runs in node:test and vitest, imported and required', () => {
   const project = join(scratch, 'project')

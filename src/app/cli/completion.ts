@@ -2,10 +2,10 @@
  * `sluice completion`: prints a script with which a shell completes commands and options. It has all words in it, so that a key press
  * starts no process.
  */
-import { Command } from 'commander'
-import { commands } from './commands.ts'
+import { type Command } from 'commander'
 import { ownEntry } from '../../base/own-entry.ts'
 import { CommandError } from './failure.ts'
+import { loadProgram } from './program.ts'
 
 /** A command or subcommand: the words that lead to it, and those that may follow. */
 interface KnownCommand {
@@ -20,12 +20,12 @@ interface Word {
 }
 
 const help = `
-Once for this shell:
+Examples:
   source <(sluice completion bash)
   source <(sluice completion zsh)
   sluice completion fish | source
 
-For every shell, put that line into ~/.bashrc, ~/.zshrc or ~/.config/fish/config.fish.`
+To enable completion permanently, add the line to ~/.bashrc, ~/.zshrc or ~/.config/fish/config.fish.`
 
 const scripts: Readonly<Record<string, (places: readonly KnownCommand[]) => string>> = {
   bash: bashScript,
@@ -43,9 +43,7 @@ export function addCommand(program: Command): void {
       const script = ownEntry(scripts, shell)
       if (script === undefined)
         throw new CommandError('USAGE', `Say bash, zsh or fish, not '${shell}'.`)
-      const whole = new Command('sluice')
-      for (const option of program.options) whole.addOption(option)
-      for (const { load } of Object.values(commands)) (await load()).addCommand(whole)
+      const whole = await loadProgram()
       addCommand(whole)
       process.stdout.write(script(placesIn(whole, [])))
     })

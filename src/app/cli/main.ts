@@ -3,60 +3,23 @@
  * only when it is called, so that `--help` answers at once. The errors of all commands end here, as one
  * sentence on stderr (JSON with --json) and the exit status.
  */
-import { Command, CommanderError } from 'commander'
+import { CommanderError } from 'commander'
 import { commands as described } from './commands.ts'
 import { CommandError, describeFailure, exitStatus } from './failure.ts'
 import { withNameHere } from './kafka-options.ts'
+import { createProgram } from './program.ts'
 import { visible } from './visible.ts'
 import { warningOf } from './warning.ts'
 
 const commands = {
   ...described,
   completion: {
-    summary: 'let the shell complete commands and options',
+    summary: 'Print a shell completion script',
     load: async () => import('./completion.ts'),
   },
 }
 
-const examples = `
-Examples:
-  sluice cluster up                           three nodes in the background
-  sluice topic create orders --partitions 6
-  echo 'hello' | sluice produce orders
-  sluice consume orders --from earliest --until end
-  sluice cluster down
-
-Exit status: 0 done, 1 failed, 2 usage, 3 timed out, 130 interrupted.
-With --json, stderr has one JSON value at most: "error", and "warning" when the answer may be old.`
-
-const program = new Command('sluice')
-  .description('Sluice: a distributed event log.')
-  .option('--bootstrap <host:port,…>', 'brokers to ask first (env SLUICE_BOOTSTRAP)')
-  .option('--tls', 'encrypt; trust the authorities that Node.js trusts')
-  .option('--tls-ca <file>', 'encrypt; trust the authorities in a PEM file (env SLUICE_TLS_CA)')
-  .option(
-    '--tls-cert <file>',
-    'own certificate and key, if brokers ask for it (env SLUICE_TLS_CERT)',
-  )
-  .option(
-    '--tls-key <file>',
-    'the key, if it has a file of its own (env SLUICE_TLS_KEY; its password: SLUICE_TLS_KEY_PASSWORD)',
-  )
-  .option('--user <name>', 'log in as this user (env SLUICE_USER; its password: SLUICE_PASSWORD)')
-  .option('--password-file <file>', 'its first line is the password')
-  .option(
-    '--token-file <file>',
-    'log in by the access token in its first line (env SLUICE_TOKEN_FILE)',
-  )
-  .option('--json', 'machine-readable answers')
-  .option('--timeout <duration>', 'give up after this long: 500ms, 30s')
-  .option('--quiet', 'no remarks and no progress on stderr')
-  .option('--no-color', 'no colours')
-  .option('--version', 'print the version')
-  .configureHelp({ showGlobalOptions: true })
-  .addHelpText('after', examples)
-  .helpCommand(false)
-  .exitOverride()
+const program = createProgram().exitOverride()
 
 /** Options whose values may come from the environment. */
 const environment = {

@@ -40,7 +40,7 @@ function share(doc: string): Setting {
 }
 
 /** The quotas of users and client ids, under Kafka's names. */
-const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
+export const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
   producer_byte_rate: rate('Maximum produce rate per broker, in bytes per second.'),
   consumer_byte_rate: rate('Maximum fetch rate per broker, in bytes per second.'),
   request_percentage: share(
@@ -52,7 +52,7 @@ const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
 }
 
 /** The quotas of addresses. */
-const addressQuotas: Readonly<Record<string, Setting>> = {
+export const addressQuotas: Readonly<Record<string, Setting>> = {
   connection_creation_rate: int(
     'dynamic',
     intMax,

@@ -4,7 +4,6 @@ import { expect, test } from 'vitest'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { checkConfig } from '../../../../src/core/controller/config/check.ts'
 import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
-import { printSettingValue } from '../../../../src/core/config/value.ts'
 
 const golden = new URL('../../../golden/config/broker-of-kafka-4.3.txt', import.meta.url)
 const kafkas = readFileSync(golden, 'utf8')
@@ -83,33 +82,4 @@ test('no setting of Kafka is called unknown while a node runs, and no password i
   expect(refusalOf('sasl.kerberos.min.time.before.relogin')).toBe('')
   for (const key of ['zookeeper.ssl.keystore.password', 'password.encoder.secret'])
     expect(refusalOf(key)).toContain('about security')
-})
-
-/** Kafka has no default for these, or one that names its own files and listeners. The golden file has `x` for most others without one. */
-const ofEachNode =
-  /listener|^(broker\.(id|rack)|node\.id|log\.dirs?|metadata\.log\.dir|ssl\.cipher\.suites|controller\.quorum\.(voters|bootstrap\.servers)|security\.inter\.broker\.protocol)$/
-
-test('each default is Kafka’s, or stands beside it in the guide for those who move', () => {
-  const valuesWith = (values: Readonly<Record<string, string>>): ReadonlyMap<string, string> => {
-    const parsed = parseSettings([{ source: 'file', where: 'node.properties', values }])
-    if (!parsed.ok) return expect.fail(parsed.message)
-    return new Map(parsed.sourced.map(({ key, value }) => [key, printSettingValue(value)]))
-  }
-  // The default `none` means the same as Kafka's empty list.
-  const uncordoned = { 'cordoned.log.dirs': '' }
-  const ours = valuesWith(uncordoned)
-  const differing = kafkas
-    .filter(({ key, value }) => value !== 'x' && !ofEachNode.test(key))
-    .flatMap(({ key, value }) =>
-      [...valuesWith({ ...uncordoned, [key]: value })]
-        .filter(([name, inKafka]) => inKafka !== ours.get(name))
-        .map(([name, inKafka]) => [name, inKafka, ours.get(name)].join(' ')),
-    )
-  const guide = readFileSync(new URL('../../../../cluster/from-kafka.md', import.meta.url), 'utf8')
-  const rows = (guide.split('## Defaults that differ')[1] ?? '').matchAll(
-    /^\| `(.+?)` +\| `(.+?)` +\| `(.+?)` +\|/gm,
-  )
-  expect(Array.from(rows, (row) => row.slice(1).join(' '))).toEqual(
-    [...new Set(differing)].toSorted(),
-  )
 })

@@ -1,0 +1,80 @@
+/** Builds the CLI reference from the command tree, so that it says what `--help` says. */
+import { type Command } from 'commander'
+import { addCommand as addCompletion } from '../../src/app/cli/completion.ts'
+import { loadProgram } from '../../src/app/cli/program.ts'
+import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
+
+export async function cliPage(): Promise<Page> {
+  const program = await loadProgram()
+  addCompletion(program)
+  const all = program.commands.flatMap(withDescendants)
+  const index = program.commands.map((command) => [
+    `[${code(command.name())}](#sluice-${command.name()})`,
+    escaped(command.description()),
+  ])
+  const blocks = [
+    '# CLI reference',
+    'The `sluice` command runs nodes and administers clusters. `sluice COMMAND --help` prints the same text as this page.',
+    table(['Command', 'Description'], index),
+    '## Global options',
+    optionsTable(program),
+    textBlock(trailingHelp(program)),
+    ...all.flatMap(section),
+  ]
+  return referencePage('cli', blocks, [program, ...all].flatMap(problemsOf))
+}
+
+function withDescendants(command: Command): readonly Command[] {
+  return [command, ...command.commands.flatMap(withDescendants)]
+}
+
+function nameOf(command: Command): string {
+  return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`
+}
+
+function section(command: Command): readonly string[] {
+  const level = command.parent?.parent === null ? '##' : '###'
+  return [
+    `${level} ${nameOf(command)}`,
+    escaped(command.description()),
+    `Usage: ${code(`${nameOf(command)} ${command.usage()}`)}`,
+    optionsTable(command),
+    textBlock(trailingHelp(command)),
+  ]
+}
+
+function optionsTable(command: Command): string {
+  const help = command.createHelp()
+  const rows = command.options
+    .filter(({ hidden }) => !hidden)
+    .map((option) => [code(option.flags), escaped(help.optionDescription(option))])
+  return rows.length === 0 ? '' : table(['Option', 'Description'], rows)
+}
+
+function textBlock(text: string): string {
+  return text === '' ? '' : `\`\`\`text\n${text}\n\`\`\``
+}
+
+/** The notes and examples that `--help` prints below the options. */
+function trailingHelp(command: Command): string {
+  let text = ''
+  command.configureOutput({
+    writeOut: (part) => {
+      text += part
+    },
+  })
+  command.outputHelp()
+  return text.slice(command.helpInformation().length).replace(/^Global options .*$/m, '').trim()
+}
+
+function problemsOf(command: Command): readonly string[] {
+  const name = nameOf(command)
+  const [, examples = ''] = trailingHelp(command).split(/^Examples?:/m)
+  return [
+    ...undescribed([
+      [name, command.description()],
+      ...command.options.map(({ flags, description }) => [`${name} ${flags}`, description] as const),
+    ]),
+    ...(examples.includes(name) ? [] : [`the help of ${name} has no example`]),
+  ]
+}

@@ -1,0 +1,133 @@
+/** Builds the configuration reference from the tables of `core/config`. */
+import { accessSettings } from '../../src/core/config/access-settings.ts'
+import { addressQuotas, clientQuotas } from '../../src/core/config/client-quotas.ts'
+import { coordinatorSettings } from '../../src/core/config/coordinator-settings.ts'
+import { type Setting } from '../../src/core/config/define.ts'
+import { groupSettings } from '../../src/core/config/group-settings.ts'
+import { httpSettings } from '../../src/core/config/http-settings.ts'
+import { logSettings } from '../../src/core/config/log-settings.ts'
+import { machineSettings } from '../../src/core/config/machine-settings.ts'
+import { memorySettings } from '../../src/core/config/memory-settings.ts'
+import { nodeSettings } from '../../src/core/config/node-settings.ts'
+import { quorumSettings } from '../../src/core/config/quorum-settings.ts'
+import { remoteSettings } from '../../src/core/config/remote-settings.ts'
+import { replicationSettings } from '../../src/core/config/replication-settings.ts'
+import { scheduleSettings } from '../../src/core/config/schedule-settings.ts'
+import { schemaSettings } from '../../src/core/config/schema-settings.ts'
+import { securitySettings } from '../../src/core/config/security-settings.ts'
+import { settings } from '../../src/core/config/settings.ts'
+import { shareSettings } from '../../src/core/config/share-settings.ts'
+import { throttleSettings } from '../../src/core/config/throttle-settings.ts'
+import { idleDoc, idleTopicSettings, topicSettings } from '../../src/core/config/topic-settings.ts'
+import { printSettingValue } from '../../src/core/config/value.ts'
+import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
+
+type Entries = readonly (readonly [string, Setting])[]
+
+const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
+  'Node and listeners': { ...nodeSettings, ...machineSettings },
+  'Topics, logs and retention': logSettings,
+  Replication: { ...replicationSettings, ...throttleSettings },
+  'Controller and metadata quorum': quorumSettings,
+  Memory: memorySettings,
+  'Consumer groups and transactions': coordinatorSettings,
+  'Share groups and scheduled records': { ...shareSettings, ...scheduleSettings },
+  'Tiered storage': remoteSettings,
+  'Schema validation': schemaSettings,
+  TLS: securitySettings,
+  'Authentication and authorization': accessSettings,
+  'HTTP port': httpSettings,
+}
+
+const introduction = `A node reads its settings from four sources. The first that has a value wins:
+
+1. a flag: \`sluice start --set log.retention.ms=86400000\`
+2. an environment variable, in capitals with underscores: \`SLUICE_LOG_RETENTION_MS=86400000\`
+3. the properties file given with \`--config\`
+4. the default
+
+An unknown key stops the node with the nearest known key. \`sluice config show --source\` prints every value with its source.
+Kafka settings that are renamed or ignored are listed under [Kafka compatibility](kafka-compatibility.md#settings).
+
+The scope says where else a setting can be changed:
+
+${table(
+  ['Scope', 'How to change it'],
+  [
+    ['static', 'Edit the file and restart the node.'],
+    ['dynamic', 'Also at run time: `sluice config set cluster KEY=VALUE`, or `sluice config set broker ID KEY=VALUE`.'],
+    ['topic', 'As dynamic, and each topic can override it: see [Topic settings](#topic-settings).'],
+  ],
+)}`
+
+export function configurationPage(): Page {
+  const ofTopics: Entries = [
+    ...Object.entries(topicSettings).map(([key, nodeKey]) => [key, settings[nodeKey]] as const),
+    ...Object.entries(idleTopicSettings).filter(([, { doc }]) => doc !== idleDoc),
+  ]
+  const ofGroups = Object.entries(groupSettings)
+  const quotas = Object.entries({ ...clientQuotas, ...addressQuotas })
+  const defaultKeyOf = (key: string): string =>
+    code(Object.entries(topicSettings).find(([topicKey]) => topicKey === key)?.[1] ?? '')
+  const blocks = [
+    '# Configuration reference',
+    introduction,
+    '## Node settings',
+    ...Object.entries(sections).flatMap(([title, section]) => [
+      `### ${title}`,
+      settingsTable(Object.entries(section), ['Scope', (_, { scope }) => scope]),
+    ]),
+    '## Topic settings',
+    'Set these with `sluice topic create NAME --config KEY=VALUE` or `sluice config set topic NAME KEY=VALUE`. A topic without its own value uses the node setting.',
+    settingsTable(ofTopics, ['Node setting', defaultKeyOf]),
+    '## Group settings',
+    'Set these with `sluice config set group NAME KEY=VALUE`, also before the group exists. Where the node has the same key with the prefix `group.`, that is the default.',
+    settingsTable(ofGroups),
+    '## Quotas',
+    'Set these with `sluice quota set`: see [Quotas](../operations/quotas.md). There is no quota by default.',
+    table(['Quota', 'Description'], quotas.map(([key, { doc }]) => [code(key), escaped(doc)])),
+  ]
+  const all: Entries = [...Object.entries(settings), ...ofTopics, ...ofGroups, ...quotas]
+  const unlisted = Object.keys(settings).filter((key) => !Object.values(sections).some((section) => key in section))
+  return referencePage('configuration', blocks, [
+    ...undescribed(all.map(([key, { doc }]) => [key, doc])),
+    ...unlisted.map((key) => `${key} is in no section of scripts/docs/configuration.ts`),
+  ])
+}
+
+function settingsTable(
+  entries: Entries,
+  column?: readonly [string, (key: string, setting: Setting) => string],
+): string {
+  const rows = entries.map(([key, setting]) => [
+    code(key),
+    escaped(setting.doc),
+    defaultOf(key, setting),
+    validValuesOf(setting),
+    ...(column ? [column[1](key, setting)] : []),
+  ])
+  return table(['Setting', 'Description', 'Default', 'Valid values', ...(column ? [column[0]] : [])], rows)
+}
+
+const durationUnits = [['d', 86_400_000], ['h', 3_600_000], ['min', 60_000], ['s', 1000]] as const
+const sizeUnits = [['GiB', 2 ** 30], ['MiB', 2 ** 20], ['KiB', 2 ** 10]] as const
+
+/** The default, followed by a round duration or size in a larger unit. */
+function defaultOf(key: string, { default: value }: Setting): string {
+  const text = code(printSettingValue(value))
+  if (typeof value !== 'number' || value <= 0) return text
+  const units = key.endsWith('.ms') ? durationUnits : /bytes|\.size$/.test(key) ? sizeUnits : []
+  const unit = [...units].find(([, size]) => value % size === 0)
+  return unit === undefined ? text : `${text} (${value / unit[1]} ${unit[0]})`
+}
+
+function validValuesOf(setting: Setting): string {
+  if (setting.type === 'choice')
+    return setting.words.map((word) => (word === '' ? 'empty' : code(word))).join(', ')
+  if (setting.type === 'text') return setting.isSecret === true ? 'string (secret)' : 'string'
+  if (setting.type === 'list') return 'comma-separated list'
+  if (setting.type === 'boolean') return '`true`, `false`'
+  const { min, max } = setting
+  const range = max === Number.MAX_SAFE_INTEGER ? `${min} or more` : `${min} to ${max}`
+  return setting.type === 'int' && setting.also !== undefined ? `${range}, or ${setting.also}` : range
+}

@@ -1,0 +1,128 @@
+/**
+ * Builds the Kafka compatibility page. It compares the server's own tables of APIs and settings with the lists of
+ * Kafka 4.3 in `test/golden/config`, and requires an explanation in `kafka-differences.ts` for every difference.
+ */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { idleKafkaKey, kafkaMeanings } from '../../src/core/config/kafka-keys.ts'
+import { missingProtection } from '../../src/core/config/kafka-security-keys.ts'
+import { parseSettings } from '../../src/core/config/parse.ts'
+import { idleDoc, idleTopicSettings } from '../../src/core/config/topic-settings.ts'
+import { printSettingValue } from '../../src/core/config/value.ts'
+import { kafkaApis } from '../../src/core/wire/apis/table.ts'
+import { defaultNotes, kips, missingApis, otherDifferences, testedClients, versionNotes } from './kafka-differences.ts'
+import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
+
+type Row = readonly string[]
+
+const introduction = `Sluice speaks the protocol of Apache Kafka 4.3 on the same port as gRPC. Point \`bootstrap.servers\` at it; clients need no other change.
+This page lists where the two differ. To move an existing cluster, see [Migrating from Kafka](../migration/from-kafka.md).`
+
+const flushNote = `**Sluice syncs records to disk before it acknowledges them; Kafka by default does not.** DescribeConfigs shows this as \`flush.messages=1\`.
+Any other value of \`flush.messages\` turns it off for a topic (\`flush=interval\`): see [Guarantees](../concepts/guarantees.md).
+Apart from that and a node's own ID, listeners and directories, only these defaults differ:`
+
+export function compatibilityPage(): Page {
+  const { served, missing } = apiRows()
+  const defaults = differingDefaults()
+  const blocks = [
+    '# Kafka compatibility',
+    introduction,
+    '## Tested clients and applications',
+    table(['Client', 'Version', 'Tested'], testedClients),
+    '## Features (KIPs)',
+    table(['KIP', 'Feature', 'Status'], kips),
+    '## What is missing or different',
+    'Besides the features above that are not supported:',
+    otherDifferences,
+    '## APIs',
+    table(['Key', 'API', 'Sluice versions', 'Kafka 4.3 versions', 'Note'], served),
+    '### APIs that are not served',
+    table(['Key', 'API', 'Consequence'], missing),
+    '## Settings',
+    'A Kafka `server.properties` starts a Sluice node. [Configuration](configuration.md) lists the settings that have an effect.',
+    '### Defaults that differ',
+    flushNote,
+    table(['Setting', 'Kafka', 'Sluice', 'Consequence'], defaults),
+    ...otherSettings(),
+  ]
+  const fewerVersions = served.filter(([, , ours, theirs]) => ours !== theirs)
+  const problems = undescribed([
+    ...[...fewerVersions, ...missing].map((row) => [`the difference in ${row[1] ?? ''}`, row.at(-1) ?? ''] as const),
+    ...defaults.map((row) => [`the default of ${row[0] ?? ''}`, row.at(-1) ?? ''] as const),
+  ])
+  return referencePage('kafka-compatibility', blocks, problems)
+}
+
+/** The lines of a golden file, split into words. */
+function goldenRows(name: string): readonly Row[] {
+  return readFileSync(join(root, 'test/golden/config', `${name}-of-kafka-4.3.txt`), 'utf8')
+    .split('\n')
+    .filter((line) => line !== '' && !line.startsWith('#'))
+    .map((line) => line.split(' '))
+}
+
+function apiRows(): { readonly served: readonly Row[]; readonly missing: readonly Row[] } {
+  const served: Row[] = []
+  const missing: Row[] = []
+  for (const [key = '', name = '', versions = ''] of goldenRows('apis')) {
+    const api = kafkaApis.find(({ schema }) => schema.key === Number(key))
+    if (api === undefined)
+      missing.push([key, name, missingApis.find(([pattern]) => pattern.test(name))?.[1] ?? ''])
+    else served.push([key, name, api.versions ?? api.schema.versions, versions, versionNotes[name] ?? ''])
+  }
+  return { served, missing }
+}
+
+/** Kafka's default for these names its own files and listeners. The golden file has `x` where Kafka has no default. */
+const specificToNode =
+  /listener|^(broker\.(id|rack)|node\.id|log\.dirs?|metadata\.log\.dir|ssl\.cipher\.suites|controller\.quorum\.(voters|bootstrap\.servers)|security\.inter\.broker\.protocol)$/
+
+function parsed(values: Readonly<Record<string, string>>): Extract<ReturnType<typeof parseSettings>, { readonly ok: true }> {
+  // Sluice's default `none` means the same as Kafka's empty list.
+  const result = parseSettings([{ source: 'file', where: 'Kafka', values: { 'cordoned.log.dirs': '', ...values } }])
+  if (!result.ok) throw new Error(result.message)
+  return result
+}
+
+/** Sets each of Kafka's defaults in turn, and sees which effective setting changes. */
+function differingDefaults(): readonly Row[] {
+  const valuesWith = (values: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
+    new Map(parsed(values).sourced.map(({ key, value }) => [key, printSettingValue(value)]))
+  const ours = valuesWith({})
+  const differing = new Map<string, string>()
+  for (const [key = '', , ...words] of goldenRows('broker')) {
+    const value = words.join(' ')
+    if (value === 'x' || specificToNode.test(key)) continue
+    for (const [name, inKafka] of valuesWith({ [key]: value }))
+      if (inKafka !== ours.get(name)) differing.set(name, inKafka)
+  }
+  return [...differing.keys()]
+    .toSorted()
+    .map((key) => [code(key), code(differing.get(key) ?? ''), code(ours.get(key) ?? ''), defaultNotes[key] ?? ''])
+}
+
+function otherSettings(): readonly string[] {
+  const list = (keys: readonly string[]): string => keys.map(code).join(', ')
+  const { settings: secured } = parsed({
+    'listener.security.protocol.map': 'CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'sasl.enabled.mechanisms': 'OAUTHBEARER',
+  })
+  const withoutEffect = goldenRows('broker').map(([key = '']) => key).filter((key) => idleKafkaKey(key) !== undefined)
+  const rejected = withoutEffect.filter((key) => missingProtection(key, 'custom', secured) !== undefined)
+  return [
+    '### Settings with another name',
+    table(['Kafka', 'Sluice'], Object.entries(kafkaMeanings).map(([key, meaning]) => [code(key), code(meaning.key)])),
+    'A topic’s `segment.bytes` or `max.message.bytes` outside Sluice’s range is stored as the nearest valid value.',
+    '### Settings that stop a node',
+    'These configure security plug-ins that Sluice does not have. A node does not start if one of them would have an effect in Kafka, so that no operator relies on a protection that is absent.',
+    list(rejected),
+    '### Ignored topic settings',
+    'These are stored and returned by DescribeConfigs, but have no effect.',
+    list(Object.entries(idleTopicSettings).flatMap(([key, { doc }]) => (doc === idleDoc ? key : []))),
+    '### Ignored broker settings',
+    'These are accepted but have no effect. A node lists the ones in its configuration when it starts.',
+    list(withoutEffect.filter((key) => !rejected.includes(key))),
+  ]
+}

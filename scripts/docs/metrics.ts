@@ -1,0 +1,40 @@
+/** Builds the metrics reference from the metric catalog. */
+import { metricCatalog } from '../../src/engine/ports/metric-catalog.ts'
+import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
+
+/** A metric is listed in the first section that matches its name. */
+const sections: readonly (readonly [string, RegExp])[] = [
+  ['Controller', /^kafka_controller_/],
+  ['Metadata quorum', /raftmetrics|snapshotemitter|metadata_log/],
+  ['Replication', /replicamanager/],
+  ['Topics', /brokertopicmetrics|^kafka_topic_/],
+  ['Requests', /^kafka_network_/],
+  ['Consumer groups', /^kafka_consumergroup_/],
+  ['Disks', /^kafka_log_|^sluice_log_directory_/],
+  ['Tiered storage', /^sluice_object_store_/],
+  ['Scheduled records', /^sluice_scheduled_/],
+  ['Mirrors', /^sluice_mirror_/],
+  ['Process', /./],
+]
+
+const introduction = `Every node serves these metrics in Prometheus format at \`/metrics\` on its HTTP port. [Monitoring](../operations/monitoring.md) says which to alert on.
+
+Names that start with \`kafka_\` are those that the Prometheus JMX exporter and \`kafka_exporter\` give to Kafka's metrics, so existing dashboards work.
+A metric is absent while it has no samples, for example on a node without an object store.
+With \`broker.processes\` above 1, the samples of each additional broker have a \`process\` label with its broker ID.`
+
+export function metricsPage(): Page {
+  const metrics = Object.entries(metricCatalog)
+  const sectionOf = (name: string): string | undefined => sections.find(([, pattern]) => pattern.test(name))?.[0]
+  const blocks = sections.flatMap(([title]) => [
+    `## ${title}`,
+    table(
+      ['Metric', 'Type', 'Labels', 'Description'],
+      metrics
+        .filter(([name]) => sectionOf(name) === title)
+        .map(([name, { type, labels, help }]) => [code(name), type, labels.map(code).join(', '), escaped(help)]),
+    ),
+  ])
+  const problems = undescribed(metrics.map(([name, { help }]) => [name, help]))
+  return referencePage('metrics', ['# Metrics reference', introduction, ...blocks], problems)
+}

@@ -1,0 +1,101 @@
+/** Builds the SDK reference with TypeDoc: one page for each entry point of the package. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import {
+  Application,
+  Converter,
+  LogLevel,
+  type ProjectReflection,
+  ReflectionKind,
+  type TypeDocOptions,
+} from 'typedoc'
+import { type PluginOptions } from 'typedoc-plugin-markdown'
+import { code, type Page, referencePage, root, table } from './page.ts'
+
+const entryPoints = [
+  { directory: 'sdk', name: 'sluice', page: 'sdk-client', summary: 'Producers, consumers, queues, transactions, schemas and administration' },
+  { directory: 'streams', name: 'sluice/streams', page: 'sdk-streams', summary: 'Stream processing' },
+  { directory: 'testkit', name: 'sluice/testkit', page: 'sdk-testkit', summary: 'An in-process cluster for tests' },
+]
+
+const options: TypeDocOptions & PluginOptions = {
+  entryPoints: entryPoints.map(({ directory }) => join(root, `src/app/${directory}/index.ts`)),
+  tsconfig: join(root, 'scripts/docs/tsconfig.json'),
+  plugin: ['typedoc-plugin-markdown'],
+  logLevel: 'Warn',
+  router: 'module',
+  readme: 'none',
+  skipErrorChecking: true,
+  disableSources: true,
+  excludeInternal: true,
+  excludeExternals: true,
+  validation: { notExported: true, invalidLink: true, notDocumented: true },
+  requiredToBeDocumented: ['Class', 'Function', 'Interface', 'Method', 'TypeAlias', 'Variable'],
+  // Helpers of type inference, which users never name.
+  intentionallyNotExported: ['Avro', 'Definitions', 'JsonOfType', 'LongOf', 'NotInferred'],
+  hidePageHeader: true,
+  hideBreadcrumbs: true,
+  useCodeBlocks: true,
+  expandParameters: true,
+  expandObjects: true,
+  parametersFormat: 'table',
+  interfacePropertiesFormat: 'table',
+  classPropertiesFormat: 'table',
+  typeAliasPropertiesFormat: 'table',
+  typeDeclarationFormat: 'table',
+  propertyMembersFormat: 'table',
+  tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true, hideSources: true },
+}
+
+export async function sdkPages(): Promise<readonly Page[]> {
+  const app = await Application.bootstrapWithPlugins(options, [])
+  const warnings: string[] = []
+  app.logger.log = (message, level) => {
+    if (level >= LogLevel.Warn) warnings.push(message)
+  }
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    removeInternalConstructors(project)
+  })
+  const project = await app.convert()
+  if (project === undefined) throw new Error(`TypeDoc failed: ${warnings.join('\n')}`)
+  app.validate(project)
+  const directory = mkdtempSync(join(tmpdir(), 'sluice-typedoc-'))
+  try {
+    await app.outputs.writeOutput({ name: 'markdown', path: directory }, project)
+    const pages = entryPoints.map((entry) => {
+      const text = readFileSync(join(directory, `${entry.directory}.md`), 'utf8')
+      return referencePage(entry.page, [`# ${code(entry.name)}`, withPageLinks(text)])
+    })
+    return [indexPage(warnings), ...pages]
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+}
+
+/** Users get instances of a class that is exported only as a type from another call, so its constructor is not API. */
+function removeInternalConstructors(project: ProjectReflection): void {
+  const sources = entryPoints.map(({ directory }) => readFileSync(join(root, `src/app/${directory}/index.ts`), 'utf8')).join('')
+  for (const constructor of project.getReflectionsByKind(ReflectionKind.Constructor)) {
+    const isTypeOnly = new RegExp(`\\btype ${constructor.parent?.name ?? ''}\\b`).test(sources)
+    if (isTypeOnly) project.removeReflection(constructor)
+  }
+}
+
+/** TypeDoc's page without its title, and with links to our names of the other pages. */
+function withPageLinks(text: string): string {
+  return entryPoints.reduce(
+    (result, { directory, page }) => result.replaceAll(`](${directory}.md`, `](${page}.md`),
+    text.replace(/^# .*\n+/, '').trimEnd(),
+  )
+}
+
+function indexPage(problems: readonly string[]): Page {
+  const rows = entryPoints.map(({ name, page, summary }) => [`[${code(name)}](${page}.md)`, summary])
+  const blocks = [
+    '# SDK reference',
+    'The package has three entry points, each available through `import` and `require`. Every call rejects with `SluiceError`: see [error codes](errors.md).',
+    table(['Entry point', 'Contents'], rows),
+  ]
+  return referencePage('sdk', blocks, problems)
+}
