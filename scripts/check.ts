@@ -60,7 +60,10 @@ async function main(): Promise<void> {
 const fastProjects = ['quick', 'alone']
 
 async function runWithTests(): Promise<Outcome> {
-  const waiting = runTests(process.argv.includes('--all') ? ['!computing'] : fastProjects, 'foreground')
+  const waiting = runTests(
+    process.argv.includes('--all') ? ['!computing'] : fastProjects,
+    'foreground',
+  )
   const checked = await runAll(steps)
   const computed = await runTests(['computing'], 'background')
   const waited = await waiting

@@ -64,7 +64,10 @@ function trailingHelp(command: Command): string {
     },
   })
   command.outputHelp()
-  return text.slice(command.helpInformation().length).replace(/^Global options .*$/m, '').trim()
+  return text
+    .slice(command.helpInformation().length)
+    .replace(/^Global options .*$/m, '')
+    .trim()
 }
 
 function problemsOf(command: Command): readonly string[] {
@@ -73,7 +76,9 @@ function problemsOf(command: Command): readonly string[] {
   return [
     ...undescribed([
       [name, command.description()],
-      ...command.options.map(({ flags, description }) => [`${name} ${flags}`, description] as const),
+      ...command.options.map(
+        ({ flags, description }) => [`${name} ${flags}`, description] as const,
+      ),
     ]),
     ...(examples.includes(name) ? [] : [`the help of ${name} has no example`]),
   ]

@@ -55,7 +55,10 @@ ${table(
   ['Scope', 'How to change it'],
   [
     ['static', 'Edit the file and restart the node.'],
-    ['dynamic', 'Also at run time: `sluice config set cluster KEY=VALUE`, or `sluice config set broker ID KEY=VALUE`.'],
+    [
+      'dynamic',
+      'Also at run time: `sluice config set cluster KEY=VALUE`, or `sluice config set broker ID KEY=VALUE`.',
+    ],
     ['topic', 'As dynamic, and each topic can override it: see [Topic settings](#topic-settings).'],
   ],
 )}`
@@ -85,10 +88,15 @@ export function configurationPage(): Page {
     settingsTable(ofGroups),
     '## Quotas',
     'Set these with `sluice quota set`: see [Quotas](../operations/quotas.md). There is no quota by default.',
-    table(['Quota', 'Description'], quotas.map(([key, { doc }]) => [code(key), escaped(doc)])),
+    table(
+      ['Quota', 'Description'],
+      quotas.map(([key, { doc }]) => [code(key), escaped(doc)]),
+    ),
   ]
   const all: Entries = [...Object.entries(settings), ...ofTopics, ...ofGroups, ...quotas]
-  const unlisted = Object.keys(settings).filter((key) => !Object.values(sections).some((section) => key in section))
+  const unlisted = Object.keys(settings).filter(
+    (key) => !Object.values(sections).some((section) => key in section),
+  )
   return referencePage('configuration', blocks, [
     ...undescribed(all.map(([key, { doc }]) => [key, doc])),
     ...unlisted.map((key) => `${key} is in no section of scripts/docs/configuration.ts`),
@@ -106,11 +114,23 @@ function settingsTable(
     validValuesOf(setting),
     ...(column ? [column[1](key, setting)] : []),
   ])
-  return table(['Setting', 'Description', 'Default', 'Valid values', ...(column ? [column[0]] : [])], rows)
+  return table(
+    ['Setting', 'Description', 'Default', 'Valid values', ...(column ? [column[0]] : [])],
+    rows,
+  )
 }
 
-const durationUnits = [['d', 86_400_000], ['h', 3_600_000], ['min', 60_000], ['s', 1000]] as const
-const sizeUnits = [['GiB', 2 ** 30], ['MiB', 2 ** 20], ['KiB', 2 ** 10]] as const
+const durationUnits = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+  ['s', 1000],
+] as const
+const sizeUnits = [
+  ['GiB', 2 ** 30],
+  ['MiB', 2 ** 20],
+  ['KiB', 2 ** 10],
+] as const
 
 /** The default, followed by a round duration or size in a larger unit. */
 function defaultOf(key: string, { default: value }: Setting): string {
@@ -129,5 +149,7 @@ function validValuesOf(setting: Setting): string {
   if (setting.type === 'boolean') return '`true`, `false`'
   const { min, max } = setting
   const range = max === Number.MAX_SAFE_INTEGER ? `${min} or more` : `${min} to ${max}`
-  return setting.type === 'int' && setting.also !== undefined ? `${range}, or ${setting.also}` : range
+  return setting.type === 'int' && setting.also !== undefined
+    ? `${range}, or ${setting.also}`
+    : range
 }

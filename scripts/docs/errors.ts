@@ -33,13 +33,23 @@ export function errorsPage(): Page {
     '## Cluster errors',
     table(
       ['Code', 'Retriable', 'Outcome', 'Kafka code', 'Description'],
-      ofCluster.map((name) => [code(name), yesOrNo(isRetriable(name)), outcomeOf(name), String(errorNumbers[name]), describe(name)]),
+      ofCluster.map((name) => [
+        code(name),
+        yesOrNo(isRetriable(name)),
+        outcomeOf(name),
+        String(errorNumbers[name]),
+        describe(name),
+      ]),
     ),
     '## Schema registry errors',
     'None of these is retriable. The REST API returns the number as `error_code`; its first three digits are the HTTP status.',
     table(
       ['Code', 'Number', 'Description'],
-      Object.entries(schemaErrorNumbers).map(([name, number]) => [code(name), String(number), describe(name)]),
+      Object.entries(schemaErrorNumbers).map(([name, number]) => [
+        code(name),
+        String(number),
+        describe(name),
+      ]),
     ),
   ]
   const all = [...errorCodes, ...Object.keys(clientCodes)]

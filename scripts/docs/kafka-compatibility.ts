@@ -10,7 +10,14 @@ import { parseSettings } from '../../src/core/config/parse.ts'
 import { idleDoc, idleTopicSettings } from '../../src/core/config/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
-import { defaultNotes, kips, missingApis, otherDifferences, testedClients, versionNotes } from './kafka-differences.ts'
+import {
+  defaultNotes,
+  kips,
+  missingApis,
+  otherDifferences,
+  testedClients,
+  versionNotes,
+} from './kafka-differences.ts'
 import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
 
 type Row = readonly string[]
@@ -48,7 +55,9 @@ export function compatibilityPage(): Page {
   ]
   const fewerVersions = served.filter(([, , ours, theirs]) => ours !== theirs)
   const problems = undescribed([
-    ...[...fewerVersions, ...missing].map((row) => [`the difference in ${row[1] ?? ''}`, row.at(-1) ?? ''] as const),
+    ...[...fewerVersions, ...missing].map(
+      (row) => [`the difference in ${row[1] ?? ''}`, row.at(-1) ?? ''] as const,
+    ),
     ...defaults.map((row) => [`the default of ${row[0] ?? ''}`, row.at(-1) ?? ''] as const),
   ])
   return referencePage('kafka-compatibility', blocks, problems)
@@ -69,7 +78,14 @@ function apiRows(): { readonly served: readonly Row[]; readonly missing: readonl
     const api = kafkaApis.find(({ schema }) => schema.key === Number(key))
     if (api === undefined)
       missing.push([key, name, missingApis.find(([pattern]) => pattern.test(name))?.[1] ?? ''])
-    else served.push([key, name, api.versions ?? api.schema.versions, versions, versionNotes[name] ?? ''])
+    else
+      served.push([
+        key,
+        name,
+        api.versions ?? api.schema.versions,
+        versions,
+        versionNotes[name] ?? '',
+      ])
   }
   return { served, missing }
 }
@@ -78,9 +94,13 @@ function apiRows(): { readonly served: readonly Row[]; readonly missing: readonl
 const specificToNode =
   /listener|^(broker\.(id|rack)|node\.id|log\.dirs?|metadata\.log\.dir|ssl\.cipher\.suites|controller\.quorum\.(voters|bootstrap\.servers)|security\.inter\.broker\.protocol)$/
 
-function parsed(values: Readonly<Record<string, string>>): Extract<ReturnType<typeof parseSettings>, { readonly ok: true }> {
+function parsed(
+  values: Readonly<Record<string, string>>,
+): Extract<ReturnType<typeof parseSettings>, { readonly ok: true }> {
   // Sluice's default `none` means the same as Kafka's empty list.
-  const result = parseSettings([{ source: 'file', where: 'Kafka', values: { 'cordoned.log.dirs': '', ...values } }])
+  const result = parseSettings([
+    { source: 'file', where: 'Kafka', values: { 'cordoned.log.dirs': '', ...values } },
+  ])
   if (!result.ok) throw new Error(result.message)
   return result
 }
@@ -99,7 +119,12 @@ function differingDefaults(): readonly Row[] {
   }
   return [...differing.keys()]
     .toSorted()
-    .map((key) => [code(key), code(differing.get(key) ?? ''), code(ours.get(key) ?? ''), defaultNotes[key] ?? ''])
+    .map((key) => [
+      code(key),
+      code(differing.get(key) ?? ''),
+      code(ours.get(key) ?? ''),
+      defaultNotes[key] ?? '',
+    ])
 }
 
 function otherSettings(): readonly string[] {
@@ -109,18 +134,27 @@ function otherSettings(): readonly string[] {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'sasl.enabled.mechanisms': 'OAUTHBEARER',
   })
-  const withoutEffect = goldenRows('broker').map(([key = '']) => key).filter((key) => idleKafkaKey(key) !== undefined)
-  const rejected = withoutEffect.filter((key) => missingProtection(key, 'custom', secured) !== undefined)
+  const withoutEffect = goldenRows('broker')
+    .map(([key = '']) => key)
+    .filter((key) => idleKafkaKey(key) !== undefined)
+  const rejected = withoutEffect.filter(
+    (key) => missingProtection(key, 'custom', secured) !== undefined,
+  )
   return [
     '### Settings with another name',
-    table(['Kafka', 'Sluice'], Object.entries(kafkaMeanings).map(([key, meaning]) => [code(key), code(meaning.key)])),
+    table(
+      ['Kafka', 'Sluice'],
+      Object.entries(kafkaMeanings).map(([key, meaning]) => [code(key), code(meaning.key)]),
+    ),
     'A topic’s `segment.bytes` or `max.message.bytes` outside Sluice’s range is stored as the nearest valid value.',
     '### Settings that stop a node',
     'These configure security plug-ins that Sluice does not have. A node does not start if one of them would have an effect in Kafka, so that no operator relies on a protection that is absent.',
     list(rejected),
     '### Ignored topic settings',
     'These are stored and returned by DescribeConfigs, but have no effect.',
-    list(Object.entries(idleTopicSettings).flatMap(([key, { doc }]) => (doc === idleDoc ? key : []))),
+    list(
+      Object.entries(idleTopicSettings).flatMap(([key, { doc }]) => (doc === idleDoc ? key : [])),
+    ),
     '### Ignored broker settings',
     'These are accepted but have no effect. A node lists the ones in its configuration when it starts.',
     list(withoutEffect.filter((key) => !rejected.includes(key))),

@@ -1,20 +1,29 @@
 /** The facts of the Kafka compatibility page that no table of the server holds: what each difference means for a user. */
 
-const internal = 'Used only between Kafka nodes. Sluice nodes use gRPC, so they cannot join a Kafka cluster.'
+const internal =
+  'Used only between Kafka nodes. Sluice nodes use gRPC, so they cannot join a Kafka cluster.'
 
 /** Every API of Kafka that is not served must be here. */
 export const missingApis: readonly (readonly [RegExp, string])[] = [
   [/DelegationToken$/, 'No delegation tokens. Use SCRAM or OAUTHBEARER.'],
   [/Telemetry/, 'Clients do not push their metrics to brokers (KIP-714). They work normally.'],
-  [/^(Add|Remove)RaftVoter$/, '`kafka-metadata-quorum` cannot change voters. Use `sluice quorum add-voter` and `remove-voter`.'],
-  [/^(Vote|(Begin|End)QuorumEpoch|FetchSnapshot|UpdateRaftVoter|AlterPartition|Envelope|Broker(Registration|Heartbeat)|ControllerRegistration|AllocateProducerIds|AssignReplicasToDirs|\w+ShareGroupState(Summary)?)$/, internal],
+  [
+    /^(Add|Remove)RaftVoter$/,
+    '`kafka-metadata-quorum` cannot change voters. Use `sluice quorum add-voter` and `remove-voter`.',
+  ],
+  [
+    /^(Vote|(Begin|End)QuorumEpoch|FetchSnapshot|UpdateRaftVoter|AlterPartition|Envelope|Broker(Registration|Heartbeat)|ControllerRegistration|AllocateProducerIds|AssignReplicasToDirs|\w+ShareGroupState(Summary)?)$/,
+    internal,
+  ],
 ]
 
 /** Every API that is served in fewer versions than Kafka's must be here. */
 export const versionNotes: Readonly<Record<string, string>> = {
   Fetch: 'Version 18 concerns only Kafka’s own replicas.',
-  ListOffsets: 'Versions 9 to 11 query tiered-storage offsets and add a timeout. Clients fall back to version 8.',
-  Metadata: 'Version 13 lets a broker tell clients to bootstrap again (KIP-1102). Clients fall back to version 12.',
+  ListOffsets:
+    'Versions 9 to 11 query tiered-storage offsets and add a timeout. Clients fall back to version 8.',
+  Metadata:
+    'Version 13 lets a broker tell clients to bootstrap again (KIP-1102). Clients fall back to version 12.',
   InitProducerId: 'Version 6 (two-phase commit, KIP-939) is unstable in Kafka.',
   AddPartitionsToTxn: 'Versions 4 and 5 are used only between Kafka brokers.',
   DescribeLogDirs: 'Version 5 reports cordoned directories. Clients fall back to version 4.',
@@ -29,13 +38,15 @@ export const defaultNotes: Readonly<Record<string, string>> = {
   'default.replication.factor': '3 replicas, or one per broker in a smaller cluster.',
   'fetch.max.bytes': 'A fetch response is smaller, so a consumer sends more fetches.',
   'group.max.size': 'A larger group is rejected with `GROUP_MAX_SIZE_REACHED`.',
-  'leader.imbalance.check.interval.ms': 'Leadership returns to the preferred replica soon after a restart.',
+  'leader.imbalance.check.interval.ms':
+    'Leadership returns to the preferred replica soon after a restart.',
   'log.cleaner.io.max.bytes.per.second': 'Compaction is throttled.',
   'message.max.bytes': '12 bytes less. A mirror topic gets the limit of its source.',
   'min.insync.replicas': '2 for a replication factor of 3 or more, otherwise 1.',
   'remote.log.manager.task.interval.ms': 'Uploads start sooner.',
   'replica.fetch.response.max.bytes': 'Followers fetch in smaller responses.',
-  'replica.fetch.wait.max.ms': 'Fewer fetches on an idle cluster. New records still wake a fetch at once.',
+  'replica.fetch.wait.max.ms':
+    'Fewer fetches on an idle cluster. New records still wake a fetch at once.',
   'replica.lag.time.max.ms': 'A slow follower leaves the ISR sooner.',
   'sasl.enabled.mechanisms': 'Kerberos is not supported.',
   'share.coordinator.state.topic.num.partitions': 'Fewer internal partitions.',
@@ -43,7 +54,11 @@ export const defaultNotes: Readonly<Record<string, string>> = {
 
 /** KIP, feature, status. */
 export const kips: readonly (readonly [string, string, string])[] = [
-  ['13, 55, 124, 219, 599, 612', 'Quotas for bandwidth, request time, controller mutations and connections', 'Supported'],
+  [
+    '13, 55, 124, 219, 599, 612',
+    'Quotas for bandwidth, request time, controller mutations and connections',
+    'Supported',
+  ],
   ['32', 'Record timestamps', 'Supported'],
   ['48', 'Delegation tokens', 'Not supported'],
   ['58, 354, 534', 'Log compaction lags and tombstone retention', 'Supported'],
@@ -51,14 +66,30 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ['98, 360, 447, 664', 'Idempotent producers, transactions and their tools', 'Supported'],
   ['101, 279, 320', 'Leader epochs and truncation detection', 'Supported'],
   ['107', 'DeleteRecords', 'Supported'],
-  ['113, 858, 1066', 'Several log directories, moves between them, cordoning', 'Supported. Cordoning applies to all directories of a broker.'],
+  [
+    '113, 858, 1066',
+    'Several log directories, moves between them, cordoning',
+    'Supported. Cordoning applies to all directories of a broker.',
+  ],
   ['227', 'Incremental fetch sessions', 'Supported. A session belongs to its connection.'],
   ['345, 394, 429, 814', 'Classic groups: static membership, cooperative rebalancing', 'Supported'],
   ['368', 'SASL re-authentication', 'Supported'],
-  ['392', 'Fetch from follower', 'Not supported. Consumers always read from the leader, and `replica.selector.class` is ignored.'],
-  ['405, 950', 'Tiered storage', 'Supported with a built-in S3 or file store, in Sluice’s own format. No plug-ins.'],
+  [
+    '392',
+    'Fetch from follower',
+    'Not supported. Consumers always read from the leader, and `replica.selector.class` is ignored.',
+  ],
+  [
+    '405, 950',
+    'Tiered storage',
+    'Supported with a built-in S3 or file store, in Sluice’s own format. No plug-ins.',
+  ],
   ['584', 'Feature levels', 'Supported'],
-  ['595, 630, 853, 996', 'KRaft quorum, snapshots, voter changes, pre-vote', 'Same design, over gRPC. Change voters with `sluice quorum`.'],
+  [
+    '595, 630, 853, 996',
+    'KRaft quorum, snapshots, voter changes, pre-vote',
+    'Same design, over gRPC. Change voters with `sluice quorum`.',
+  ],
   ['714', 'Client telemetry', 'Not supported'],
   ['801', 'StandardAuthorizer (ACLs)', 'Supported'],
   ['848', 'Consumer group protocol', 'Supported, also in one group with classic members'],
@@ -66,7 +97,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ['932, 1191, 1226', 'Share groups, their dead-letter topics and lag', 'Supported'],
   ['939', 'Two-phase commit', 'Not supported'],
   ['966', 'Eligible leader replicas', 'Supported'],
-  ['1071', 'Streams group protocol', 'Supported. Java applications get no standby replicas with `group.protocol=streams`.'],
+  [
+    '1071',
+    'Streams group protocol',
+    'Supported. Java applications get no standby replicas with `group.protocol=streams`.',
+  ],
 ]
 
 /** Client, version, how it is tested. */
@@ -76,9 +111,17 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
   ['Kafka’s Java clients and command-line tools', '4.3.0', '`npm run interop`'],
   ['Kafka Streams, with exactly-once and both group protocols', '4.3.0', '`npm run interop`'],
   ['Kafka Connect and MirrorMaker 2', '4.3.0', '`npm run interop`'],
-  ['librdkafka, with part of its own test suite', 'that of @confluentinc/kafka-javascript 1.11.1', '`npm run interop`'],
+  [
+    'librdkafka, with part of its own test suite',
+    'that of @confluentinc/kafka-javascript 1.11.1',
+    '`npm run interop`',
+  ],
   ['franz-go', '1.22.4', '`npm run interop`'],
-  ['Schema registry clients: confluent-kafka (Python), @confluentinc/schemaregistry, @kafkajs/confluent-schema-registry', '2.16.2, 1.10.1, 4.1.0', '`npm run interop`'],
+  [
+    'Schema registry clients: confluent-kafka (Python), @confluentinc/schemaregistry, @kafkajs/confluent-schema-registry',
+    '2.16.2, 1.10.1, 4.1.0',
+    '`npm run interop`',
+  ],
   ['Flink, with exactly-once', '2.2.1', 'Once, against Sluice 0.1.0. Not automated.'],
   ['Spark, batch and Structured Streaming', '4.3.0', 'Once, against Sluice 0.1.0. Not automated.'],
   ['Debezium for PostgreSQL', '3.7.1', 'Once, against Sluice 0.1.0. Not automated.'],

@@ -20,7 +20,8 @@ export function brokenLinks(root: string): readonly string[] {
     const target = file === '' ? page : normalize(join(dirname(page), decodeURI(file)))
     if (!existsSync(join(root, target))) return 'does not exist'
     if (isShipped(page) && !isShipped(target)) return 'is not in the package'
-    const isHeadingMissing = anchor !== undefined && target.endsWith('.md') && !anchorsAt(target).has(anchor)
+    const isHeadingMissing =
+      anchor !== undefined && target.endsWith('.md') && !anchorsAt(target).has(anchor)
     return isHeadingMissing ? 'has no such heading' : undefined
   }
   const pages = globSync(['*.md', '{cluster,docs,proto,src,test}/**/*.md'], { cwd: root })

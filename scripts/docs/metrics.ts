@@ -25,14 +25,20 @@ With \`broker.processes\` above 1, the samples of each additional broker have a 
 
 export function metricsPage(): Page {
   const metrics = Object.entries(metricCatalog)
-  const sectionOf = (name: string): string | undefined => sections.find(([, pattern]) => pattern.test(name))?.[0]
+  const sectionOf = (name: string): string | undefined =>
+    sections.find(([, pattern]) => pattern.test(name))?.[0]
   const blocks = sections.flatMap(([title]) => [
     `## ${title}`,
     table(
       ['Metric', 'Type', 'Labels', 'Description'],
       metrics
         .filter(([name]) => sectionOf(name) === title)
-        .map(([name, { type, labels, help }]) => [code(name), type, labels.map(code).join(', '), escaped(help)]),
+        .map(([name, { type, labels, help }]) => [
+          code(name),
+          type,
+          labels.map(code).join(', '),
+          escaped(help),
+        ]),
     ),
   ])
   const problems = undescribed(metrics.map(([name, { help }]) => [name, help]))

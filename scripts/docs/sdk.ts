@@ -14,9 +14,24 @@ import { type PluginOptions } from 'typedoc-plugin-markdown'
 import { code, type Page, referencePage, root, table } from './page.ts'
 
 const entryPoints = [
-  { directory: 'sdk', name: 'sluice', page: 'sdk-client', summary: 'Producers, consumers, queues, transactions, schemas and administration' },
-  { directory: 'streams', name: 'sluice/streams', page: 'sdk-streams', summary: 'Stream processing' },
-  { directory: 'testkit', name: 'sluice/testkit', page: 'sdk-testkit', summary: 'An in-process cluster for tests' },
+  {
+    directory: 'sdk',
+    name: 'sluice',
+    page: 'sdk-client',
+    summary: 'Producers, consumers, queues, transactions, schemas and administration',
+  },
+  {
+    directory: 'streams',
+    name: 'sluice/streams',
+    page: 'sdk-streams',
+    summary: 'Stream processing',
+  },
+  {
+    directory: 'testkit',
+    name: 'sluice/testkit',
+    page: 'sdk-testkit',
+    summary: 'An in-process cluster for tests',
+  },
 ]
 
 const options: TypeDocOptions & PluginOptions = {
@@ -45,7 +60,12 @@ const options: TypeDocOptions & PluginOptions = {
   typeAliasPropertiesFormat: 'table',
   typeDeclarationFormat: 'table',
   propertyMembersFormat: 'table',
-  tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true, hideSources: true },
+  tableColumnSettings: {
+    hideInherited: true,
+    hideModifiers: true,
+    hideOverrides: true,
+    hideSources: true,
+  },
 }
 
 export async function sdkPages(): Promise<readonly Page[]> {
@@ -75,7 +95,9 @@ export async function sdkPages(): Promise<readonly Page[]> {
 
 /** Users get instances of a class that is exported only as a type from another call, so its constructor is not API. */
 function removeInternalConstructors(project: ProjectReflection): void {
-  const sources = entryPoints.map(({ directory }) => readFileSync(join(root, `src/app/${directory}/index.ts`), 'utf8')).join('')
+  const sources = entryPoints
+    .map(({ directory }) => readFileSync(join(root, `src/app/${directory}/index.ts`), 'utf8'))
+    .join('')
   for (const constructor of project.getReflectionsByKind(ReflectionKind.Constructor)) {
     const isTypeOnly = new RegExp(`\\btype ${constructor.parent?.name ?? ''}\\b`).test(sources)
     if (isTypeOnly) project.removeReflection(constructor)
@@ -91,7 +113,10 @@ function withPageLinks(text: string): string {
 }
 
 function indexPage(problems: readonly string[]): Page {
-  const rows = entryPoints.map(({ name, page, summary }) => [`[${code(name)}](${page}.md)`, summary])
+  const rows = entryPoints.map(({ name, page, summary }) => [
+    `[${code(name)}](${page}.md)`,
+    summary,
+  ])
   const blocks = [
     '# SDK reference',
     'The package has three entry points, each available through `import` and `require`. Every call rejects with `SluiceError`: see [error codes](errors.md).',

@@ -9,9 +9,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 
 const root = new URL('../..', import.meta.url).pathname
-const readme = readFileSync(`${root}/README.md`, 'utf8')
-const blocks = [...readme.matchAll(/```(?:ts|text)\n([\s\S]*?)```/g)].map(([, text = '']) => text)
-const [firstProgram = '', flights = '', flightsOutput = ''] = blocks
+/** The first code block of a page that contains this text. */
+function blockOf(page: string, text: string): string {
+  const blocks = readFileSync(`${root}/${page}`, 'utf8').matchAll(/```(?:ts|text)\n([\s\S]*?)```/g)
+  return [...blocks].find(([block]) => block.includes(text))?.[1] ?? expect.fail(`${page}: ${text}`)
+}
+
+const firstProgram = blockOf('README.md', 'new Client')
 const folder = mkdtempSync(join(tmpdir(), 'sluice-readme-'))
 let running: TestCluster
 
@@ -58,7 +62,9 @@ test('the example of the README writes a record and reads it back', async () => 
   expect(stdout).toMatch(/^written to partition \d at offset 0\nread tea\n$/)
 })
 
-test('the late flights that the README shows are those of the data', async () => {
+test('the late flights that the Streams guide shows are those of the data', async () => {
+  const flights = blockOf('docs/guides/stream-processing.md', 'flights-20k')
+  const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
   expect(example('flights')).toContain(flights)
   const data = readFileSync(`${root}/node_modules/vega-datasets/data/flights-20k.json`, 'utf8')
   const weeks = new Map<string, number[]>()

@@ -18,14 +18,29 @@ With --json, stderr has at most one JSON value, with "error", or "warning" if th
 export function createProgram(): Command {
   return new Command('sluice')
     .description('Sluice: a Kafka-compatible distributed event log.')
-    .option('--bootstrap <host:port,…>', 'bootstrap brokers (env SLUICE_BOOTSTRAP; default 127.0.0.1:7092)')
+    .option(
+      '--bootstrap <host:port,…>',
+      'bootstrap brokers (env SLUICE_BOOTSTRAP; default 127.0.0.1:7092)',
+    )
     .option('--tls', 'use TLS, trusting the CAs that Node.js trusts')
     .option('--tls-ca <file>', 'use TLS, trusting the CAs in this PEM file (env SLUICE_TLS_CA)')
     .option('--tls-cert <file>', 'client certificate and key for mutual TLS (env SLUICE_TLS_CERT)')
-    .option('--tls-key <file>', 'client key, if it is in a separate file (env SLUICE_TLS_KEY; password: SLUICE_TLS_KEY_PASSWORD)')
-    .option('--user <name>', 'authenticate as this user with SASL/SCRAM (env SLUICE_USER; password: SLUICE_PASSWORD)')
-    .option('--password-file <file>', 'read the password from the first line of this file (env SLUICE_PASSWORD_FILE)')
-    .option('--token-file <file>', 'authenticate with the OAuth access token in this file (env SLUICE_TOKEN_FILE)')
+    .option(
+      '--tls-key <file>',
+      'client key, if it is in a separate file (env SLUICE_TLS_KEY; password: SLUICE_TLS_KEY_PASSWORD)',
+    )
+    .option(
+      '--user <name>',
+      'authenticate as this user with SASL/SCRAM (env SLUICE_USER; password: SLUICE_PASSWORD)',
+    )
+    .option(
+      '--password-file <file>',
+      'read the password from the first line of this file (env SLUICE_PASSWORD_FILE)',
+    )
+    .option(
+      '--token-file <file>',
+      'authenticate with the OAuth access token in this file (env SLUICE_TOKEN_FILE)',
+    )
     .option('--json', 'print machine-readable JSON')
     .option('--timeout <duration>', 'time out after this duration, such as 500ms or 30s')
     .option('--quiet', 'print no notes or progress on stderr')
@@ -33,7 +48,9 @@ export function createProgram(): Command {
     .option('--version', 'print the version')
     .addHelpText('after', help)
     .addHelpText('afterAll', ({ command }) =>
-      command.parent === null ? '' : '\nGlobal options such as --bootstrap and --json: sluice --help',
+      command.parent === null
+        ? ''
+        : '\nGlobal options such as --bootstrap and --json: sluice --help',
     )
     .helpCommand(false)
 }

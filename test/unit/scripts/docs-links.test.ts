@@ -12,7 +12,8 @@ test('a link is broken if its file or heading is missing, or if its target does 
   const files = {
     'package.json': '{ "files": ["docs"] }',
     'src/README.md': '[fine](../docs/a.md) [fine](../package.json)',
-    'docs/a.md': '# `flush` and fsync\n\n## Limits\n\n## Limits\n\n```sh\n# comment\n[no link](code.md)\n```',
+    'docs/a.md':
+      '# `flush` and fsync\n\n## Limits\n\n## Limits\n\n```sh\n# comment\n[no link](code.md)\n```',
     'docs/b.md': `[fine](a.md#flush-and-fsync) [fine](a.md#limits-1) [fine](https://example.org/x) \`[no link](code.md)\`
       [file](c.md) [heading](a.md#comment) [own heading](#limits) [source](../src/README.md)`,
   }
