@@ -1,10 +1,11 @@
 /** Says the state of mirrors, and the outcome of a promotion, to people. */
 import {
   type CopyStatus,
-  type MirroredTopicStatus,
+  type MirrorDifference,
   type MirrorStatus,
 } from '../../core/api/mirrors.ts'
 import { someOf } from '../../core/mirror/names.ts'
+import { type PromotionResult } from '../../core/mirror/promotion-result.ts'
 import { rateText } from './move-throttle.ts'
 import { type Table } from './shell.ts'
 
@@ -16,6 +17,15 @@ const worstFirst: readonly CopyStatus['state'][] = [
   'promoting',
   'caught-up',
   'promoted',
+]
+
+/** With these differences an application misses records or processes them again. */
+const dataKinds: readonly MirrorDifference['kind'][] = [
+  'records',
+  'transaction',
+  'topic',
+  'partitions',
+  'offset',
 ]
 
 export function statusTable(mirrors: readonly MirrorStatus[], byPartition: boolean): Table {
@@ -64,60 +74,27 @@ export function remarksOn(mirror: MirrorStatus): readonly string[] {
   ]
 }
 
-/** `isWhole`: the copies have all that the source had. */
-export function promotionLines(mirror: MirrorStatus): {
+/** `isWhole`: no record, topic, partition or committed offset differs from the source. */
+export function promotionLines(result: PromotionResult): {
   readonly lines: readonly string[]
   readonly isWhole: boolean
 } {
-  const { topics, torn, missing, problems } = mirror
-  const losses = [
-    ...topics.flatMap(lossesOf),
-    ...torn.map(
-      ({ producerId, abortedIn, firstOffset, committedIn, isCertain }) =>
-        `${isCertain ? 'Torn' : 'Perhaps torn'}: the transaction of producer ${producerId} from offset ${firstOffset} of ${abortedIn} is aborted there, and committed in ${committedIn}.`,
-    ),
-    ...(missing.length > 0 ? [`Not here, or not with all partitions: ${missing.join(', ')}.`] : []),
+  const { topics, differences, problems, usersWithoutPassword } = result
+  const differing = differences.map(({ message }) => message)
+  const notes = [
+    ...problems.filter((problem) => !differing.includes(problem)),
+    ...usersRemark(usersWithoutPassword),
   ]
+  const exceptions = notes.length > 0 ? ', except as noted below' : ''
+  const verdict =
+    differences.length > 0
+      ? 'These differ from the source or could not be compared:'
+      : `Nothing was left behind${exceptions}. Applications can switch to this cluster.`
   const names = topics.map(({ name }) => name).join(', ')
-  const next = losses.length === 0 ? ' Nothing was left behind: programs can go on here.' : ''
-  const lines = [
-    `Promoted: ${names}.${next}`,
-    ...losses,
-    ...problems,
-    ...usersRemark(mirror.usersWithoutPassword),
-  ]
-  return { lines, isWhole: losses.length === 0 }
-}
-
-function lossesOf({
-  name,
-  partitions,
-  isCompacted,
-  areGroupsBehind,
-}: MirroredTopicStatus): readonly string[] {
-  const keys = isCompacted
-    ? ' Keys may be missing: the source may have compacted away their older records.'
-    : ''
-  const lines = partitions.flatMap(
-    ({ partition, endOffset = 0, sourceEndOffset, openTransactionCount: count, message }) => {
-      const where = `${name}-${partition}`
-      const behind =
-        sourceEndOffset === undefined
-          ? `${where} ends at ${endOffset}, and the source did not say where it ends.${keys}`
-          : `${where} lacks offsets ${endOffset} to ${sourceEndOffset - 1} of the source.${keys}`
-      return [
-        ...(message === undefined ? [] : [`${where} had stopped: ${message}.`]),
-        ...((sourceEndOffset ?? Infinity) > endOffset ? [behind] : []),
-        ...(count > 0
-          ? [
-              `${where}: ${count} open ${count === 1 ? 'transaction was' : 'transactions were'} aborted.`,
-            ]
-          : []),
-      ]
-    },
-  )
-  const groups = `Groups may be behind in ${name}: their offsets could not be copied a last time.`
-  return areGroupsBehind ? [...lines, groups] : lines
+  return {
+    lines: [`Promoted: ${names}. ${verdict}`, ...differing, ...notes],
+    isWhole: !differences.some(({ kind }) => dataKinds.includes(kind)),
+  }
 }
 
 function usersRemark(users: readonly string[]): readonly string[] {

@@ -65,6 +65,8 @@ export {
   type NewMirror,
   type PromoteOptions,
 } from '../../engine/client/mirror-admin.ts'
+export type { MirrorDifference } from '../../core/api/mirrors.ts'
+export type { PromotionResult } from '../../core/mirror/promotion-result.ts'
 export { type AclAdmin, type NewAcl, type UserAdmin } from '../../engine/client/security-admin.ts'
 export { type Producer } from '../../engine/client/producer.ts'
 export { type Queue } from '../../engine/client/queue/queue.ts'

@@ -60,6 +60,8 @@ export const commitOffsets = {
     ),
     /** Where the group is further already, nothing changes: a request that arrives late takes nobody back. */
     onlyForward: optional(mark),
+    /** Set by a mirror. The commit is rejected unless `fence` is the last one that the coordinator issued for this source. */
+    mirror: optional(shape({ sourceId: text, fence: text })),
     /** Counts the member's commits. One outside a transaction that arrives after a newer one is refused: it would undo a seek, or the work since. */
     commitNumber: optional(count),
     /** How long the offsets are kept; absent: by the settings of the coordinator. Old Kafka clients say so. */

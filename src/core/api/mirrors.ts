@@ -10,12 +10,14 @@ import {
   flag,
   type Kind,
   list,
+  mark,
   offset,
   optional,
   partition,
   producerEpoch,
   producerId,
   shape,
+  some,
   text,
   topicId,
   type Value,
@@ -147,6 +149,36 @@ const copyStatus = shape({
 })
 export type CopyStatus = Value<typeof copyStatus>
 
+/** One way in which this cluster differs from the source after a promotion. The kind `unchecked` names what could not be compared. */
+const difference = shape({
+  kind: word(
+    [
+      'records',
+      'log-start',
+      'transaction',
+      'topic',
+      'partitions',
+      'config',
+      'offset',
+      'share-group',
+      'acl',
+      'unchecked',
+    ],
+    'unchecked',
+  ),
+  topic: optional(text),
+  partition: optional(partition),
+  group: optional(text),
+  /** The name of a topic setting. */
+  key: optional(text),
+  message: text,
+})
+export type MirrorDifference = Value<typeof difference>
+
+/** The result of comparing a topic with the source at its promotion. `problems` names what mirrors never copy, such as quotas. */
+const promotionReport = shape({ differences: list(difference), problems: list(text) })
+export type PromotionReport = Value<typeof promotionReport>
+
 /** One topic of a mirror. */
 const topicStatus = shape({
   name: text,
@@ -155,6 +187,8 @@ const topicStatus = shape({
   /** It was promoted without a last copy of the groups' offsets. */
   areGroupsBehind: flag,
   partitions: list(copyStatus),
+  /** Absent until the promotion, and after a promotion that did not compare the topic with the source. */
+  report: optional(promotionReport),
 })
 export type MirroredTopicStatus = Value<typeof topicStatus>
 
@@ -200,6 +234,8 @@ const copyReport = shape({
   partition,
   leaderEpoch: epoch,
   highWatermark: offset,
+  /** Absent in the responses of older brokers. */
+  startOffset: optional(offset),
   /** The epoch of the source's leader with which the copy was compared. */
   sourceEpoch: optional(whole),
   openTransactionCount: count,
@@ -209,10 +245,31 @@ const copyReport = shape({
 })
 export type CopyReport = Value<typeof copyReport>
 
+/** An offset that a group has committed in this cluster for a mirror topic. */
+const localOffset = shape({
+  groupId: text,
+  topicId,
+  partition,
+  offset,
+  metadata: text,
+  /** The offset that the mirror committed last. */
+  mirroredOffset: optional(offset),
+})
+export type LocalOffset = Value<typeof localOffset>
+
+/** The offsets in one partition of `__consumer_offsets`, and the token that the mirror's next commits to it must carry. */
+const offsetShard = shape({ partition, fence: text, offsets: list(localOffset) })
+export type OffsetShard = Value<typeof offsetShard>
+
 export const reportMirror = {
-  /** A broker asks another for the copies that it leads. */
-  request: shape({ sourceId: text, aborted: list(cutTransaction) }),
-  response: shape({ copies: list(copyReport), problems: list(text) }),
+  /** A broker asks another for the copies that it leads. `fencesOffsets` also reads its groups' offsets and fences earlier commits. */
+  request: shape({ sourceId: text, aborted: list(cutTransaction), fencesOffsets: optional(mark) }),
+  /** Older brokers ignore `fencesOffsets` and omit `coordinator`. */
+  response: shape({
+    copies: list(copyReport),
+    problems: list(text),
+    coordinator: optional(shape({ shards: list(offsetShard) })),
+  }),
 }
 export type ReportMirrorRequest = Value<typeof reportMirror.request>
 export type ReportMirrorResponse = Value<typeof reportMirror.response>
@@ -232,6 +289,8 @@ export const syncMirror = {
     sourceId: text,
     settings: optional(mirrorSettings),
     topics: list(surveyedTopic),
+    /** Topics that match the mirror's pattern but whose settings are unreadable or unsafe. */
+    skipped: some(shape({ name: text, reason: text })),
     /** Absent where the source did not tell. */
     rights: optional(shape({ acls: list(acl) })),
     logins: optional(shape({ users: list(text) })),
@@ -246,7 +305,16 @@ export const noteCopies = {
   request: shape({
     partitions: list(shape({ topicId, partition, leaderEpoch: epoch, copy: partitionCopy })),
     /** `sourceEnds`: by partition; none when the source did not say. */
-    promoted: list(shape({ topicId, sourceEnds: list(offset), areGroupsBehind: flag })),
+    promoted: list(
+      shape({
+        topicId,
+        sourceEnds: list(offset),
+        areGroupsBehind: flag,
+        report: optional(promotionReport),
+      }),
+    ),
+    /** The source's state after the promoted topics were sealed. The controller applies it and completes their reports. */
+    survey: optional(syncMirror.request),
   }),
   /** Notes of an earlier leader, or on top of an older note, were left out: the image tells. */
   response: shape({ storedCount: count }),

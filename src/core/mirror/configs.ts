@@ -1,7 +1,7 @@
 /** Which settings of a source's topic its copy gets. */
 import { type SurveyedTopic } from '../api/mirrors.ts'
 import { isTopicSettingKey } from '../config/topic-settings.ts'
-import { checkConfig } from '../controller/config/check.ts'
+import { checkConfig, settingOf } from '../controller/config/check.ts'
 
 /** A setting as Kafka describes it. */
 export interface SourceConfig {
@@ -12,9 +12,9 @@ export interface SourceConfig {
 
 export interface PlannedConfigs {
   readonly configs: SurveyedTopic['configs']
-  /** A sentence for each setting that is not taken here. */
-  readonly leftOut: readonly string[]
-  /** The topic's own settings of throttles and object stores, as `KEY of TOPIC`: no copy gets them. */
+  /** The settings that do not get the source's value here. */
+  readonly leftOut: readonly { readonly key: string; readonly message: string }[]
+  /** The keys of the topic's own throttle and tiered storage settings, which are never copied. */
   readonly ofSourceAlone: readonly string[]
   /** False when one of `leftOut` says which records are kept: such a topic is not made. */
   readonly isSafe: boolean
@@ -45,17 +45,25 @@ const ofSourceAlone = /\.throttled\.replicas$|^remote\.|^local\.retention\./
 
 export function planConfigs(topic: string, described: readonly SourceConfig[]): PlannedConfigs {
   const configs: { readonly key: string; readonly value: string }[] = []
-  const leftOut: string[] = []
+  const leftOut: PlannedConfigs['leftOut'][number][] = []
   let isSafe = true
   for (const { name: key, value, configSource } of described) {
     if (value === null || !isWanted(key, configSource)) continue
     const checked = checkConfig({ type: 'topic', name: topic }, key, value)
-    if (checked.ok) configs.push({ key, value: checked.value })
-    else {
-      const why = isTopicSettingKey(key) ? checked.message : 'there is no such setting here.'
-      leftOut.push(`${key}=${value} of ${topic} is not copied: ${why}`)
-      if (key === 'cleanup.policy' || key.startsWith('retention.')) isSafe = false
+    if (checked.ok) {
+      configs.push({ key, value: checked.value })
+      continue
     }
+    const decidesRetention = key === 'cleanup.policy' || key.startsWith('retention.')
+    const nearest = decidesRetention ? undefined : nearestValid(topic, key, value)
+    if (decidesRetention) isSafe = false
+    if (nearest !== undefined) configs.push({ key, value: nearest })
+    const instead =
+      nearest === undefined ? 'The default of this cluster' : `The nearest valid value, ${nearest},`
+    const why = isTopicSettingKey(key)
+      ? `${checked.message}${decidesRetention ? '' : ` ${instead} applies instead.`}`
+      : 'there is no such setting here.'
+    leftOut.push({ key, message: `${key}=${value} of ${topic} is not copied: ${why}` })
   }
   return {
     configs: configs.toSorted((one, other) => (one.key < other.key ? -1 : 1)),
@@ -64,9 +72,17 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
       .filter(
         ({ name, configSource }) => configSource === origins.topic && ofSourceAlone.test(name),
       )
-      .map(({ name }) => `${name} of ${topic}`),
+      .map(({ name }) => name),
     isSafe,
   }
+}
+
+/** The limit that an out-of-range integer exceeds. Negative values have special meanings, so they have no nearest value. */
+function nearestValid(topic: string, key: string, value: string): string | undefined {
+  const found = settingOf({ type: 'topic', name: topic }, key)
+  if (!found.ok || found.setting.type !== 'int' || !/^\d+$/.test(value)) return undefined
+  const { min, max } = found.setting
+  return String(Math.min(max, Math.max(min, Number(value))))
 }
 
 function isWanted(key: string, origin: number): boolean {

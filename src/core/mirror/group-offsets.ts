@@ -1,20 +1,52 @@
-/** Whether the offset that a group has committed at the source is committed here too. */
+/** Compares a group's committed offset at the source with the local one: what to commit, and what to report at a promotion. */
+import { type Offset, offset, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type CommitOffsetsRequest } from '../api/group-offsets.ts'
+import { type LocalOffset, type MirrorDifference } from '../api/mirrors.ts'
+import { acceptsMirroredOffset } from '../coordinator/group/mirror-offsets.ts'
 
-export interface OffsetFacts {
-  /** The source's offset, but not beyond the copy's end: a consumer would be reset there. */
-  readonly wanted: number
-  /** The group's committed offset in this cluster. */
-  readonly local: number | undefined
-  /** The offset that was wanted when this broker looked last. */
-  readonly before: number | undefined
+/** One group's offsets for one partition on both sides. */
+export interface OffsetPair {
+  readonly groupId: string
+  readonly topic: string
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  /** The end of the mirrored records. */
+  readonly endOffset: Offset
+  readonly source: { readonly offset: number; readonly metadata: string } | undefined
+  readonly local: LocalOffset | undefined
 }
 
-/**
- * A group that has moved here has no members for a moment whenever it restarts, and an operator may set its offsets. So what is
- * here gives way only to a change at the source, and goes back only if the mirror has put it there.
- */
-export function takesOffset({ wanted, local, before }: OffsetFacts): boolean {
-  if (local === undefined) return true
-  if (local === wanted || before === wanted) return false
-  return local < wanted || local === before
+/** `refreshes` also commits an unchanged offset, which restarts its retention period. */
+export function planCommit(
+  { topicId, partition, endOffset, source, local }: OffsetPair,
+  refreshes: boolean,
+): CommitOffsetsRequest['partitions'][number] | undefined {
+  // Beyond the end of the log a consumer would be reset.
+  const wanted = source && offset(Math.min(source.offset, endOffset))
+  if (!acceptsMirroredOffset(local, wanted)) return undefined
+  const metadata = source?.metadata ?? ''
+  if (wanted === undefined) return { topicId, partition, metadata }
+  const isCurrent =
+    local?.offset === wanted && local.mirroredOffset === wanted && local.metadata === metadata
+  return isCurrent && !refreshes ? undefined : { topicId, partition, offset: wanted, metadata }
+}
+
+/** `rejection`: why the coordinator rejected the group's commit, if it did. */
+export function offsetDifference(
+  { groupId: group, topic, partition, endOffset, source, local }: OffsetPair,
+  rejection: string | undefined,
+): MirrorDifference | undefined {
+  const about = { kind: 'offset', topic, partition, group } as const
+  const subject = `committed offset of group ${group} for ${topic}-${partition}`
+  const reason = rejection === undefined ? '' : ` ${rejection}`
+  if (local?.offset === source?.offset) {
+    if (local?.metadata === source?.metadata) return undefined
+    return { ...about, message: `The metadata of the ${subject} differs from the source.${reason}` }
+  }
+  const isCapped = local?.offset === endOffset && (source?.offset ?? 0) > endOffset
+  const advice = isCapped
+    ? ' The mirrored records end there.'
+    : `${reason} To change it, use sluice group reset-offsets.`
+  const message = `The ${subject} is ${local?.offset ?? 'not set'} here and ${source?.offset ?? 'not set'} at the source.${advice}`
+  return { ...about, message }
 }

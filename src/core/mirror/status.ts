@@ -12,6 +12,7 @@ import { type ConfigViewer, topicConfig } from '../config/effective-config.ts'
 import { isCompacted } from '../config/topic-settings.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { copyAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
+import { missingTopicsOf, promotionReportOf } from '../metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../metadata/records/mirror.ts'
 
 /** A topic as the source has it now; a partition whose leader did not answer has no end. */
@@ -51,6 +52,11 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
   const missing = [...(source ?? [])]
     .filter(([name, { partitions }]) => (counts.get(name) ?? 0) < partitions.length)
     .flatMap(([name]) => (promotedNames.includes(name) ? [] : [name]))
+  // Without a fresh list of the source's topics, the last stored one stands in.
+  const isListed = source !== undefined && phase === 'running'
+  const stored = isListed
+    ? []
+    : missingTopicsOf(image, sourceId).filter(({ name }) => !counts.has(name))
   return {
     sourceId,
     from,
@@ -58,8 +64,8 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
     phase,
     ...(bytesPerSecondMax !== undefined && { bytesPerSecondMax }),
     topics,
-    missing,
-    problems: [...new Set(facts.problems)],
+    missing: [...missing, ...stored.map(({ name }) => name)],
+    problems: [...new Set([...facts.problems, ...stored.map(({ reason }) => reason)])],
     usersWithoutPassword: users.filter((name) => !image.users.has(name)),
     torn: tornOf(facts),
   }
@@ -94,7 +100,9 @@ function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransacti
 
 function topicStatus(facts: StatusFacts, mirrored: MirroredTopicRecord): MirroredTopicStatus {
   const { name = '', partitions = [] } = facts.image.topics.get(mirrored.topicId) ?? {}
+  const report = promotionReportOf(facts.image, mirrored)
   return {
+    ...(report !== undefined && { report }),
     name,
     phase: mirrored.phase,
     isCompacted: isCompacted(topicConfig(facts.image, facts.viewer, name)),

@@ -104,7 +104,7 @@ export class Broker {
       keeper: new ShareKeeper(parts, coordinate(parts, shareStatePlan)),
       leader: new ShareLeader(parts),
     }
-    const [markerFence, mirrors] = [new MarkerFence(ports.clock), brokerMirrors(parts)]
+    const [markerFence, mirrors] = [new MarkerFence(ports.clock), brokerMirrors(parts, groups)]
     this.#parts = { ...parts, shares, mirrors, groups, transactions, markerFence }
     parts.peerLinks.answerHere(async (...call) => this.handle(...call))
     const { replicas, standing, lifeLink, controllerMoved } = this.#parts

@@ -8,6 +8,7 @@ import {
   type StartMirrorResponse,
 } from '../../core/api/mirrors.ts'
 import { parseNames, someOf } from '../../core/mirror/names.ts'
+import { promotionResult, type PromotionResult } from '../../core/mirror/promotion-result.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
@@ -95,10 +96,11 @@ export class MirrorAdmin {
 
   /**
    * Makes copies ordinary topics. Stop the source's writers and readers first: it waits until nothing is behind, no transaction is
-   * open and the source's ends have stood still for a second, without `timeoutMs` as long as that takes. Gives the promoted topics
-   * with their ends here and at the source, and the transactions that were torn. `INVALID_REQUEST` for a stopped partition.
+   * open and the source's ends have stood still for a second, without `timeoutMs` as long as that takes. The cluster then reads the
+   * source's settings, ACLs and committed offsets once more, applies them and compares both sides. `differences` in the result lists
+   * whatever differs or could not be compared. Calling it again returns the same list. `INVALID_REQUEST` for a stopped partition.
    */
-  async promote(options: PromoteOptions = {}): Promise<MirrorStatus> {
+  async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
     const { now = false, topics: pattern, signal } = options
     const asking = signal === undefined ? {} : { signal }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
@@ -133,11 +135,8 @@ export class MirrorAdmin {
     await until(unfinished, later)
     // The next answer may come from a broker that has not heard of it yet.
     const promoted = await until(unfinished, { ...later, findsTorn: true })
-    // A mirror that has ended does not look at its source, and so does not say what it has left out.
-    const earlier = ready.problems
-      .filter((problem) => !promoted.problems.includes(problem))
-      .map((problem) => `Before the promotion: ${problem}`)
-    return { ...promoted, problems: [...promoted.problems, ...earlier] }
+    const own = promoted.topics.filter(({ name }) => pattern === undefined || topics.includes(name))
+    return promotionResult({ ...promoted, topics: own }, ready.problems)
   }
 
   /** Deletes the copies of the topics that a pattern names; the mirror then makes them anew, from the source's start. Gives their names. */
@@ -238,7 +237,12 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
     }
     const waiting = copies.find(({ state }) => state === 'waiting')
     if (waiting !== undefined) return `${waiting.name} waits: ${waiting.message ?? ''}.`
-    if (missing.length > 0) return `not all of ${someOf(missing)} is here.`
+    // Only a running mirror creates topics, and it adds no partitions after the cut. The result names the others.
+    const isCut = (name: string): boolean =>
+      topics.some((topic) => topic.name === name && topic.phase !== 'copying')
+    const awaited = phase === 'running' ? missing.filter((name) => !isCut(name)) : []
+    if (awaited.length > 0)
+      return `not all of ${someOf(awaited)} is here. If this persists, sluice mirror status says why.`
     const behind = copies.filter(({ state }) => state === 'behind').map(({ name }) => name)
     if (behind.length > 0) return `not all records of ${someOf(behind)} are here.`
     const open = copies.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)

@@ -13,6 +13,7 @@ import {
 } from '../../core/api/group-offsets.ts'
 import { type ExplainResponse } from '../../core/api/explain.ts'
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
+import { type OffsetShard } from '../../core/api/mirrors.ts'
 import { type AnsweredBy } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -197,6 +198,19 @@ export class GroupCoordinator {
       if (foundCount >= countMax) break
     }
     return found
+  }
+
+  /** `GroupDesk.fenceMirror` for each partition of `__consumer_offsets` led here. One that does not respond in time is omitted. */
+  async fenceMirror(sourceId: string, deadlineAtMs: number): Promise<readonly OffsetShard[]> {
+    const { coordinator } = this.#options
+    await coordinator.loaded(loadMsMax)
+    const shards: OffsetShard[] = []
+    await mapBounded(seatsAtOnceMax, [...coordinator.seats()], async (seat) => {
+      const desk = await this.#deskOf(seat)
+      const read = desk.ok ? await desk.value.fenceMirror(sourceId, deadlineAtMs) : desk
+      if (read.ok) shards.push({ partition: seat.partition, ...read.value })
+    })
+    return shards
   }
 
   /** The events of a group since this broker has been its coordinator. */

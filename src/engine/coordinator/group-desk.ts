@@ -30,6 +30,7 @@ import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
 } from '../../core/api/streams-groups.ts'
+import { type OffsetShard } from '../../core/api/mirrors.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   decideHeartbeatConsumerGroup,
@@ -50,6 +51,10 @@ import {
   decideExpireOffsets,
   type TransactionEnd,
 } from '../../core/coordinator/group/offsets.ts'
+import {
+  fencedMirrorCommit,
+  offsetsOnMirrorTopics,
+} from '../../core/coordinator/group/mirror-offsets.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { type GroupDecision, type GroupsView, hasGroup } from '../../core/coordinator/group/view.ts'
 import { type StreamsGroup } from '../../core/coordinator/streams/streams-group.ts'
@@ -89,6 +94,8 @@ export class GroupDesk {
   readonly #heartbeats: Heartbeats
   /** Tells how old committed offsets are. */
   readonly #ages = new Ages()
+  /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
+  readonly #mirrorFences = new Map<string, string>()
 
   private constructor(seat: Seat<Groups, GroupRecord>, groups: Groups, parts: DeskParts) {
     this.#seat = seat
@@ -164,8 +171,10 @@ export class GroupDesk {
     request: CommitOffsetsRequest,
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<CommitOffsetsResponse>> {
-    const { transaction } = request
+    const { transaction, mirror } = request
     return this.ask((view) => {
+      if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
+        return decided([], fencedMirrorCommit(request))
       // The offsets of a transaction count at its end, which comes after the commit that overtook them.
       if (this.#sessions.countCommit(request) === 'overtaken' && transaction === undefined)
         return refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
@@ -173,6 +182,18 @@ export class GroupDesk {
       const { producerId, producerEpoch, transactionalId } = transaction
       if (!this.#ended.isOver(producerId, producerEpoch)) return decideCommitOffsets(view, request)
       return refuse('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
+    }, deadlineAtMs)
+  }
+
+  /** Reads the offsets on a mirror's topics, and fences the mirror's commits that are still in flight. */
+  async fenceMirror(
+    sourceId: string,
+    deadlineAtMs: number,
+  ): Promise<Outcome<Omit<OffsetShard, 'partition'>>> {
+    return this.ask((view) => {
+      const fence = this.#parts.ports.entropy.uuid()
+      this.#mirrorFences.set(sourceId, fence)
+      return decided([], { fence, offsets: offsetsOnMirrorTopics(view, sourceId) })
     }, deadlineAtMs)
   }
 

@@ -1,189 +1,248 @@
 /**
- * Copies the offsets that groups have committed at the source, for the topics that are not promoted yet. They are committed here
- * as by an operator: without a leader epoch, which would be the source's, and never for a group that has members here.
+ * One round of copying the offsets that groups have committed at the source, for the topics that are not promoted yet. They are
+ * committed here as by an operator: without the source's leader epoch, and never for a group that has members here.
+ *
+ * A round keeps nothing for the next one. It reads the local offsets first, which fences all earlier rounds, and only then the
+ * source's: so no commit can replace an offset with one that was read from the source earlier.
  */
-import { offset, partitionIndex, type PartitionIndex, type TopicId } from '../../base/id.ts'
-import { type ErrorCode, type ItemError } from '../../core/api/error-code.ts'
-import { copyAt } from '../../core/metadata/image/mirrors.ts'
-import { takesOffset } from '../../core/mirror/group-offsets.ts'
+import { assert } from '../../base/assert.ts'
+import { partitionIndex } from '../../base/id.ts'
+import { type ErrorCode, isRetriable, type ItemError } from '../../core/api/error-code.ts'
+import { type LocalOffset, type MirrorDifference } from '../../core/api/mirrors.ts'
+import { copyAt, topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
+import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
+import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror/group-offsets.ts'
 import { type Matches, someOf } from '../../core/mirror/names.ts'
 import { placeKey } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { mapBounded } from '../runtime/gate.ts'
+import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
 import { type MirrorParts } from './mirror-parts.ts'
-import { gatherReports, type Reports } from './reports.ts'
-import { type SourceCluster, type SourceLayout } from './source-cluster.ts'
+import { type Reports } from './reports.ts'
+import { nameOf, type SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
-import { askOffsets, type SourceOffset } from './survey.ts'
+import { readSourceGroups, type SourceGroups } from './source-offsets.ts'
+import { type SourceOffset } from './survey.ts'
 
 export interface GroupsSynced {
   readonly problems: readonly string[]
-  /** Whether a topic has all offsets that the source had when it was asked, but for groups that have members here. */
+  /** Whether all offsets of a topic were read on both sides, and copied unless the coordinator rejects them permanently. */
   readonly isWhole: (topic: string) => boolean
-}
-
-interface WantedOffset {
-  readonly topicId: TopicId
-  readonly partition: PartitionIndex
-  readonly offset: number
-  readonly metadata: string
-}
-
-/** One look at the source's groups. */
-interface Round {
-  readonly layout: SourceLayout
+  /** For the sealed topics. One without a topic concerns them all. */
+  readonly differences: readonly MirrorDifference[]
   readonly reports: Reports['reports']
-  /** Topics of which a transaction is about to change an offset. */
-  readonly unstable: Set<string>
-  /** The offsets here are looked at even where the source's have not changed: they may have expired. */
-  readonly isThorough: boolean
 }
 
-const timeoutMs = 3000
+export interface SyncRequest {
+  readonly source: SourceCluster
+  readonly layout: SourceLayout
+  readonly takes: Matches
+  /** The names of the topics whose promotion this round completes. */
+  readonly sealed: ReadonlySet<string>
+}
+
 const groupsAtOnceMax = 16
-const toldCountMax = 10
-const thoroughEveryMs = 60_000
-/** How a group that has members refuses the commit of an operator. */
+const reportedCountMax = 10
+/** How a group that has members rejects the commit of an operator. */
 const ofMembers: readonly ErrorCode[] = [
   'UNKNOWN_MEMBER_ID',
   'ILLEGAL_GENERATION',
   'REBALANCE_IN_PROGRESS',
 ]
-const noCoordinator: ItemError = {
-  code: 'COORDINATOR_NOT_AVAILABLE',
-  message: 'its coordinator here does not answer.',
-}
 
-export class GroupSync {
+/** Each instance runs once. */
+export class GroupSyncRound {
   readonly #parts: MirrorParts
   readonly #sourceId: string
-  /** By group and `placeKey`: what was wanted last. */
-  #before = new Map<string, ReadonlyMap<string, number>>()
-  #thoroughAtMs = 0
+  readonly #request: SyncRequest
+  /** By name: the mirror topics whose source topic still exists. */
+  readonly #followed = new Map<string, MirroredTopicRecord>()
+  /** Topics with an offset that could not be copied yet, such as one that a transaction is about to change. */
+  readonly #unsettled = new Set<string>()
+  /** Failures that a later round may not meet. */
+  readonly #failures: string[] = []
+  /** By group: why its coordinator will not accept the source's offsets. */
+  readonly #rejections = new Map<string, ItemError>()
+  readonly #unreadable: MirrorDifference[] = []
 
-  constructor(parts: MirrorParts, sourceId: string) {
+  constructor(parts: MirrorParts, sourceId: string, request: SyncRequest) {
     this.#parts = parts
     this.#sourceId = sourceId
+    this.#request = request
   }
 
-  /** A broker of the source that does not answer holds up only its own groups. */
-  async sync(source: SourceCluster, layout: SourceLayout, takes: Matches): Promise<GroupsSynced> {
-    const answers = await Promise.all(
-      [...layout.brokers.values()].map(async (address) =>
-        orFault(askOffsets(source.link(address), takes)),
-      ),
+  /** A broker of either cluster that does not respond holds up only its own groups. */
+  async run(): Promise<GroupsSynced> {
+    let [local, groups] = await this.#readBoth()
+    const hasOffsets = [...groups.offsets.values()].some((offsets) => offsets.length > 0)
+    if (hasOffsets && !local.hasOffsetsTopic()) {
+      await createOffsetsTopic(this.#parts)
+      ;[local, groups] = await this.#readBoth()
+    }
+    for (const { message } of groups.faults)
+      this.#failures.push(`Offsets of some groups are not copied: ${message}.`)
+    await this.#findFollowed()
+    await this.#forEachGroup(groups, local, async (groupId, pairs) =>
+      this.#copy(groupId, pairs, local),
     )
-    const faults = answers.filter((answer) => answer instanceof TransportFault)
-    const told = answers.flatMap((one) => (one instanceof TransportFault ? [] : [one]))
-    const groups = new Map(told.flatMap(({ offsets }) => [...offsets]))
-    const request = { sourceId: this.#sourceId, aborted: [] }
-    const { reports } = await gatherReports(this.#parts, request, timeoutMs)
-    const nowMs = this.#parts.ports.clock.nowMs()
-    const isThorough = nowMs >= this.#thoroughAtMs
-    const round = { layout, reports, unstable: new Set<string>(), isThorough }
-    if (isThorough) this.#thoroughAtMs = nowMs + thoroughEveryMs
-    if (faults.length === 0)
-      this.#before = new Map([...this.#before].filter(([group]) => groups.has(group)))
-    const moved: string[] = []
-    const failed = faults.map(({ message }) => `Offsets of some groups are not copied: ${message}.`)
-    await mapBounded(groupsAtOnceMax, [...groups], async ([group, offsets]) => {
-      const error: ItemError | undefined =
-        typeof offsets === 'string'
-          ? { code: 'UNKNOWN_SERVER_ERROR', message: `the source answers ${offsets}.` }
-          : await this.#copy(group, offsets, round)
-      if (error === undefined) return
-      if (ofMembers.includes(error.code)) moved.push(group)
-      else failed.push(`Offsets of ${group} are not copied: ${error.message}`)
-    })
-    const members = `Offsets are not copied for groups that have members here: ${someOf(moved.toSorted())}.`
-    const shares = told.flatMap(({ shareGroups }) => shareGroups).toSorted()
-    const untoldCount = failed.length - toldCountMax
+    const differences: MirrorDifference[] = []
+    if (this.#request.sealed.size > 0 && this.#failures.length === 0) {
+      local = await LocalOffsets.read(this.#parts, this.#sourceId)
+      differences.push(...(await this.#compare(groups, local)))
+    }
+    const shares = `Share groups commit no offsets, so their positions are not copied: ${someOf(groups.shareGroups)}.`
+    const unreadable = [...this.#unreadable]
+    if (groups.shareGroups.length > 0) unreadable.push({ kind: 'share-group', message: shares })
     return {
-      problems: [
-        ...failed.slice(0, toldCountMax),
-        ...(untoldCount > 0 ? [`Offsets of ${untoldCount} more groups are not copied.`] : []),
-        ...(moved.length > 0 ? [members] : []),
-        ...(shares.length > 0
-          ? [
-              `Share groups commit no offsets, so their positions are not copied: ${someOf(shares)}.`,
-            ]
-          : []),
-      ],
-      isWhole: (topic) => failed.length === 0 && !round.unstable.has(topic),
+      problems: [...this.#problems(), ...unreadable.map(({ message }) => message)],
+      isWhole: (topic) =>
+        this.#failures.length === 0 && this.#followed.has(topic) && !this.#unsettled.has(topic),
+      differences: [...differences, ...unreadable],
+      reports: local.reports,
     }
   }
 
-  async #copy(
-    groupId: string,
-    offsets: readonly SourceOffset[],
-    round: Round,
-  ): Promise<ItemError | undefined> {
-    const before = this.#before.get(groupId)
-    const wanted = offsets.flatMap((one) => this.#wanted(one, round) ?? [])
-    const isNew = wanted.some((one) => before?.get(placeKey(one)) !== one.offset)
-    if (wanted.length === 0 || (!isNew && !round.isThorough)) return undefined
-    const error = await this.#commit(groupId, wanted, before)
-    const now = wanted.map((one) => [placeKey(one), one.offset] as const)
-    if (error === undefined) this.#before.set(groupId, new Map([...(before ?? []), ...now]))
-    return error
+  async #readBoth(): Promise<readonly [LocalOffsets, SourceGroups]> {
+    const { source, layout, takes } = this.#request
+    const local = await LocalOffsets.read(this.#parts, this.#sourceId)
+    return [local, await readSourceGroups(source, layout, { takes, known: local.mirroredGroups() })]
   }
 
-  /** Undefined for a partition that is no copy, or whose offsets are not the source's any more. */
-  #wanted(at: SourceOffset, { layout, reports, unstable }: Round): WantedOffset | undefined {
-    const { topicIds, mirrors } = this.#parts.metadata.current()
-    const topicId = topicIds.get(at.topic)
-    const topic = topicId === undefined ? undefined : mirrors.topics.get(topicId)
-    if (topic?.sourceId !== this.#sourceId || topic.phase === 'promoted' || at.partition < 0)
-      return undefined
-    const place = { topicId: topic.topicId, partition: partitionIndex(at.partition) }
-    const { halt, cut } = copyAt(mirrors, place)
-    if (halt?.reason === 'diverged' || layout.topics.get(at.topic)?.id !== topic.sourceTopicId)
-      return undefined
-    const endOffset = cut?.endOffset ?? reports.get(placeKey(place))?.highWatermark
-    if (at.offset === undefined) unstable.add(at.topic)
-    if (at.offset === undefined || endOffset === undefined) return undefined
-    return { ...place, offset: Math.min(at.offset, endOffset), metadata: at.metadata }
-  }
-
-  async #commit(
-    groupId: string,
-    wanted: readonly WantedOffset[],
-    before: ReadonlyMap<string, number> | undefined,
-  ): Promise<ItemError | undefined> {
-    const { askBroker, identity, metadata, standing, ports } = this.#parts
-    const finding = {
-      api: 'find-coordinator',
-      request: { type: 'group', keys: [groupId] },
-    } as const
-    const found = await askBroker(identity.nodeId, finding, timeoutMs)
-    const to = found?.ok === true ? found.value.coordinators[0]?.nodeId : undefined
-    if (to === undefined) return noCoordinator
-    const places = wanted.map(({ topicId, partition }) => ({ topicId, partition }))
-    const request = { groupId, partitions: places, isStableRequired: false }
-    const local = await askBroker(to, { api: 'fetch-offsets', request }, timeoutMs)
-    if (local?.ok !== true) return local ?? noCoordinator
-    // A broker that was held up may not know that a topic is promoted, and that its groups have gone on.
-    if (!standing.isCertain(ports.clock.nowMs())) return noCoordinator
-    const { mirrors } = metadata.current()
-    const localOffsets = new Map(
-      local.value.partitions.map((one) => [placeKey(one), one.committed?.offset]),
-    )
-    const partitions = wanted
-      .filter((one) =>
-        takesOffset({
-          wanted: one.offset,
-          local: localOffsets.get(placeKey(one)),
-          before: before?.get(placeKey(one)),
-        }),
+  /** Runs after the offsets were read: a topic that is deleted or hidden at the source loses its offsets there, but must keep them here. */
+  async #findFollowed(): Promise<void> {
+    const layout = await orFault(this.#request.source.layout())
+    if (layout instanceof TransportFault) {
+      this.#failures.push(`Offsets are not copied: ${layout.message}.`)
+      return
+    }
+    const { mirrors, topics } = this.#parts.metadata.current()
+    for (const mirrored of topicsOfMirror(mirrors, this.#sourceId)) {
+      const name = topics.get(mirrored.topicId)?.name ?? ''
+      const there = layout.topics.get(name)
+      if (
+        mirrored.phase !== 'promoted' &&
+        there !== undefined &&
+        there.id === mirrored.sourceTopicId
       )
-      .filter(({ topicId }) => mirrors.topics.get(topicId)?.phase !== 'promoted')
-      .map((one) => ({ ...one, offset: offset(one.offset) }))
-    if (partitions.length === 0) return undefined
-    // The commit may arrive after later ones, or after the promotion, when the group has gone on here.
-    const goesBack = partitions.some((one) => one.offset < (localOffsets.get(placeKey(one)) ?? 0))
-    const commit = { groupId, partitions, ...(!goesBack && { onlyForward: true as const }) }
-    const done = await askBroker(to, { api: 'commit-offsets', request: commit }, timeoutMs)
-    if (done?.ok !== true) return done ?? noCoordinator
-    return done.value.partitions.find(({ error }) => error !== undefined)?.error
+        this.#followed.set(name, mirrored)
+    }
+  }
+
+  async #forEachGroup(
+    groups: SourceGroups,
+    local: LocalOffsets,
+    visit: (groupId: string, pairs: readonly OffsetPair[]) => Promise<void> | void,
+  ): Promise<void> {
+    await mapBounded(groupsAtOnceMax, [...groups.offsets], async ([groupId, offsets]) => {
+      if (typeof offsets === 'string') {
+        this.#noteUnreadable(groupId, offsets)
+        return
+      }
+      const own = await local.of(groupId)
+      if (own === undefined) this.#fail(groupId, noCoordinator.message)
+      else await visit(groupId, this.#pairs(groupId, offsets, own, local.reports))
+    })
+  }
+
+  #pairs(
+    groupId: string,
+    source: readonly SourceOffset[],
+    local: readonly LocalOffset[],
+    reports: Reports['reports'],
+  ): readonly OffsetPair[] {
+    const { mirrors, topics } = this.#parts.metadata.current()
+    const named = local.map((one) => ({ ...one, topic: topics.get(one.topicId)?.name ?? '' }))
+    const localByName = new Map(named.map((one) => [nameOf(one), one]))
+    const sourceByName = new Map(source.map((one) => [nameOf(one), one]))
+    const all = new Map<string, SourceOffset | (typeof named)[number]>([
+      ...localByName,
+      ...sourceByName,
+    ])
+    return [...all].flatMap(([name, { topic, partition: index }]) => {
+      const topicId = this.#followed.get(topic)?.topicId
+      if (topicId === undefined || index < 0) return []
+      const partition = partitionIndex(index)
+      const { halt, cut } = copyAt(mirrors, { topicId, partition })
+      const endOffset =
+        cut?.endOffset ?? reports.get(placeKey({ topicId, partition }))?.highWatermark
+      if (halt?.reason === 'diverged' || endOffset === undefined) return []
+      const { offset, metadata } = sourceByName.get(name) ?? {}
+      if (offset === undefined && metadata !== undefined) {
+        this.#unsettled.add(topic)
+        return []
+      }
+      const there = offset === undefined ? undefined : { offset, metadata: metadata ?? '' }
+      return [
+        {
+          groupId,
+          topic,
+          topicId,
+          partition,
+          endOffset,
+          source: there,
+          local: localByName.get(name),
+        },
+      ]
+    })
+  }
+
+  async #copy(groupId: string, pairs: readonly OffsetPair[], local: LocalOffsets): Promise<void> {
+    const partitions = pairs.flatMap((pair) => {
+      const item = planCommit(pair, this.#request.sealed.has(pair.topic))
+      assert(
+        (item?.offset ?? 0) <= pair.endOffset,
+        'a mirrored offset is within the mirrored records',
+      )
+      return item ?? []
+    })
+    const error = partitions.length === 0 ? undefined : await local.commit(groupId, partitions)
+    if (error === undefined) return
+    if (isRetriable(error.code) && !ofMembers.includes(error.code))
+      this.#fail(groupId, error.message)
+    else this.#rejections.set(groupId, error)
+  }
+
+  /** Compares the offsets as the coordinators have them after this round's commits. */
+  async #compare(groups: SourceGroups, local: LocalOffsets): Promise<readonly MirrorDifference[]> {
+    if (!local.isComplete())
+      this.#failures.push('Offsets cannot be compared: a group coordinator here is unavailable.')
+    const differences: MirrorDifference[] = []
+    await this.#forEachGroup(groups, local, (groupId, pairs) => {
+      const rejection = this.#rejections.get(groupId)
+      const hasMembers = rejection !== undefined && ofMembers.includes(rejection.code)
+      const reason = hasMembers ? 'The group has members here.' : rejection?.message
+      for (const pair of pairs) {
+        const difference = this.#request.sealed.has(pair.topic) && offsetDifference(pair, reason)
+        if (difference !== false && difference !== undefined) differences.push(difference)
+      }
+    })
+    return differences.toSorted((one, other) => (one.message < other.message ? -1 : 1))
+  }
+
+  #noteUnreadable(group: string, error: string): void {
+    if (error !== 'GROUP_AUTHORIZATION_FAILED') this.#fail(group, `the source answers ${error}.`)
+    else if (!this.#unreadable.some((one) => one.group === group)) {
+      const message = `The offsets of group ${group} cannot be read at the source: ${error}. The mirror needs the Describe permission on the group.`
+      this.#unreadable.push({ kind: 'offset', group, message })
+    }
+  }
+
+  #fail(groupId: string, reason: string): void {
+    this.#failures.push(`Offsets of ${groupId} are not copied: ${reason}`)
+  }
+
+  #problems(): readonly string[] {
+    const active: string[] = []
+    const failed = [...this.#failures]
+    for (const [groupId, { code, message }] of this.#rejections)
+      if (ofMembers.includes(code)) active.push(groupId)
+      else failed.push(`Offsets of ${groupId} are not copied: ${message}`)
+    const moreCount = failed.length - reportedCountMax
+    const members = `Offsets are not copied for groups that have members here: ${someOf(active.toSorted())}.`
+    return [
+      ...failed.slice(0, reportedCountMax),
+      ...(moreCount > 0 ? [`Offsets of ${moreCount} more groups are not copied.`] : []),
+      ...(active.length > 0 ? [members] : []),
+    ]
   }
 }

@@ -2,6 +2,7 @@
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
+import { type OffsetShard } from '../../core/api/mirrors.ts'
 import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type Appender, type BrokerStanding } from '../partitions/appender.ts'
@@ -25,6 +26,8 @@ export interface MirrorParts {
   readonly partitions: Partitions
   readonly appender: Appender
   readonly announcer: Announcer
+  /** Reads the offsets that this broker's group coordinator has on a mirror's topics, and fences the mirror's earlier commits. */
+  readonly fenceOffsets: (sourceId: string, deadlineAtMs: number) => Promise<readonly OffsetShard[]>
   readonly askController: <A extends ApiName>(
     api: A,
     request: Apis[A]['request'],

@@ -32,7 +32,7 @@ import { gatherReports } from './reports.ts'
 import { findCommits } from './seal.ts'
 import { nameOf, SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { askGroups, askQuotas, type Survey, survey } from './survey.ts'
+import { askGroups, askQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
 
 /** How long a description waits for the source, and for other brokers. */
 const lookMsMax = 4000
@@ -85,7 +85,7 @@ export class Mirrors {
     if (surveyed instanceof TransportFault)
       return refuse('INVALID_CONFIG', unreachedSentence(surveyed))
     if ('ok' in surveyed) return surveyed
-    const { problems, ...request } = surveyed
+    const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
     const outcome = await askController('sync-mirror', { ...request, settings }, deadlineAtMs)
     if (!outcome.ok) return outcome
     const { sourceId } = request
@@ -116,12 +116,13 @@ export class Mirrors {
   }
 
   async report(
-    { sourceId, aborted }: ReportMirrorRequest,
+    { sourceId, aborted, fencesOffsets }: ReportMirrorRequest,
     context: RequestContext,
   ): Promise<Outcome<ReportMirrorResponse>> {
     const { clock } = this.#parts.ports
     const run = this.#runs.get(sourceId)
     const until = { clock, deadlineAtMs: clock.nowMs() + this.#shareOf(context.deadlineAtMs) }
+    const shards = fencesOffsets && (await this.#parts.fenceOffsets(sourceId, until.deadlineAtMs))
     const copies: CopyReport[] = []
     const unread: string[] = []
     for (const led of run?.copies() ?? []) {
@@ -131,7 +132,7 @@ export class Mirrors {
     }
     const partly = `More transactions may be torn: ${someOf(unread)} could not be read in time.`
     const problems = [...(run?.steward.problems() ?? []), ...(unread.length > 0 ? [partly] : [])]
-    return { ok: true, value: { copies, problems } }
+    return { ok: true, value: { copies, problems, ...(shards && { coordinator: { shards } }) } }
   }
 
   metrics(): readonly Metric[] {
@@ -253,6 +254,7 @@ function reportOf(led: LedCopy, commits: CopyReport['commits']): CopyReport {
     partition: hosted.partition,
     leaderEpoch,
     highWatermark: hosted.state.highWatermark(),
+    startOffset: hosted.firstOffset(),
     ...(compared !== undefined && { sourceEpoch: compared.sourceEpoch }),
     openTransactionCount: hosted.producers.openTransactions().length,
     ...(problem !== undefined && { problem }),

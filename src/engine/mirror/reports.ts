@@ -1,6 +1,10 @@
 /** Gathers what the brokers know of the copies that they lead. */
 import { type NodeId } from '../../base/id.ts'
-import { type CopyReport, type ReportMirrorRequest } from '../../core/api/mirrors.ts'
+import {
+  type CopyReport,
+  type OffsetShard,
+  type ReportMirrorRequest,
+} from '../../core/api/mirrors.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { placeKey } from '../../core/mirror/status.ts'
 import { type MirrorParts } from './mirror-parts.ts'
@@ -9,6 +13,8 @@ export interface Reports {
   /** By `placeKey`; only those of the leaders that this broker's image knows. */
   readonly reports: ReadonlyMap<string, CopyReport>
   readonly problems: readonly string[]
+  /** By broker that responded: the offsets that were requested with `fencesOffsets`; undefined for a broker of an older release. */
+  readonly shards: ReadonlyMap<NodeId, readonly OffsetShard[] | undefined>
 }
 
 /** The brokers in service, lowest id first. */
@@ -31,7 +37,13 @@ export async function gatherReports(
     .filter(
       (one) => topics.get(one.topicId)?.partitions[one.partition]?.leaderEpoch === one.leaderEpoch,
     )
+  const shards = new Map<NodeId, readonly OffsetShard[] | undefined>()
+  for (const [index, id] of ids.entries()) {
+    const outcome = outcomes[index]
+    if (outcome?.ok === true) shards.set(id, outcome.value.coordinator?.shards)
+  }
   return {
+    shards,
     reports: new Map(copies.map((copy) => [placeKey(copy), copy])),
     problems: outcomes.flatMap((outcome, index) =>
       outcome?.ok === true

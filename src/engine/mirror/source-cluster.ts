@@ -89,11 +89,12 @@ export class SourceCluster {
     return link
   }
 
-  /** Where the partitions of some topics end, as far as their leaders say within `silenceMsMax`. */
+  /** Where the partitions of some topics end, or start, as far as their leaders respond within `silenceMsMax`. */
   async ends(
     layout: SourceLayout,
     takes: (name: string) => boolean,
     silenceMsMax: number,
+    which: keyof typeof timestamps = 'latest',
   ): Promise<ReadonlyMap<string, SourceEnds>> {
     const topics = [...layout.topics].filter(([name]) => takes(name))
     const all = topics.flatMap(([, { partitions }]) => partitions)
@@ -101,7 +102,7 @@ export class SourceCluster {
       [...layout.brokers].map(async ([id, address]) => {
         const led = all.filter(({ leaderId }) => leaderId === id)
         if (led.length === 0) return []
-        const listed = await orFault(listEnds(this.link(address), led, 'latest', silenceMsMax))
+        const listed = await orFault(listEnds(this.link(address), led, which, silenceMsMax))
         return listed instanceof TransportFault ? [] : [...listed]
       }),
     )

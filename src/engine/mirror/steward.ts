@@ -1,9 +1,9 @@
 /**
- * The work that a mirror needs once, not for each partition. The broker in service with the lowest id does it: it looks at the
- * source's topics, access entries and groups again and again, and ends a promotion with a last copy of the groups' offsets. Two
- * that both believe to be the one do no harm: the controller decides on all but the offsets.
+ * The work that a mirror needs once, not for each partition. The live broker with the lowest ID does it: it surveys the source's topics,
+ * ACLs and groups periodically, and finishes a promotion with a survey that starts after the topics are sealed. Two brokers that both
+ * believe to be in charge do no harm: the controller decides on all but the offsets, and the group coordinators fence older commits.
  */
-import { offset, topicId } from '../../base/id.ts'
+import { topicId } from '../../base/id.ts'
 import { type NoteCopiesRequest } from '../../core/api/mirrors.ts'
 import { isSealed } from '../../core/controller/mirrors/alter.ts'
 import { decideSyncMirror, mirroredNamed } from '../../core/controller/mirrors/sync.ts'
@@ -12,21 +12,23 @@ import { type MirroredTopicRecord, type MirrorRecord } from '../../core/metadata
 import { type Chosen, parseChoice } from '../../core/mirror/names.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type GroupsSynced, GroupSync } from './group-sync.ts'
+import { finishPromotion } from './final-check.ts'
+import { type GroupsSynced, GroupSyncRound } from './group-sync.ts'
 import { type MirrorParts } from './mirror-parts.ts'
 import { liveBrokers } from './reports.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { askQuotas, type SourceQuotas, survey } from './survey.ts'
+import { askQuotas, type SourceQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
 
 const timeoutMs = 5000
 const retryMs = 500
+/** Limits the size of one decision of the controller, which stores a report for each topic. */
+const promotedAtOnceMax = 20
 
 export class Steward {
   readonly #parts: MirrorParts
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
-  readonly #groups: GroupSync
   #problems: readonly string[] = []
   #quotas: SourceQuotas | undefined
 
@@ -34,7 +36,6 @@ export class Steward {
     this.#parts = parts
     this.#mirror = mirror
     this.#source = new SourceCluster(parts.ports, mirror.settings, mirror.sourceId)
-    this.#groups = new GroupSync(parts, mirror.sourceId)
   }
 
   /** A sentence for each thing that the last look could not copy. */
@@ -49,7 +50,7 @@ export class Steward {
     const timeout = phase !== 'stopped' && { timeout: { clock, ms: settings.syncMs } }
     while (!signal.aborted) {
       const sealed = this.#sealed()
-      if (this.#isInCharge()) this.#tell(await this.#look(sealed, signal), signal)
+      if (this.#isInCharge()) await this.#look(sealed, signal)
       if (sealed.length > 0) await sleep(clock, retryMs, signal)
       await metadata.published.until(() => this.#sealed().length > 0, { signal, ...timeout })
     }
@@ -79,43 +80,60 @@ export class Steward {
     )
   }
 
-  async #look(
-    sealed: readonly MirroredTopicRecord[],
-    signal: AbortSignal,
-  ): Promise<readonly string[]> {
-    const chosen = parseChoice(this.#mirror.settings)
-    const isStopped = this.#mirror.phase === 'stopped'
+  /** `sealed` must have been determined before the call: a promotion acts on the source's state as of after the cut. */
+  async #look(sealed: readonly MirroredTopicRecord[], signal: AbortSignal): Promise<void> {
+    const { settings, phase, sourceId } = this.#mirror
+    const chosen = parseChoice(settings)
+    const isStopped = phase === 'stopped'
     const layout = isStopped ? undefined : await orFault(this.#source.layout())
     if (layout === undefined || layout instanceof TransportFault || !chosen.ok) {
-      const left = sealed.filter(({ isNow }) => (isNow || isStopped) && !signal.aborted)
-      await this.#promote(
-        left.map(({ topicId }) => ({ topicId, sourceEnds: [], areGroupsBehind: true })),
-      )
-      return layout instanceof TransportFault ? [unreachedSentence(layout)] : []
+      this.#tell(layout instanceof TransportFault ? [unreachedSentence(layout)] : [], signal)
+      const left = sealed.filter(({ isNow }) => isNow || isStopped)
+      const promoted = left.map(({ topicId }) => ({
+        topicId,
+        sourceEnds: [],
+        areGroupsBehind: true,
+      }))
+      await this.#promote({ promoted }, signal)
+      return
     }
-    const ofTopics = await orFault(this.#syncTopics(layout, chosen))
-    const groups = await this.#groups.sync(this.#source, layout, chosen.groups)
-    await this.#promote(await this.#finished(sealed, layout, groups))
-    const problems = ofTopics instanceof TransportFault ? [unreachedSentence(ofTopics)] : ofTopics
-    if (ofTopics instanceof TransportFault || sealed.length > 0) this.#source.doubt()
-    return [...problems, ...groups.problems]
+    const result = await orFault(this.#survey(layout, chosen))
+    const surveyed = result instanceof TransportFault ? undefined : result
+    const problems =
+      result instanceof TransportFault
+        ? [unreachedSentence(result)]
+        : await this.#syncTopics(result)
+    const { topics } = this.#parts.metadata.current()
+    const names = new Set(sealed.map(({ topicId }) => topics.get(topicId)?.name ?? ''))
+    const round = { source: this.#source, layout, takes: chosen.groups, sealed: names }
+    const groups = await new GroupSyncRound(this.#parts, sourceId, round).run()
+    // Before the promotion is stored: its caller must not see the problems of an earlier survey.
+    this.#tell([...problems, ...groups.problems], signal)
+    if (sealed.length > 0) await this.#finish(sealed, { layout, names, surveyed, groups }, signal)
+    if (surveyed === undefined || sealed.length > 0) this.#source.doubt()
   }
 
-  /** The controller hears of it only when something has changed. */
-  async #syncTopics(layout: SourceLayout, chosen: Chosen): Promise<readonly string[]> {
-    const { metadata, viewer, ports, askController } = this.#parts
+  async #survey(layout: SourceLayout, chosen: Chosen): Promise<Survey> {
+    const { metadata } = this.#parts
     const { sourceId, settings } = this.#mirror
-    // A copy goes on when the pattern is changed and no longer takes it.
+    // A mirror topic is still copied when the pattern is changed and no longer matches it.
     const topics = (name: string): boolean =>
       chosen.topics(name) || mirroredNamed(metadata.current(), name)?.sourceId === sourceId
-    const { problems: ofSurvey, ...request } = await survey(
-      layout,
-      { ...chosen, topics },
-      settings.copiesAcls,
-    )
-    // A login needs no right to see quotas, and each refusal would be a line in the source's audit.
+    const surveyed = await survey(layout, { ...chosen, topics }, settings.copiesAcls)
+    // The mirror needs no permission to see quotas, and each denial would be a line in the source's audit log.
     if (this.#quotas?.isTold !== false) this.#quotas = await askQuotas(layout.link)
-    const problems = [...ofSurvey, ...this.#quotas.problems]
+    const { problems, leftOut } = surveyed
+    return {
+      ...surveyed,
+      problems: [...problems, ...this.#quotas.problems],
+      leftOut: { ...leftOut, problems: [...leftOut.problems, ...this.#quotas.problems] },
+    }
+  }
+
+  /** Sends the survey to the controller if it changes anything. Returns a sentence for each thing that is not copied. */
+  async #syncTopics(surveyed: Survey): Promise<readonly string[]> {
+    const { metadata, viewer, ports, askController } = this.#parts
+    const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
     const image = metadata.current()
     const facts = { newTopicId: () => topicId(ports.entropy.uuid()) }
     const tried = decideSyncMirror({ image, viewer }, request, facts)
@@ -125,33 +143,41 @@ export class Steward {
     return [...problems, ...(outcome.ok ? outcome.value.problems : [outcome.message])]
   }
 
-  /** Returns the sealed topics that wait for nothing more. */
-  async #finished(
+  /** Promotes the sealed topics that wait for nothing more. */
+  async #finish(
     sealed: readonly MirroredTopicRecord[],
-    layout: SourceLayout,
-    groups: GroupsSynced,
-  ): Promise<NoteCopiesRequest['promoted']> {
-    const { topics } = this.#parts.metadata.current()
-    const names = sealed.map(({ topicId }) => topics.get(topicId)?.name ?? '')
-    const ends = await this.#source.ends(layout, (name) => names.includes(name), timeoutMs)
-    return sealed.flatMap(({ topicId, sourceTopicId, isNow }, index) => {
-      const name = names[index] ?? ''
-      const { id, partitions = [] } = ends.get(name) ?? {}
-      const known = partitions.flatMap(({ endOffset }) => endOffset ?? [])
-      const isKnown = id === sourceTopicId && known.length === partitions.length
-      const areGroupsBehind = !groups.isWhole(name)
-      if (!isNow && (areGroupsBehind || !isKnown)) return []
-      return [{ topicId, sourceEnds: isKnown ? known.map(offset) : [], areGroupsBehind }]
-    })
+    { layout, names, surveyed, groups }: FinalRound,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const isSealedName = (name: string): boolean => names.has(name)
+    const starts = await this.#source.ends(layout, isSealedName, timeoutMs, 'earliest')
+    const ends = await this.#source.ends(layout, isSealedName, timeoutMs)
+    const facts = { image: this.#parts.metadata.current(), survey: surveyed, groups, starts, ends }
+    const promoted = sealed.flatMap((topic) => finishPromotion(topic, facts) ?? [])
+    await this.#promote({ promoted, ...(surveyed && { survey: syncRequestOf(surveyed) }) }, signal)
   }
 
-  async #promote(promoted: NoteCopiesRequest['promoted']): Promise<void> {
+  async #promote(
+    { promoted: all, ...rest }: Omit<NoteCopiesRequest, 'partitions'>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { askController, ports } = this.#parts
-    if (promoted.length === 0) return
-    await askController(
-      'note-copies',
-      { partitions: [], promoted },
-      ports.clock.nowMs() + timeoutMs,
-    )
+    for (let from = 0; from < all.length && !signal.aborted; from += promotedAtOnceMax) {
+      const request = {
+        ...rest,
+        partitions: [],
+        promoted: all.slice(from, from + promotedAtOnceMax),
+      }
+      const outcome = await askController('note-copies', request, ports.clock.nowMs() + timeoutMs)
+      if (!outcome.ok) return
+    }
   }
+}
+
+interface FinalRound {
+  readonly layout: SourceLayout
+  /** Of the sealed topics. */
+  readonly names: ReadonlySet<string>
+  readonly surveyed: Survey | undefined
+  readonly groups: GroupsSynced
 }

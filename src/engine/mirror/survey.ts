@@ -1,5 +1,10 @@
 /** Asks a source what a mirror takes besides records: topics with their settings, access entries, users, and the offsets of groups. */
-import { type SurveyedTopic, type SyncMirrorRequest } from '../../core/api/mirrors.ts'
+import {
+  type MirrorDifference,
+  type PromotionReport,
+  type SurveyedTopic,
+  type SyncMirrorRequest,
+} from '../../core/api/mirrors.ts'
 import { planConfigs } from '../../core/mirror/configs.ts'
 import { type Chosen, type Matches, someOf } from '../../core/mirror/names.ts'
 import { planRights } from '../../core/mirror/rights.ts'
@@ -17,9 +22,12 @@ import { TransportFault } from '../ports/fault.ts'
 import { type SourceLayout } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
-/** The request for the controller, and a sentence for each thing that is left out. */
+/** The request for the controller, and what it leaves out. */
 export interface Survey extends Omit<SyncMirrorRequest, 'settings'> {
+  /** A sentence for each thing that is left out. */
   readonly problems: readonly string[]
+  /** The same for the report of a promotion. */
+  readonly leftOut: PromotionReport
 }
 
 /** Topics or groups in one request. */
@@ -36,57 +44,91 @@ export async function survey(
   chosen: Chosen,
   copiesAcls: boolean,
 ): Promise<Survey> {
-  const problems: string[] = []
   const names = [...layout.topics.keys()].filter(chosen.topics).toSorted()
-  const topics = await surveyTopics(layout, names, problems)
-  const common = { sourceId: layout.clusterId, topics, problems }
-  if (!copiesAcls) return common
-  const acls = await askRights(layout.link)
-  const users = await askUsers(layout.link)
-  if (typeof acls === 'string') problems.push(acls)
-  if (typeof users === 'string') problems.push(users)
-  const taken = { topics: names, groups: chosen.groups }
-  const rights = typeof acls === 'string' ? undefined : planRights(acls, taken)
+  const ofTopics = await surveyTopics(layout, names)
+  const ofAcls = copiesAcls ? await surveyAcls(layout.link, names, chosen.groups) : undefined
+  const { problems: aclProblems = [], differences: aclDifferences = [] } = ofAcls ?? {}
+  return {
+    sourceId: layout.clusterId,
+    ...ofTopics.request,
+    ...ofAcls?.request,
+    problems: [...ofTopics.problems, ...aclProblems],
+    leftOut: { differences: [...ofTopics.differences, ...aclDifferences], problems: aclProblems },
+  }
+}
+
+/** The part of a survey that goes to the controller. */
+export function syncRequestOf(surveyed: Survey): SyncMirrorRequest {
+  const { problems: _, leftOut: __, ...request } = surveyed
+  return request
+}
+
+interface Surveyed<K extends keyof SyncMirrorRequest> extends PromotionReport {
+  readonly request: Pick<SyncMirrorRequest, K>
+}
+
+async function surveyAcls(
+  link: SourceLink,
+  topics: readonly string[],
+  groups: Matches,
+): Promise<Surveyed<'rights' | 'logins'>> {
+  const acls = await askRights(link)
+  const users = await askUsers(link)
+  const problems = [acls, users].filter((one) => typeof one === 'string')
+  const rights = typeof acls === 'string' ? undefined : planRights(acls, { topics, groups })
   if (rights?.firstLeftOut !== undefined)
     problems.push(
       `Access entries about the cluster itself, or of a kind that does not exist here, are not copied: ${rights.leftOutCount}, the first about ${rights.firstLeftOut}.`,
     )
   return {
-    ...common,
-    ...(rights && { rights: { acls: rights.acls } }),
-    ...(typeof users !== 'string' && { logins: { users } }),
+    request: {
+      ...(rights && { rights: { acls: rights.acls } }),
+      ...(typeof users !== 'string' && { logins: { users } }),
+    },
+    problems,
+    differences: typeof acls === 'string' ? [{ kind: 'unchecked', message: acls }] : [],
   }
 }
 
-/** A topic whose settings are unknown is not made: this cluster's retention could delete what the source keeps. */
+/** A topic whose settings are unknown is not created: this cluster's retention could delete what the source keeps. */
 async function surveyTopics(
   { topics, link }: SourceLayout,
   names: readonly string[],
-  problems: string[],
-): Promise<readonly SurveyedTopic[]> {
+): Promise<Surveyed<'topics' | 'skipped'>> {
   const surveyed: SurveyedTopic[] = []
-  const ofSourceAlone: string[] = []
+  const skipped: { readonly name: string; readonly reason: string }[] = []
+  const differences: MirrorDifference[] = []
+  const sourceOnly: { readonly topic: string; readonly key: string }[] = []
   for (const { resourceName: name, errorCode, configs } of await askConfigs(link, 'topic', names)) {
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
       const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? needsRight : ''
-      problems.push(
-        `The source does not tell the settings of ${name}: ${errorName(errorCode)}.${why}`,
-      )
+      const reason = `The source does not tell the settings of ${name}: ${errorName(errorCode)}.${why}`
+      differences.push({ kind: 'unchecked', topic: name, message: reason })
+      skipped.push({ name, reason })
       continue
     }
     const planned = planConfigs(name, configs)
-    problems.push(...planned.leftOut)
-    ofSourceAlone.push(...planned.ofSourceAlone)
-    if (!planned.isSafe || partitions.length === 0) continue
+    for (const one of planned.leftOut) differences.push({ kind: 'config', topic: name, ...one })
+    for (const key of planned.ofSourceAlone) sourceOnly.push({ topic: name, key })
     const topic = { name, partitionCount: partitions.length, configs: planned.configs }
-    surveyed.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
+    if (!planned.isSafe)
+      skipped.push({ name, reason: planned.leftOut.map(({ message }) => message).join(' ') })
+    else if (partitions.length === 0)
+      skipped.push({ name, reason: `The source lists no partitions of ${name}.` })
+    else surveyed.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
   }
-  if (ofSourceAlone.length > 0)
-    problems.push(
-      `Settings of the source's throttles and object store are not copied: ${someOf(ofSourceAlone.toSorted())}.`,
-    )
-  return surveyed
+  const problems = differences.map(({ message }) => message)
+  const sentenceOf = (all: typeof sourceOnly): string =>
+    `Settings of the source's throttles and object store are not copied: ${someOf(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
+  if (sourceOnly.length > 0) problems.push(sentenceOf(sourceOnly))
+  for (const one of sourceOnly)
+    differences.push({ kind: 'config', ...one, message: sentenceOf([one]) })
+  return {
+    request: { topics: surveyed, ...(skipped.length > 0 && { skipped }) },
+    problems,
+    differences,
+  }
 }
 
 type DescribedConfigs = Read<typeof describeConfigsApi.response>['results']
@@ -184,10 +226,12 @@ export async function askGroups(
   throw new TransportFault('rejected', `a broker lists no groups: ${errorName(errorCode)}`)
 }
 
+/** Committed offsets by group. A group whose offsets the broker does not return has the name of the error instead. */
+export type SourceOffsets = ReadonlyMap<string, readonly SourceOffset[] | string>
+
 /** The groups that one broker coordinates. */
 interface SourceGroups {
-  /** By group; for one that the broker does not tell, Kafka's name for why. */
-  readonly offsets: ReadonlyMap<string, readonly SourceOffset[] | string>
+  readonly offsets: SourceOffsets
   /** Share groups commit no offsets. */
   readonly shareGroups: readonly string[]
 }
@@ -200,6 +244,15 @@ export async function askOffsets(link: SourceLink, takes: Matches): Promise<Sour
     const sort = protocolType === 'share' ? shareGroups : names
     if (takes(groupId)) sort.push(groupId)
   }
+  return { offsets: await askOffsetsOf(link, names), shareGroups }
+}
+
+/** The offsets of the named groups, whether or not the broker lists them. Rejects with `TransportFault`. */
+export async function askOffsetsOf(
+  link: SourceLink,
+  names: readonly string[],
+): Promise<SourceOffsets> {
+  await link.open()
   const isBatched = link.newestVersion(offsetFetchApi) >= 8
   const found = new Map<string, readonly SourceOffset[] | string>()
   for (const some of inChunks(names, isBatched ? askedCountMax : 1)) {
@@ -219,7 +272,7 @@ export async function askOffsets(link: SourceLink, takes: Matches): Promise<Sour
       found.set(group.groupId, group.errorCode === 0 ? offsets : errorName(group.errorCode))
     }
   }
-  return { offsets: found, shareGroups }
+  return found
 }
 
 function inChunks(names: readonly string[], size = askedCountMax): readonly (readonly string[])[] {

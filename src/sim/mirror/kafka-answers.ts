@@ -45,6 +45,10 @@ export interface KafkaState {
   readonly groups: ReadonlyMap<string, ReadonlyMap<string, number | 'unstable'>>
   /** The names of those of `groups` that are share groups. */
   readonly shareGroups: ReadonlySet<string>
+  /** The metadata of each group's commits. Default: `of GROUP`. */
+  readonly commitMetadata: ReadonlyMap<string, string>
+  /** Groups that ListGroups omits, because their coordinator is moving or the mirror may not describe them. */
+  readonly unlistedGroups: ReadonlyMap<string, 'moving' | 'denied'>
   readonly acls: readonly Acl[]
   readonly users: readonly string[]
   /** Topics whose settings the mirror may not see. */
@@ -179,10 +183,8 @@ const served: readonly Served[] = [
   serve(listGroupsApi, [3, 5], (_, { kafka, brokerId }) => ({
     errorCode: 0,
     groups: [...kafka.groups.keys()]
-      .filter(
-        (group) =>
-          kafka.brokerIds[coordinatorPartition(group, kafka.brokerIds.length)] === brokerId,
-      )
+      .filter((group) => coordinatorOf(kafka, group) === brokerId)
+      .filter((group) => !kafka.unlistedGroups.has(group))
       .map((groupId) => ({
         groupId,
         protocolType: kafka.shareGroups.has(groupId) ? 'share' : 'consumer',
@@ -190,12 +192,9 @@ const served: readonly Served[] = [
         groupType: 'classic',
       })),
   })),
-  serve(offsetFetchApi, [6, 10], ({ groupId, groups }, { kafka }) => ({
-    topics: committed(kafka, groupId),
-    groups: groups.map((group) => ({
-      groupId: group.groupId,
-      topics: committed(kafka, group.groupId),
-    })),
+  serve(offsetFetchApi, [6, 10], ({ groupId, groups }, asked) => ({
+    ...fetchOffsets(asked, groupId),
+    groups: groups.map((one) => ({ groupId: one.groupId, ...fetchOffsets(asked, one.groupId) })),
   })),
   serve(describeAclsApi, [1, 3], (_, { kafka }) => ({
     errorCode: 0,
@@ -277,6 +276,21 @@ function ledLog(
 
 type CommittedTopics = Written<typeof offsetFetchApi.response>['groups'][number]['topics']
 
+function coordinatorOf({ brokerIds }: KafkaState, group: string): number | undefined {
+  return brokerIds[coordinatorPartition(group, brokerIds.length)]
+}
+
+function fetchOffsets(
+  { kafka, brokerId }: SourceRequest,
+  group: string,
+): { readonly errorCode: number; readonly topics: ReturnType<typeof committed> } {
+  if (kafka.unlistedGroups.get(group) === 'denied')
+    return { errorCode: errorNumbers.GROUP_AUTHORIZATION_FAILED, topics: [] }
+  if (coordinatorOf(kafka, group) !== brokerId)
+    return { errorCode: errorNumbers.NOT_COORDINATOR, topics: [] }
+  return { errorCode: 0, topics: committed(kafka, group) }
+}
+
 /** Each offset comes with an epoch of the source, as a consumer of Kafka commits it. */
 function committed(
   kafka: KafkaState,
@@ -289,7 +303,7 @@ function committed(
       partitionIndex: Number(partition),
       committedOffset: isStable ? offset : -1,
       committedLeaderEpoch: 77,
-      metadata: `of ${group}`,
+      metadata: kafka.commitMetadata.get(group) ?? `of ${group}`,
       errorCode: isStable ? 0 : errorNumbers.UNSTABLE_OFFSET_COMMIT,
     }
     return { name, topicId: noTopicId, partitions: [one] }

@@ -25,6 +25,8 @@ export class SimKafka implements KafkaState {
   readonly topics = new Map<string, SimTopic>()
   readonly groups = new Map<string, Map<string, number | 'unstable'>>()
   readonly shareGroups = new Set<string>()
+  readonly commitMetadata = new Map<string, string>()
+  readonly unlistedGroups = new Map<string, 'moving' | 'denied'>()
   acls: readonly Acl[] = []
   users: readonly string[] = []
   readonly deniedTopics = new Set<string>()

@@ -34,10 +34,10 @@ export const mirrorMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a late commit of a mirror takes a group back',
-    file: 'src/engine/mirror/group-sync.ts',
-    find: '!goesBack &&',
-    replacement: 'false &&',
-    stagedIn: 'test/unit/engine/mirror/promotion.test.ts',
+    name: 'a coordinator accepts a late commit of a mirror',
+    file: 'src/engine/coordinator/group-desk.ts',
+    find: 'mirror !== undefined && mirror.fence !==',
+    replacement: "mirror !== undefined && mirror.fence === '' && mirror.fence !==",
+    stagedIn: 'test/unit/engine/mirror/group-offsets.test.ts',
   },
 ]

@@ -14,6 +14,11 @@ import {
   type NoteCopiesResponse,
 } from '../../api/mirrors.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import {
+  missingTopicRecords,
+  promotionReportRecord,
+  staleReportRecords,
+} from '../../metadata/image/mirror-reports.ts'
 import { copyAt, topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
@@ -21,6 +26,7 @@ import { decided } from '../../term/machine.ts'
 import { deletedTopicRecords } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { refuseSchemasTopic } from '../topics/schema-rules.ts'
+import { applyFinalSurvey } from './final-survey.ts'
 import { mirroredNamed, refuseUnknownMirror } from './sync.ts'
 
 export function decideAlterMirror(
@@ -42,7 +48,7 @@ export function decideAlterMirror(
   )
   const records =
     action === 'stop'
-      ? planStop(mirror, { names, chosen })
+      ? planStop(image, mirror, { names, chosen })
       : action === 'restart'
         ? planRestart(image, mirror, { names, chosen })
         : planPromotion(mirror, { names, chosen }, action === 'promote-now')
@@ -53,7 +59,7 @@ export function decideAlterMirror(
 /** Takes each note by itself; one that is out of date is left out. */
 export function decideNoteCopies(
   view: ClusterView,
-  { partitions, promoted }: NoteCopiesRequest,
+  { partitions, promoted, survey }: NoteCopiesRequest,
 ): Decision<NoteCopiesResponse> {
   const { topics, mirrors } = view.image
   const draft = new Draft(view)
@@ -73,17 +79,25 @@ export function decideNoteCopies(
   )
   const done = promoted.flatMap((result) => {
     const topic = mirrors.topics.get(result.topicId)
-    if (topic === undefined || !isSealed(view.image, topic)) return []
-    return [{ ...topic, ...result, phase: 'promoted' } as const]
+    return topic !== undefined && isSealed(view.image, topic) ? [{ ...result, topic }] : []
   })
-  draft.add(done)
-  for (const sourceId of new Set(done.map((topic) => topic.sourceId))) {
-    const mirror = present(mirrors.sources.get(sourceId), `the mirror of ${sourceId}`)
+  const reports = applyFinalSurvey(draft, done, survey)
+  for (const { topicId, sourceEnds, areGroupsBehind } of done) {
+    const topic = present(draft.view().image.mirrors.topics.get(topicId), `topic ${topicId}`)
+    const report = reports.get(topicId)
+    draft.add([{ ...topic, sourceEnds, areGroupsBehind, phase: 'promoted' }])
+    if (report !== undefined) draft.add([promotionReportRecord(topic, report)])
+  }
+  for (const sourceId of new Set(done.map(({ topic }) => topic.sourceId))) {
+    const { sources } = draft.view().image.mirrors
+    const mirror = present(sources.get(sourceId), `the mirror of ${sourceId}`)
     const all = topicsOfMirror(draft.view().image.mirrors, sourceId)
-    const names = done.flatMap((one) => (one.sourceId === sourceId ? nameOf(view.image, one) : []))
+    const names = done.flatMap(({ topic }) =>
+      topic.sourceId === sourceId ? nameOf(view.image, topic) : [],
+    )
     const after = { ...mirror, promotedNames: [...mirror.promotedNames, ...names] }
     const isOver = mirror.phase === 'ending' && all.every(({ phase }) => phase === 'promoted')
-    draft.add([isOver ? stopped(after) : after])
+    draft.add([isOver ? stopped(after) : after, ...staleReportRecords(view.image, sourceId)])
   }
   return decided(draft.records(), { storedCount: fresh.length + done.length })
 }
@@ -104,11 +118,16 @@ interface Choice {
 
 type Plan = readonly MetadataRecord[] | Refusal
 
-function planStop(mirror: MirrorRecord, { names, chosen }: Choice): Plan {
+function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
   if (names.length > 0)
     return refuse('INVALID_REQUEST', 'A mirror stops as a whole: name no topics.')
-  if (chosen.length === 0) return [{ type: 'remove-mirror', sourceId: mirror.sourceId }]
-  return [stopped(mirror)]
+  if (chosen.length > 0) return [stopped(mirror)]
+  const { sourceId } = mirror
+  return [
+    ...staleReportRecords(image, sourceId),
+    ...missingTopicRecords(image, sourceId, []),
+    { type: 'remove-mirror', sourceId },
+  ]
 }
 
 function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {

@@ -8,6 +8,7 @@ import {
 } from '../../api/mirrors.ts'
 import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import { type MissingTopic, missingTopicRecords } from '../../metadata/image/mirror-reports.ts'
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type Acl, aclKey, covers, everybody } from '../../security/acl.ts'
@@ -37,6 +38,7 @@ export function decideSyncMirror(
   const problems = taken.length === 0 ? [] : [takenSentence(taken.map(({ name }) => name))]
   if (request.settings !== undefined && taken.length > 0)
     return refuse('TOPIC_ALREADY_EXISTS', problems.join())
+  const reasons = new Map<string, string>()
   let addedCount = 0
   for (const topic of wanted.filter((each) => !taken.includes(each))) {
     const mirrored = mirroredNamed(view.image, topic.name)
@@ -47,14 +49,49 @@ export function decideSyncMirror(
     // One decision holds only so many partitions: the next one makes the rest.
     if (addedCount > 0 && refuseRequestSize(addedCount + topic.partitionCount)) continue
     addedCount += topic.partitionCount
-    problems.push(...create(draft, topic, { ...facts, sourceId: mirror.sourceId }))
+    const [problem] = create(draft, topic, { ...facts, sourceId: mirror.sourceId })
+    if (problem === undefined) continue
+    problems.push(problem)
+    reasons.set(topic.name, problem)
   }
+  noteMissingTopics(draft, mirror, request, reasons)
+  return decided(draft.records(), {
+    problems: [...problems, ...syncAccess(draft, mirror, request)],
+  })
+}
+
+/** Applies the source's ACLs and user names. Returns a sentence for each ACL that is not copied. */
+export function syncAccess(
+  draft: Draft,
+  mirror: MirrorRecord,
+  request: SyncMirrorRequest,
+): readonly string[] {
+  const wanted = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
   const rights = request.rights && syncRights(draft, mirror, { ...request.rights, topics: wanted })
   const { aclKeys = mirror.aclKeys, problems: ofRights = [] } = rights ?? {}
   const users = request.logins?.users ?? mirror.users
   if (!isSame(aclKeys, mirror.aclKeys) || !isSame(users, mirror.users))
     draft.add([{ ...mirror, aclKeys, users }])
-  return decided(draft.records(), { problems: [...problems, ...ofRights] })
+  return ofRights
+}
+
+/** Stores which of the source's topics have no mirror topic, so that a promotion can name them when the source is gone. */
+export function noteMissingTopics(
+  draft: Draft,
+  { sourceId, promotedNames }: MirrorRecord,
+  { topics, skipped = [] }: SyncMirrorRequest,
+  reasons: ReadonlyMap<string, string> = new Map(),
+): void {
+  const { image } = draft.view()
+  const isMissing = ({ name }: { readonly name: string }): boolean =>
+    mirroredNamed(image, name)?.sourceId !== sourceId && !promotedNames.includes(name)
+  const uncreated = topics.filter(isMissing).map(({ name }): MissingTopic => {
+    const otherwise = image.topicIds.has(name)
+      ? takenSentence([name])
+      : `The mirror has not created ${name}.`
+    return { name, reason: reasons.get(name) ?? otherwise }
+  })
+  draft.add(missingTopicRecords(image, sourceId, [...skipped.filter(isMissing), ...uncreated]))
 }
 
 /** The copy that has a name. */
@@ -132,10 +169,11 @@ function create(
 function update(
   draft: Draft,
   mirrored: MirroredTopicRecord,
-  { name, partitionCount, configs, sourceTopicId }: SurveyedTopic,
+  surveyed: SurveyedTopic,
 ): readonly string[] {
-  const knownId = mirrored.sourceTopicId ?? sourceTopicId
-  if (mirrored.phase !== 'copying' || knownId !== sourceTopicId) return []
+  const { name, partitionCount } = surveyed
+  // A promotion applies its own, later survey: a delayed request must not overwrite that.
+  if (mirrored.phase !== 'copying' || !isSameTopic(mirrored, surveyed)) return []
   const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
   if (partitionCount > topic.partitions.length) {
     const grown =
@@ -143,6 +181,23 @@ function update(
       growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
     if (typeof grown !== 'number') return [`${name} gets no more partitions: ${grown.message}`]
   }
+  return syncConfigs(draft, mirrored, surveyed)
+}
+
+/** False when the source's topic was deleted and created again. */
+export function isSameTopic(
+  mirrored: MirroredTopicRecord,
+  { sourceTopicId }: SurveyedTopic,
+): boolean {
+  return (mirrored.sourceTopicId ?? sourceTopicId) === sourceTopicId
+}
+
+/** Applies the settings that have changed at the source since the last survey. Returns a sentence if they are rejected. */
+export function syncConfigs(
+  draft: Draft,
+  mirrored: MirroredTopicRecord,
+  { name, configs, sourceTopicId: knownId }: SurveyedTopic,
+): readonly string[] {
   const before = new Map(mirrored.configs.map(({ key, value }) => [key, value]))
   const unset = [...before.keys()].filter((old) => !configs.some(({ key }) => key === old))
   const changes = [

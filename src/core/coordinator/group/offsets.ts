@@ -22,6 +22,7 @@ import { type StreamsGroup } from '../streams/streams-group.ts'
 import { consumerProtocolType, readSubscribedTopics } from './consumer-protocol.ts'
 import { refuseStranger, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
+import { acceptsMirroredOffset } from './mirror-offsets.ts'
 import { type GroupRecord, type StoredOffset } from './records.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
 import { refuseSharedName } from '../share/share-decisions.ts'
@@ -49,6 +50,8 @@ export function decideCommitOffsets(
     if (topic === undefined || error !== undefined) {
       return { topicId, partition, error: error ?? unknownTopic(topicId) }
     }
+    const mirrored = mirrorVerdict(view, request, item)
+    if (mirrored === 'ignore') return { topicId, partition }
     if (offset === undefined) {
       if (transaction !== undefined) {
         const message = 'A transaction brings offsets, and forgets none.'
@@ -64,6 +67,7 @@ export function decideCommitOffsets(
       metadata,
       committedAtMs: view.timeMs,
       topicId,
+      ...mirrored,
       ...(isFromStart && { isFromStart }),
       ...(retentionMs !== undefined && { expiresAtMs: view.timeMs + retentionMs }),
     }
@@ -139,6 +143,22 @@ function refuseOwner(
   if (owner === undefined || owner === member?.memberId) return undefined
   const message = `Partition ${partition} belongs to member ${owner} now.`
   return { code: 'STALE_MEMBER_EPOCH', message }
+}
+
+/** The field that a stored offset of a mirror topic gets, or `ignore` for a mirror's commit that must not take effect. */
+function mirrorVerdict(
+  { groups, topics }: GroupsView,
+  { groupId, mirror }: CommitOffsetsRequest,
+  { topicId, partition, offset }: CommitItem,
+): Pick<StoredOffset, 'mirroredOffset'> | 'ignore' | undefined {
+  const sourceId = topics.mirrorSourceOf(topicId)
+  if (mirror !== undefined && mirror.sourceId !== sourceId) return 'ignore'
+  if (sourceId === undefined) return undefined
+  const stored = groups.offset(groupId, topics.byId(topicId)?.name ?? '', partition)
+  const local = (stored?.topicId ?? topicId) === topicId ? stored : undefined
+  if (mirror !== undefined && !acceptsMirroredOffset(local, offset)) return 'ignore'
+  const mirroredOffset = mirror === undefined ? local?.mirroredOffset : offset
+  return mirroredOffset === undefined ? undefined : { mirroredOffset }
 }
 
 function isBehind(

@@ -16,6 +16,15 @@ import { type MemberProgress, memberStateNumbers, memberStates } from './member-
 import { type GroupRecord, type StoredClassicGroup, type StoredOffset } from './records.ts'
 import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/share-group.ts'
 
+/** Kafka's tools and older builds skip the tagged field. */
+const offsetValue = {
+  ...groupRecords['offset-commit'].value,
+  fields: {
+    ...groupRecords['offset-commit'].value.fields,
+    mirroredOffset: ['int64', '4+', { tag: 1000, default: -1 }],
+  },
+} as const
+
 /**
  * Kafka's records, and one of Sluice's own: Kafka keeps offsets of open transactions in transactional batches; here
  * each is a record of type 1000, which Kafka's tools skip. They skip the tagged field of a member's principal, too, as older
@@ -23,6 +32,7 @@ import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/shar
  */
 const schemas = {
   ...groupRecords,
+  'offset-commit': { ...groupRecords['offset-commit'], value: offsetValue },
   'consumer-group-member-metadata': {
     ...groupRecords['consumer-group-member-metadata'],
     value: {
@@ -42,9 +52,9 @@ const schemas = {
       fields: { producerId: ['int64', '0+'], ...groupRecords['offset-commit'].key.fields },
     },
     value: {
-      ...groupRecords['offset-commit'].value,
+      ...offsetValue,
       fields: {
-        ...groupRecords['offset-commit'].value.fields,
+        ...offsetValue.fields,
         producerEpoch: ['int16', '4+', { tag: 1, default: -1 }],
       },
     },
@@ -182,6 +192,7 @@ function offsetOut(stored: StoredOffset) {
     commitTimestamp: stored.committedAtMs,
     ...(stored.expiresAtMs !== undefined && { expireTimestamp: stored.expiresAtMs }),
     ...(stored.topicId !== undefined && { topicId: stored.topicId }),
+    ...(stored.mirroredOffset !== undefined && { mirroredOffset: stored.mirroredOffset }),
   }
 }
 
@@ -263,13 +274,14 @@ function offsetIn(
   const { offset: next, metadata, commitTimestamp: committedAtMs } = record.value
   const stored = { offset: offset(next), metadata, committedAtMs }
   if (record.type === 'legacy-offset-commit') return { ...place, value: stored }
-  const { leaderEpoch, expireTimestamp, topicId: id } = record.value
+  const { leaderEpoch, expireTimestamp, topicId: id, mirroredOffset } = record.value
   const value = {
     ...stored,
     leaderEpoch: leaderEpoch < 0 ? undefined : epoch(leaderEpoch),
     ...(leaderEpoch === fromStart && { isFromStart: true as const }),
     ...(expireTimestamp >= 0 && { expiresAtMs: expireTimestamp }),
     ...(id !== zeroId && { topicId: topicId(id) }),
+    ...(mirroredOffset >= 0 && { mirroredOffset: offset(mirroredOffset) }),
   }
   return { ...place, value }
 }

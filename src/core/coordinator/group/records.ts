@@ -21,6 +21,8 @@ export interface StoredOffset {
   readonly expiresAtMs?: number
   /** Id of the topic that the offset is for; absent in records of old Kafka brokers. */
   readonly topicId?: TopicId
+  /** The offset that a mirror committed last. Other commits keep it until the topic is promoted. */
+  readonly mirroredOffset?: Offset
 }
 
 /** The fields that a member of a consumer group sends about itself. */

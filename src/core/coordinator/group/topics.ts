@@ -10,6 +10,9 @@ import { type MetadataImage, type TopicImage } from '../../metadata/image/image.
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from './topic-pattern.ts'
 
+type TopicsImage = Pick<MetadataImage, 'topics' | 'topicIds'> &
+  Partial<Pick<MetadataImage, 'mirrors'>>
+
 type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern' | 'principal' | 'host'>
 
 /** The client that asks. Without a principal it may read everything. */
@@ -38,14 +41,14 @@ interface Subscribers {
 
 /** Looks names up, and remembers what patterns match. Made anew for each image. */
 export class Topics {
-  readonly #image: Pick<MetadataImage, 'topics' | 'topicIds'>
+  readonly #image: TopicsImage
   readonly #matches = new Map<string, readonly TopicId[]>()
   readonly #rights: MemberRights | undefined
   /** By pattern, the matches that a reader may read. */
   readonly #readable = new WeakMap<Reader, Map<string, readonly TopicId[]>>()
   readonly #hashes = new WeakMap<Subscribers['members'], number>()
 
-  constructor(image: Pick<MetadataImage, 'topics' | 'topicIds'>, rights?: MemberRights) {
+  constructor(image: TopicsImage, rights?: MemberRights) {
     this.#image = image
     this.#rights = rights
   }
@@ -59,6 +62,12 @@ export class Topics {
   byName(name: string): TopicImage | undefined {
     const id = this.#image.topicIds.get(name)
     return id === undefined ? undefined : this.#image.topics.get(id)
+  }
+
+  /** The source cluster of a mirror topic; undefined for an ordinary or promoted topic. */
+  mirrorSourceOf(id: TopicId): string | undefined {
+    const mirrored = this.#image.mirrors?.topics.get(id)
+    return mirrored?.phase === 'promoted' ? undefined : mirrored?.sourceId
   }
 
   /** Ids of the topics that a member subscribes to and that exist. */

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { type PartitionCopy } from '../../../../src/core/api/mirrors.ts'
-import { takesOffset } from '../../../../src/core/mirror/group-offsets.ts'
 import {
   judgeHistory,
   lastSourceEpoch,
@@ -65,14 +64,4 @@ test.each([
   expect(judgeHistory(copy, end(120, 1), source)?.message).toEqual(
     why && expect.stringMatching(why),
   )
-})
-
-test.each([
-  ['a new group', { wanted: 5, local: undefined, before: undefined }, true],
-  ['a group that went on at the source', { wanted: 9, local: 5, before: undefined }, true],
-  ['a group that was set back at the source', { wanted: 2, local: 5, before: 5 }, true],
-  ['a group that went on here', { wanted: 6, local: 9, before: 5 }, false],
-  ['a group that was set back here', { wanted: 5, local: 2, before: 5 }, false],
-])('whether %s takes the source’s offset', (_, facts, takes) => {
-  expect(takesOffset(facts)).toBe(takes)
 })

@@ -3,7 +3,9 @@ import { present } from '../../../../src/base/assert.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type CopyStatus } from '../../../../src/core/api/mirrors.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
+import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { type NewMirror } from '../../../../src/engine/client/mirror-admin.ts'
+import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { judgeCopy, replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
 import { SimKafka, simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
 import { type SourceLog } from '../../../../src/sim/mirror/source-log.ts'
@@ -13,6 +15,7 @@ export async function besideKafka(
   brokerCount: number,
   work: (stage: MirrorStage) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
+  portsOf: (ports: Ports) => Ports = (ports) => ports,
 ): Promise<void> {
   let kafka: SimKafka | undefined
   const small = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
@@ -26,7 +29,7 @@ export async function besideKafka(
     { ...small, ...settings },
     (_, process, ports) => {
       kafka ??= new SimKafka(process.scheduler)
-      return { ...ports, kafka: kafka.linesOf(process) }
+      return { ...portsOf(ports), kafka: kafka.linesOf(process) }
     },
   )
 }
@@ -104,6 +107,15 @@ export class MirrorStage {
       values.push(`${record.offset}:${textOf(record.value ?? new Uint8Array())}`)
     await consumer.close()
     return values
+  }
+
+  /** A group's committed offset for its first partition. */
+  async offsetOf(group: string): Promise<number | 'none'> {
+    const found = await this.client.admin.groups.describe(group).catch((cause: unknown) => {
+      if (cause instanceof SluiceError && cause.code === 'GROUP_ID_NOT_FOUND') return undefined
+      throw cause
+    })
+    return found?.partitions[0]?.committed ?? 'none'
   }
 
   async committed(group: string, topic = 'orders'): Promise<unknown> {

@@ -1,0 +1,103 @@
+/**
+ * Decides whether the promotion of sealed topics can finish, and compares their partitions and log bounds with the source. All its
+ * input was read after the topics were sealed. The controller adds the comparison of settings and ACLs.
+ */
+import { assert } from '../../base/assert.ts'
+import { offset, partitionIndex } from '../../base/id.ts'
+import { type MirrorDifference, type NoteCopiesRequest } from '../../core/api/mirrors.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { limitedReport } from '../../core/metadata/image/mirror-reports.ts'
+import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
+import { placeKey, type SourceEnds } from '../../core/mirror/status.ts'
+import { type GroupsSynced } from './group-sync.ts'
+import { type Survey } from './survey.ts'
+
+export interface FinalFacts {
+  readonly image: MetadataImage
+  /** Undefined when the source did not complete it. */
+  readonly survey: Survey | undefined
+  readonly groups: GroupsSynced
+  readonly starts: ReadonlyMap<string, SourceEnds>
+  readonly ends: ReadonlyMap<string, SourceEnds>
+}
+
+type Finished = NoteCopiesRequest['promoted'][number]
+
+/** Undefined while the promotion has to wait for a part of either cluster. */
+export function finishPromotion(
+  mirrored: MirroredTopicRecord,
+  facts: FinalFacts,
+): Finished | undefined {
+  const { topicId, sourceTopicId, isNow, phase } = mirrored
+  const { image, survey, groups } = facts
+  assert(phase === 'promoting', 'only a topic that is being promoted is finished')
+  const topic = image.topics.get(topicId)?.name
+  if (topic === undefined) return undefined
+  const there = facts.ends.get(topic)
+  const isGone = there === undefined || (there.id !== undefined && there.id !== sourceTopicId)
+  const sourceEnds = isGone ? undefined : offsetsOf(there)
+  const bounds = sourceEnds && boundDifferences(mirrored, topic, facts)
+  const areGroupsBehind = !groups.isWhole(topic)
+  const isCompared = bounds !== undefined && !areGroupsBehind
+  if (!isNow && (survey === undefined || !(isCompared || isGone))) return undefined
+  const finished = { topicId, sourceEnds: sourceEnds?.map(offset) ?? [], areGroupsBehind }
+  if (survey === undefined) return finished
+  const unknown: MirrorDifference = isGone
+    ? {
+        kind: 'topic',
+        topic,
+        message: `The source no longer shows the topic that ${topic} was mirrored from.`,
+      }
+    : {
+        kind: 'unchecked',
+        topic,
+        message: `The start offsets of ${topic} were not compared with the source.`,
+      }
+  const found = [...survey.leftOut.differences, ...groups.differences]
+  const differences = [
+    ...(bounds ?? [unknown]),
+    ...found.filter((one) => (one.topic ?? topic) === topic),
+  ]
+  const problems = [...survey.leftOut.problems, ...(areGroupsBehind ? groups.problems : [])]
+  return { ...finished, report: limitedReport(topic, { differences, problems }) }
+}
+
+/** Undefined unless every partition's leader at the source has responded. */
+function offsetsOf(listed: SourceEnds | undefined): readonly number[] | undefined {
+  const offsets = listed?.partitions.flatMap(({ endOffset }) => endOffset ?? []) ?? []
+  return offsets.length > 0 && offsets.length === listed?.partitions.length ? offsets : undefined
+}
+
+/** Compares the partition counts and the log start offsets. Undefined when a leader of either cluster has not responded. */
+function boundDifferences(
+  { topicId }: MirroredTopicRecord,
+  topic: string,
+  { image, starts, groups }: FinalFacts,
+): readonly MirrorDifference[] | undefined {
+  const sourceStarts = offsetsOf(starts.get(topic))
+  if (sourceStarts === undefined) return undefined
+  const count = image.topics.get(topicId)?.partitions.length ?? 0
+  const differences: MirrorDifference[] = []
+  if (count !== sourceStarts.length) {
+    const message = `${topic} has ${count} ${count === 1 ? 'partition' : 'partitions'} here and ${sourceStarts.length} at the source.`
+    differences.push({ kind: 'partitions', topic, message })
+  }
+  for (const [index, sourceStart] of sourceStarts.slice(0, count).entries()) {
+    const partition = partitionIndex(index)
+    const report = groups.reports.get(placeKey({ topicId, partition }))
+    if (report === undefined) return undefined
+    const { startOffset } = report
+    if (startOffset === sourceStart) continue
+    const message =
+      startOffset === undefined
+        ? `The start offset of ${topic}-${partition} was not compared: its leader runs an older release.`
+        : `${topic}-${partition} starts at offset ${startOffset} here and at ${sourceStart} at the source.`
+    differences.push({
+      kind: startOffset === undefined ? 'unchecked' : 'log-start',
+      topic,
+      partition,
+      message,
+    })
+  }
+  return differences
+}

@@ -1,0 +1,131 @@
+/**
+ * The committed offsets that this cluster has on a mirror's topics, as of one moment. Reading them fences the mirror's earlier
+ * commits at every coordinator, and only commits made through the newest reading are accepted.
+ */
+import { type NodeId } from '../../base/id.ts'
+import { type ItemError } from '../../core/api/error-code.ts'
+import { type CommitOffsetsRequest } from '../../core/api/group-offsets.ts'
+import { offsetsTopic } from '../../core/api/internal-topics.ts'
+import { type LocalOffset } from '../../core/api/mirrors.ts'
+import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
+import { type TopicImage } from '../../core/metadata/image/image.ts'
+import { type MirrorParts } from './mirror-parts.ts'
+import { gatherReports, type Reports } from './reports.ts'
+
+const timeoutMs = 3000
+
+export const noCoordinator: ItemError = {
+  code: 'COORDINATOR_NOT_AVAILABLE',
+  message: 'its coordinator here does not answer.',
+}
+
+/** The coordinator of one partition of `__consumer_offsets`. A broker of an older release issues no fence. */
+interface Coordinator {
+  readonly nodeId: NodeId
+  readonly fence?: string
+}
+
+export class LocalOffsets {
+  /** The leaders' reports, which arrive in the same responses. */
+  readonly reports: Reports['reports']
+  readonly #parts: MirrorParts
+  readonly #sourceId: string
+  readonly #shardCount: number
+  readonly #coordinators = new Map<number, Coordinator>()
+  readonly #byGroup = new Map<string, LocalOffset[]>()
+
+  private constructor(parts: MirrorParts, sourceId: string, { reports, shards }: Reports) {
+    this.#parts = parts
+    this.#sourceId = sourceId
+    this.reports = reports
+    const { partitions = [] } = offsetsTopicOf(parts) ?? {}
+    this.#shardCount = partitions.length
+    for (const [index, { leader: nodeId }] of partitions.entries()) {
+      if (nodeId === undefined || !shards.has(nodeId)) continue
+      const reported = shards.get(nodeId)
+      const shard = reported?.find(({ partition }) => partition === index)
+      if (reported === undefined) this.#coordinators.set(index, { nodeId })
+      if (shard === undefined) continue
+      this.#coordinators.set(index, { nodeId, fence: shard.fence })
+      for (const one of shard.offsets)
+        if (this.#byGroup.get(one.groupId)?.push(one) === undefined)
+          this.#byGroup.set(one.groupId, [one])
+    }
+  }
+
+  static async read(parts: MirrorParts, sourceId: string): Promise<LocalOffsets> {
+    const request = { sourceId, aborted: [], fencesOffsets: true } as const
+    return new LocalOffsets(parts, sourceId, await gatherReports(parts, request, timeoutMs))
+  }
+
+  /** False until the first group of this cluster has caused the creation of `__consumer_offsets`. */
+  hasOffsetsTopic(): boolean {
+    return this.#shardCount > 0
+  }
+
+  /** Whether every coordinator has responded. */
+  isComplete(): boolean {
+    return this.#coordinators.size === this.#shardCount
+  }
+
+  /** The groups for which the mirror has committed an offset. */
+  mirroredGroups(): readonly string[] {
+    return [...this.#byGroup]
+      .filter(([, offsets]) => offsets.some(({ mirroredOffset }) => mirroredOffset !== undefined))
+      .map(([groupId]) => groupId)
+  }
+
+  /** Undefined when the group's coordinator does not respond. */
+  async of(groupId: string): Promise<readonly LocalOffset[] | undefined> {
+    const coordinator = this.#coordinatorOf(groupId)
+    if (coordinator === undefined) return this.hasOffsetsTopic() ? undefined : []
+    if (coordinator.fence !== undefined) return this.#byGroup.get(groupId) ?? []
+    const request = { groupId, partitions: 'all', isStableRequired: false } as const
+    const call = { api: 'fetch-offsets', request } as const
+    const fetched = await this.#parts.askBroker(coordinator.nodeId, call, timeoutMs)
+    if (fetched?.ok !== true) return undefined
+    return fetched.value.partitions.flatMap(({ topicId, partition, committed }) =>
+      committed === undefined ? [] : [{ groupId, topicId, partition, ...committed }],
+    )
+  }
+
+  async commit(
+    groupId: string,
+    partitions: CommitOffsetsRequest['partitions'],
+  ): Promise<ItemError | undefined> {
+    const { askBroker, standing, ports } = this.#parts
+    const coordinator = this.#coordinatorOf(groupId)
+    // A broker that was paused may not know that a topic is promoted, and that its groups have resumed.
+    if (coordinator === undefined || !standing.isCertain(ports.clock.nowMs())) return noCoordinator
+    const { nodeId, fence } = coordinator
+    // An older coordinator cannot recognize a late commit, so it is never asked to move a group back.
+    const guard =
+      fence === undefined
+        ? { onlyForward: true as const }
+        : { mirror: { sourceId: this.#sourceId, fence } }
+    const request = { groupId, partitions, ...guard }
+    const done = await askBroker(nodeId, { api: 'commit-offsets', request }, timeoutMs)
+    if (done?.ok !== true) return done ?? noCoordinator
+    return done.value.partitions.find(({ error }) => error !== undefined)?.error
+  }
+
+  #coordinatorOf(groupId: string): Coordinator | undefined {
+    if (!this.hasOffsetsTopic()) return undefined
+    return this.#coordinators.get(coordinatorPartition(groupId, this.#shardCount))
+  }
+}
+
+/** Looking up any group's coordinator creates `__consumer_offsets`. */
+export async function createOffsetsTopic(parts: MirrorParts): Promise<void> {
+  const { askBroker, identity, applied, ports, background } = parts
+  const request = { type: 'group', keys: ['sluice-mirror'] } as const
+  await askBroker(identity.nodeId, { api: 'find-coordinator', request }, timeoutMs)
+  const wait = { signal: background.signal, timeout: { clock: ports.clock, ms: timeoutMs } }
+  await applied.until(() => offsetsTopicOf(parts) !== undefined, wait)
+}
+
+function offsetsTopicOf({ metadata }: MirrorParts): TopicImage | undefined {
+  const { topicIds, topics } = metadata.current()
+  const id = topicIds.get(offsetsTopic)
+  return id === undefined ? undefined : topics.get(id)
+}

@@ -1,0 +1,46 @@
+/** Reads the committed offsets of a source's groups from all its brokers. */
+import { type Matches } from '../../core/mirror/names.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type SourceCluster, type SourceLayout } from './source-cluster.ts'
+import { orFault, type SourceLink } from './source-link.ts'
+import { askOffsets, askOffsetsOf, type SourceOffsets } from './survey.ts'
+
+export interface SourceGroups {
+  /** A group that was deleted at the source has an empty list. */
+  readonly offsets: SourceOffsets
+  readonly shareGroups: readonly string[]
+  /** Of brokers that did not respond. Their groups are absent. */
+  readonly faults: readonly TransportFault[]
+}
+
+/**
+ * `known`: groups that the source had earlier. ListGroups also omits a group whose coordinator is moving, or that the mirror may not
+ * describe, so a group counts as deleted only when its coordinator says that it has no offsets.
+ */
+export async function readSourceGroups(
+  source: SourceCluster,
+  layout: SourceLayout,
+  { takes, known }: { readonly takes: Matches; readonly known: readonly string[] },
+): Promise<SourceGroups> {
+  const faults: TransportFault[] = []
+  const askAll = async <T>(ask: (link: SourceLink) => Promise<T>): Promise<readonly T[]> => {
+    const links = [...layout.brokers.values()].map((address) => source.link(address))
+    const results: T[] = []
+    for (const result of await Promise.all(links.map(async (link) => orFault(ask(link)))))
+      if (result instanceof TransportFault) faults.push(result)
+      else results.push(result)
+    return results
+  }
+  const listed = await askAll(async (link) => askOffsets(link, takes))
+  const offsets = new Map(listed.flatMap((one) => [...one.offsets]))
+  const unlisted = known.filter((group) => takes(group) && !offsets.has(group))
+  if (faults.length === 0 && unlisted.length > 0) {
+    const responses = await askAll(async (link) => askOffsetsOf(link, unlisted))
+    for (const group of unlisted) {
+      const found = responses.map((one) => one.get(group) ?? 'NOT_COORDINATOR')
+      const result = found.find((one) => one !== 'NOT_COORDINATOR') ?? 'NOT_COORDINATOR'
+      offsets.set(group, result === 'GROUP_ID_NOT_FOUND' ? [] : result)
+    }
+  }
+  return { offsets, shareGroups: listed.flatMap((one) => one.shareGroups).toSorted(), faults }
+}

@@ -1,0 +1,286 @@
+/** Whatever changes on either side, and whenever it does: after a promotion both sides are equal, or the result names the difference. */
+import { expect, test } from 'vitest'
+import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { present } from '../../../../src/base/assert.ts'
+import { type Acl } from '../../../../src/core/security/acl.ts'
+import { type SimTopic } from '../../../../src/sim/mirror/kafka-answers.ts'
+import { besideKafka, type MirrorStage } from './stage.ts'
+
+const settings = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+  'offsets.topic.num.partitions': '3',
+}
+
+function aclOf(user: string): Acl {
+  const resource = { resourceType: 'topic', patternType: 'literal', name: 'orders' } as const
+  return {
+    ...resource,
+    principal: `User:${user}`,
+    host: '*',
+    operation: 'read',
+    permission: 'allow',
+  }
+}
+
+function sourceTopic({ kafka }: MirrorStage, name: string): SimTopic {
+  return present(kafka.topics.get(name), name)
+}
+
+async function configOf({ client }: MirrorStage, name: string, key: string): Promise<unknown> {
+  const entries = await client.admin.describeConfig({ type: 'topic', name })
+  return entries.find((entry) => entry.key === key && entry.source === 'topic')?.value
+}
+
+async function hasAcl({ client }: MirrorStage, user: string): Promise<boolean> {
+  return (await client.admin.acls.list()).some(({ principal }) => principal === `User:${user}`)
+}
+
+interface Change {
+  readonly make: (stage: MirrorStage) => unknown
+  readonly isEqual: (stage: MirrorStage) => Promise<boolean>
+  /** How a report names the difference. Absent: the promotion must copy the change. */
+  readonly named?: RegExp
+  /** The promotion must copy the change unless it happens after the cut. */
+  readonly isCopiedBeforeCut?: true
+}
+
+const groups = [
+  'forward',
+  'rewound',
+  'deleted',
+  'annotated',
+  'moving',
+  'denied',
+  'dropped-here',
+  'ahead-here',
+]
+
+const sourceChanges: Readonly<Record<string, Change>> = {
+  'records are written': {
+    make: (stage) => {
+      stage.fill(stage.log('written'), 2)
+    },
+    isEqual: async (stage) => (await stage.read('written')).length === 2,
+    named: /written-0 lacks offsets 0 to 1/,
+    isCopiedBeforeCut: true,
+  },
+  'records are deleted': {
+    make: (stage) => {
+      stage.log('trimmed').dropTo(2)
+    },
+    isEqual: async (stage) => (await stage.read('trimmed')).length === 1,
+    named: /trimmed-0 starts at offset 0 here and at 2 at the source/,
+    isCopiedBeforeCut: true,
+  },
+  'a topic is created': {
+    make: (stage) => stage.log('created'),
+    isEqual: async ({ client }) => client.admin.describeTopic('created').then(Boolean, () => false),
+    named: /Topic created /,
+    isCopiedBeforeCut: true,
+  },
+  'a partition is added': {
+    make: (stage) => {
+      stage.kafka.grow(sourceTopic(stage, 'grown'))
+    },
+    isEqual: async ({ client }) =>
+      (await client.admin.describeTopic('grown')).partitions.length === 2,
+    named: /grown has 1 partition here and 2 at the source/,
+    isCopiedBeforeCut: true,
+  },
+  'a topic setting is set': {
+    make: (stage) => (sourceTopic(stage, 'orders').configs = { 'retention.ms': '-1' }),
+    isEqual: async (stage) => (await configOf(stage, 'orders', 'retention.ms')) === '-1',
+  },
+  'a topic setting is removed': {
+    make: (stage) => (sourceTopic(stage, 'unset').configs = {}),
+    isEqual: async (stage) => (await configOf(stage, 'unset', 'segment.ms')) === undefined,
+  },
+  'a topic setting gets a value that is invalid here': {
+    make: (stage) => (sourceTopic(stage, 'invalid').configs = { 'retention.bytes': '-2' }),
+    isEqual: async (stage) => (await configOf(stage, 'invalid', 'retention.bytes')) === '-2',
+    named: /retention.bytes=-2 of invalid is not copied/,
+  },
+  'the settings of a topic become unreadable': {
+    make: ({ kafka }) => kafka.deniedTopics.add('hidden'),
+    isEqual: async () => Promise.resolve(false),
+    named: /settings of hidden/,
+  },
+  'a group moves forward': {
+    make: ({ kafka }) => {
+      kafka.commit('forward', 'orders-0', 8)
+    },
+    isEqual: async (stage) => (await stage.offsetOf('forward')) === 8,
+  },
+  'a group is rewound': {
+    make: ({ kafka }) => {
+      kafka.commit('rewound', 'orders-0', 2)
+    },
+    isEqual: async (stage) => (await stage.offsetOf('rewound')) === 2,
+  },
+  'a group is deleted': {
+    make: ({ kafka }) => kafka.groups.delete('deleted'),
+    isEqual: async (stage) => (await stage.offsetOf('deleted')) === 'none',
+  },
+  'a group is created': {
+    make: ({ kafka }) => {
+      kafka.commit('new', 'orders-0', 1)
+    },
+    isEqual: async (stage) => (await stage.offsetOf('new')) === 1,
+  },
+  'only the metadata of a commit changes': {
+    make: ({ kafka }) => kafka.commitMetadata.set('annotated', 'changed'),
+    isEqual: async ({ brokers }) => {
+      const request = { groupId: 'annotated', partitions: 'all', isStableRequired: false } as const
+      const answers = await Promise.all(
+        [1, 2, 3].map(async (id) => brokers.ask(id, 'fetch-offsets', request)),
+      )
+      return answers.some(
+        (one) => one.ok && one.value.partitions[0]?.committed?.metadata === 'changed',
+      )
+    },
+  },
+  'a group commits while no broker lists it': {
+    make: ({ kafka }) => {
+      kafka.unlistedGroups.set('moving', 'moving')
+      kafka.commit('moving', 'orders-0', 7)
+    },
+    isEqual: async (stage) => (await stage.offsetOf('moving')) === 7,
+  },
+  'the mirror loses its permission on a group': {
+    make: ({ kafka }) => kafka.unlistedGroups.set('denied', 'denied'),
+    isEqual: async (stage) => {
+      expect(await stage.offsetOf('denied')).toBe(6)
+      return false
+    },
+    named: /group denied .*GROUP_AUTHORIZATION_FAILED/,
+  },
+  'an ACL is added': {
+    make: ({ kafka }) => (kafka.acls = [...kafka.acls, aclOf('added')]),
+    isEqual: async (stage) => hasAcl(stage, 'added'),
+  },
+  'an ACL is removed': {
+    make: ({ kafka }) =>
+      (kafka.acls = kafka.acls.filter((acl) => acl.principal !== 'User:removed')),
+    isEqual: async (stage) => !(await hasAcl(stage, 'removed')),
+  },
+}
+
+const localChanges: Readonly<Record<string, Change>> = {
+  'a group is deleted here': {
+    make: async ({ client }) => client.admin.groups.delete('dropped-here'),
+    isEqual: async (stage) => (await stage.offsetOf('dropped-here')) === 6,
+  },
+  'a group is moved ahead here': {
+    make: async ({ client }) => client.admin.groups.resetOffsets('ahead-here', { shift: 3 }),
+    isEqual: async (stage) => {
+      expect(await stage.offsetOf('ahead-here')).toBe(9)
+      return false
+    },
+    named: /ahead-here .*orders-0.* 9 here and 6 at the source/,
+  },
+  'a topic setting is changed here': {
+    make: async ({ client }) =>
+      client.admin.alterConfig({ type: 'topic', name: 'altered' }, { 'retention.ms': '1234567' }),
+    isEqual: async (stage) => (await configOf(stage, 'altered', 'retention.ms')) === '604800000',
+    named: /retention.ms of altered is 1234567 here and 604800000 at the source/,
+  },
+  'an ACL is added here': {
+    make: async ({ client }) => client.admin.acls.add([aclOf('local')]),
+    isEqual: async (stage) => !(await hasAcl(stage, 'local')),
+    named: /User:local/,
+  },
+}
+
+/** Each runs `meanwhile` while the mirror is interrupted. */
+type Interruption = (stage: MirrorStage, meanwhile: () => void) => Promise<void>
+
+function restartOf(ids: readonly number[]): Interruption {
+  return async ({ brokers }, meanwhile) => {
+    const nodes = ids.map((id) => brokers.node(id))
+    for (const node of nodes) brokers.cluster.stop(node, 'power-loss')
+    meanwhile()
+    await brokers.sleep(4000)
+    for (const node of nodes) brokers.cluster.start(node)
+    await brokers.until(() => nodes.every((node) => brokers.isRunning(node)))
+  }
+}
+
+const interruptions: Readonly<Record<string, Interruption>> = {
+  'no interruption': async (_, meanwhile) => {
+    meanwhile()
+    await Promise.resolve()
+  },
+  'a restart of the cluster': restartOf([1, 2, 3]),
+  'a failover of each broker': async (stage, meanwhile) => {
+    await restartOf([1])(stage, meanwhile)
+    for (const id of [2, 3]) await restartOf([id])(stage, () => undefined)
+  },
+}
+
+const stopAndStart: Interruption = async (stage, meanwhile) => {
+  await stage.mirrors.stop()
+  meanwhile()
+  await stage.start({ syncMs: 5000 })
+}
+
+const cases = [
+  ...Object.entries(interruptions).flatMap(([name, interrupt]) =>
+    (['before', 'after'] as const).map((moment) => [moment, name, interrupt] as const),
+  ),
+  ['before', 'a stop of the mirror', stopAndStart] as const,
+]
+
+test.each(cases)(
+  'changes %s the cut, with %s, are copied or reported',
+  async (moment, _, interrupt) => {
+    await besideKafka(
+      3,
+      async (stage) => {
+        const { kafka, brokers, mirrors } = stage
+        for (const name of ['written', 'grown', 'invalid', 'hidden', 'altered']) stage.log(name)
+        kafka.create('unset', 1, { 'segment.ms': '60000' })
+        stage.fill(stage.log('orders'), 10)
+        stage.fill(stage.log('trimmed'), 3)
+        for (const group of groups) kafka.commit(group, 'orders-0', 6)
+        kafka.acls = [aclOf('removed')]
+        await stage.start({ syncMs: 5000 })
+        for (const group of groups)
+          await stage.eventually(async () => (await stage.offsetOf(group)) === 6)
+        await stage.reaches('caught-up', 'trimmed')
+        for (const { make } of Object.values(localChanges)) await make(stage)
+        if (moment === 'after') {
+          // The promotion cannot finish without the source.
+          kafka.away.set(1, 'down').set(2, 'down')
+          await brokers.ask(1, 'alter-mirror', {
+            sourceId: kafka.clusterId,
+            action: 'promote',
+            topics: [],
+          })
+          await brokers.sleep(1000)
+        }
+        await interrupt(stage, () => {
+          for (const { make } of Object.values(sourceChanges)) make(stage)
+        })
+        kafka.away.clear()
+        const promoted = await mirrors.promote({ timeoutMs: 60_000 })
+        const printed = promotionLines(promoted).lines.join('\n')
+        const wrong: string[] = []
+        for (const [name, change] of Object.entries({ ...sourceChanges, ...localChanges })) {
+          const { isEqual, named, isCopiedBeforeCut } = change
+          const mayDiffer =
+            named !== undefined && !(isCopiedBeforeCut === true && moment === 'before')
+          const isNamed =
+            named?.test(printed) === true && named.test(JSON.stringify(promoted.differences))
+          if ((await isEqual(stage)) ? isNamed : !(mayDiffer && isNamed)) wrong.push(name)
+        }
+        expect(wrong, printed).toEqual([])
+        expect(printed).not.toContain('Nothing was left behind')
+        if (interrupt !== interruptions['no interruption']) return
+        await restartOf([1, 2, 3])(stage, () => undefined)
+        expect((await mirrors.promote()).differences).toEqual(promoted.differences)
+      },
+      settings,
+    )
+  },
+)

@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest'
+import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { besideKafka } from './stage.ts'
+
+test('a promotion without differences says that nothing was left behind, and repeats no problem that has passed', async () => {
+  await besideKafka(1, async (stage) => {
+    const { kafka } = stage
+    stage.fill(stage.log(), 3)
+    for (const group of ['a', 'b']) kafka.commit(group, 'orders-0', 2)
+    kafka.away.set(2, 'down')
+    await stage.start({ syncMs: 60_000 })
+    await stage.eventually(async () =>
+      /not copied/.test((await stage.mirrors.describe()).problems.join()),
+    )
+    kafka.away.clear()
+    const promoted = await stage.mirrors.promote()
+    expect(promoted).toMatchObject({ differences: [], problems: [] })
+    expect(promotionLines(promoted)).toEqual({
+      lines: [
+        'Promoted: orders. Nothing was left behind. Applications can switch to this cluster.',
+      ],
+      isWhole: true,
+    })
+  })
+})
+
+test('a setting beyond this cluster’s limit gets the nearest valid value, and is reported', async () => {
+  await besideKafka(1, async (stage) => {
+    stage.kafka.create('orders', 1, { 'max.message.bytes': '104857600', 'segment.bytes': '1000' })
+    expect((await stage.start()).problems.join()).toContain(
+      'The nearest valid value, 67108864, applies',
+    )
+    const promoted = await stage.mirrors.promote()
+    expect(promoted.differences).toMatchObject([
+      { kind: 'config', topic: 'orders', key: 'max.message.bytes' },
+      { kind: 'config', topic: 'orders', key: 'segment.bytes' },
+    ])
+    expect(promotionLines(promoted).lines.join()).not.toContain('Nothing was left behind')
+    expect(await stage.client.admin.describeConfig({ type: 'topic', name: 'orders' })).toEqual(
+      expect.arrayContaining([
+        expect.objectContaining({ key: 'max.message.bytes', value: '67108864' }),
+        expect.objectContaining({ key: 'segment.bytes', value: '16384' }),
+      ]),
+    )
+  })
+})
+
+test.each(['gone', 'reachable', 'stopped'] as const)(
+  'a forced promotion names the topics that were never created here, after a restart too (source: %s)',
+  async (state) => {
+    await besideKafka(1, async (stage) => {
+      const { kafka, brokers, mirrors } = stage
+      stage.log()
+      kafka.create('unsafe', 1, { 'retention.bytes': '-2' })
+      await stage.client.admin.createTopic('taken')
+      await stage.start()
+      kafka.create('taken', 1)
+      await stage.eventually(async () =>
+        /taken is a topic/.test((await mirrors.describe()).problems.join()),
+      )
+      if (state === 'gone') kafka.away.set(1, 'down').set(2, 'down')
+      if (state === 'stopped') await mirrors.stop()
+      brokers.cluster.stop(brokers.node(1), 'power-loss')
+      brokers.cluster.start(brokers.node(1))
+      const promoted = await mirrors.promote({ now: true })
+      const named = promoted.differences.filter(({ kind }) => kind === 'topic')
+      expect(named.map(({ topic }) => topic)).toEqual(['unsafe', 'taken'])
+      expect(promotionLines(promoted).lines.join()).toContain('retention.bytes=-2 of unsafe')
+    })
+  },
+)
+
+test('the differences of many topics and groups are all counted, and go with the mirror', async () => {
+  await besideKafka(1, async (stage) => {
+    const { kafka, brokers, mirrors } = stage
+    const names = Array.from({ length: 25 }, (_, index) => `topic-${index}`)
+    for (const name of names) kafka.create(name, 1, { 'confluent.tier': 'x' })
+    for (let index = 0; index < 510; index++) kafka.commit(`group-${index}`, 'topic-0-0', 5)
+    await stage.start({ syncMs: 60_000 })
+    const { differences } = await mirrors.promote()
+    expect(differences.filter(({ kind }) => kind === 'config')).toHaveLength(25)
+    expect(differences.filter(({ group }) => group !== undefined)).toHaveLength(500)
+    expect(JSON.stringify(differences)).toContain(
+      'topic-0 has 10 more differences of the kind offset',
+    )
+    for (const name of names) await stage.client.admin.deleteTopic(name)
+    await mirrors.stop()
+    await stage.eventually(async () => (await mirrors.list()).length === 0)
+    const image = brokers.cluster.partsOf(brokers.node(1))?.metadata.current()
+    expect([...(image?.configs.keys() ?? ['mirror/'])].join()).not.toContain('mirror/')
+  })
+})
