@@ -191,7 +191,7 @@ function selectionOf(
 export function checkedIds(topic: string, ids: readonly string[]): readonly string[] {
   const malformed = ids.find((id) => !/^\d+[-@]\d+$/.test(id))
   if (malformed === undefined) return [...new Set(ids)]
-  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice scheduled list ${topic}, or sluice dlq list ${topic}`
+  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice queue list ${topic}`
   throw new CommandError('USAGE', message)
 }
 
