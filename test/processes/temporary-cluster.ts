@@ -2,14 +2,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Ended, sluice } from './command.ts'
+import { sluice } from './command.ts'
 import { LocalCluster, type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
 
 /** Longer than the command itself waits for its nodes. */
 const upLimitMs = 200_000
-/** Ports are chosen seconds before the nodes open them, and the cluster of another test may choose one of them too. */
-const portChoiceCountMax = 3
-const portTaken = /Port \d+ .*is in use|:\d+ is in use or not/
 
 /**
  * A setting for tests that are not about elections. By default a node that gets no processor for a second has lost its controller:
@@ -49,13 +46,7 @@ export async function startTemporaryCluster(
     const args = ['cluster', 'up', '--dir', dir, '--nodes', String(nodeCount), '--ports', 'auto']
     if (isSplit) args.push('--split-roles')
     const settings = set.flatMap((one) => ['--set', one])
-    const start = async (): Promise<Ended> =>
-      sluice([...args, ...settings, '--json'], { limitMs: upLimitMs })
-    let up = await start()
-    for (let count = 1; count < portChoiceCountMax && portTaken.test(up.stderr); count++) {
-      await cluster.wipe().catch(() => undefined)
-      up = await start()
-    }
+    const up = await sluice([...args, ...settings, '--json'], { limitMs: upLimitMs })
     if (up.status !== 0) throw new Error(up.stderr)
     const status = JSON.parse(up.stdout) as LocalClusterStatus
     return { cluster, dir, status, bootstrap: status.bootstrap, [Symbol.asyncDispose]: remove }

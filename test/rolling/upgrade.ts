@@ -95,6 +95,7 @@ async function roll(
     left = left.filter((other) => other !== node)
     const isInTheWay = how.triesToRaise === true && left.length === 0
     if (isInTheWay) await refusesToRaise(walk, node.id, await activeController(client))
+    if (isInTheWay) await commandRefusesToRaise(walk, node.id)
     if (how.killsFirst === true && done.length === 0) await cluster.kill(node.id)
     else await cluster.stop(node.id)
     if (isInTheWay) await refusesToRaise(walk, node.id, await activeController(client, node.id))
@@ -111,6 +112,16 @@ async function activeController({ admin }: Client, stoppedId?: number): Promise<
     const { leaderId } = await admin.describeQuorum()
     return leaderId === stoppedId ? undefined : leaderId
   })
+}
+
+/** The command names the old node also when it is the bootstrap server, which knows of no newer level. */
+async function commandRefusesToRaise({ cluster }: Walk, oldId: number): Promise<void> {
+  const { nodes, bootstrap } = await cluster.status()
+  const address = nodes.find(({ id }) => id === oldId)?.grpc ?? bootstrap
+  await assert.rejects(
+    commandOf(thisBuild, ['features', 'upgrade', '--bootstrap', address]),
+    new RegExp(`(broker|controller) ${oldId}\\b`),
+  )
 }
 
 /** One node is still old, running or not. A controller of this version names it; an old one does not know the level. */

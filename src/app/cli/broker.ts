@@ -2,18 +2,15 @@
 import { type Command } from 'commander'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { addressText } from '../../core/client/address.ts'
-import { brokersMeant, machineOf } from '../../core/metadata/machines.ts'
-import { mapBounded } from '../../engine/runtime/gate.ts'
+import { machineOf } from '../../core/metadata/machines.ts'
 import { checkStop } from '../doctor/check-stop.ts'
+import { gatherStop } from '../doctor/gather-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
 import { withState } from './absent-nodes.ts'
-import { withClient } from './connect.ts'
+import { askedAsOneOfMany, withClient } from './connect.ts'
 import { CommandError } from './failure.ts'
 import { tell } from './findings.ts'
 import { Shell, wholeNumber } from './shell.ts'
-
-/** Requests for settings of topics that are in flight at once. */
-const atOnceMax = 32
 
 const help = `
 Where a node runs several brokers (broker.processes), its id means all of them for safe-to-stop, drain, undrain and decommission.
@@ -89,22 +86,10 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
 async function safeToStop(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const wanted = wholeNumber(id, { what: 'sluice broker safe-to-stop' })
-  const facts = await withClient(shell, async ({ admin }) => {
-    const cluster = await admin.describeCluster({ topics: 'all' })
-    brokerOf(cluster, wanted)
-    const ids = brokersMeant(cluster.brokers, wanted)
-    const names = cluster.topics
-      .filter(({ partitions }) =>
-        partitions.some(({ isr }) => isr.some((one) => ids.includes(one))),
-      )
-      .map(({ name }) => name)
-    const minIsr = await mapBounded(atOnceMax, names, async (name) => {
-      const entries = await admin.describeConfig({ type: 'topic', name })
-      const entry = entries.find(({ key }) => key === 'min.insync.replicas')
-      return [name, entry?.value ?? '-1'] as const
-    })
-    const quorum = await admin.describeQuorum()
-    return { brokers: cluster.brokers, topics: cluster.topics, quorum, minIsr: new Map(minIsr) }
+  const facts = await withClient(shell, async (client) => {
+    const known = await client.admin.describeCluster({ topics: 'all' })
+    brokerOf(known, wanted)
+    return gatherStop(client, { id: wanted, known, ...askedAsOneOfMany(shell) })
   })
   tell(shell, checkStop(wanted, facts))
 }

@@ -5,6 +5,7 @@ import { commandLine } from '../../core/web/command-line.ts'
 import { fullDisks } from '../local-cluster/disk-room.ts'
 import { LocalCluster, type LocalClusterStatus } from '../local-cluster/local-cluster.ts'
 import { logFileOf } from '../local-cluster/node-process.ts'
+import { type Readiness, readinessOf } from '../local-cluster/readiness.ts'
 import { confirm } from './confirm.ts'
 import { CommandError } from './failure.ts'
 import { collect, Shell, wholeNumber } from './shell.ts'
@@ -22,6 +23,7 @@ interface UpOptions extends ClusterOptions {
 }
 
 const defaultDir = '.sluice/cluster'
+const readinessMsMax = 5000
 
 const help = `
 Examples:
@@ -42,7 +44,7 @@ export function addCommand(program: Command): void {
     .option('--ports <default|auto>', 'default: 7092 + 100 × (i − 1) …; auto: free ones', 'default')
     .option('--set <key=value>', 'a setting of every node of a new cluster (repeatable)', collect)
     .action(up)
-  sub(cluster, 'status', 'nodes, ports and processes').action(status)
+  sub(cluster, 'status', 'nodes, ports, processes and readiness').action(status)
   sub(cluster, 'down', 'stop every node').action(down)
   sub(cluster, 'wipe', 'kill every node and remove the directory')
     .option('--yes', 'do not ask')
@@ -116,7 +118,22 @@ function processesOf({ processes }: UpOptions): readonly string[] {
 }
 
 async function status({ dir }: ClusterOptions, command: Command): Promise<void> {
-  await print(Shell.of(command), await new LocalCluster(dir).status())
+  const shell = Shell.of(command)
+  const state = await new LocalCluster(dir).status()
+  const timeoutMs = shell.options.timeoutMs ?? readinessMsMax
+  const nodes = await Promise.all(
+    state.nodes.map(async (node) => {
+      const readiness: Readiness =
+        node.state === 'running'
+          ? await readinessOf(node.http, timeoutMs)
+          : { isReady: false, whyNotReady: `Its process is ${node.state}.` }
+      return { ...node, ...readiness }
+    }),
+  )
+  for (const { id, state: now, whyNotReady } of nodes)
+    if (now === 'running' && whyNotReady !== null)
+      shell.note(`Node ${id} is running but not ready. ${whyNotReady}`)
+  await print(shell, { ...state, nodes })
 }
 
 async function down({ dir }: ClusterOptions, command: Command): Promise<void> {

@@ -1,8 +1,17 @@
 /** `sluice features …`: the features whose levels the whole cluster agrees on. */
 import { type Command } from 'commander'
+import { supportedFeatures } from '../../core/metadata/features.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
 import { withState } from './absent-nodes.ts'
-import { withClient } from './connect.ts'
-import { CommandError } from './failure.ts'
+import { askedAsOneOfMany, withClient } from './connect.ts'
+import { CommandError, describeFailure } from './failure.ts'
+import {
+  brokersBehind,
+  highestOf,
+  type Levels,
+  levelsByBroker,
+  newestOf,
+} from './feature-levels.ts'
 import { Shell, wholeNumber } from './shell.ts'
 
 const help = `
@@ -42,17 +51,40 @@ async function describe(_: object, command: Command): Promise<void> {
 
 async function upgrade(words: readonly string[], _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const levels = await withClient(shell, async ({ admin }) => {
-    const asked =
-      words.length > 0
-        ? levelsOf(words)
-        : Object.fromEntries(
-            (await admin.describeFeatures()).map(({ name, max, newest = max }) => [name, newest]),
-          )
-    await admin.updateFeatures(asked)
-    return asked
+  const named = levelsOf(words)
+  const levels = await withClient(shell, async (client) => {
+    const byBroker = await levelsByBroker(client, askedAsOneOfMany(shell).timeoutMs)
+    const known = highestOf([newestOf(await client.admin.describeFeatures()), ...byBroker.values()])
+    const wanted = words.length > 0 ? named : known
+    await client.admin.updateFeatures(wanted).catch(async (cause: unknown) => {
+      // An old controller rejects a level that it does not know, and names no node.
+      const isKnown = Object.entries(wanted).every(([name, level]) => level <= (known[name] ?? 0))
+      const { message } = describeFailure(cause)
+      if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message)) throw cause
+      const { leaderId } = await client.admin.describeQuorum()
+      const behind = [
+        `controller ${leaderId} runs an older version`,
+        ...brokersBehind(byBroker, wanted),
+      ]
+      const next = 'Upgrade these nodes, then run this command again.'
+      throw new SluiceError(
+        'INVALID_REQUEST',
+        `Not every node supports the new levels: ${behind.join(', ')}. ${next}`,
+      )
+    })
+    if (words.length === 0) warnOfOldBrokers(shell, byBroker)
+    return wanted
   })
   tell(shell, levels)
+}
+
+/** No broker has been upgraded yet, so the cluster itself does not know of the levels that this command's version has. */
+function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, Levels>): void {
+  const own = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
+  const behind = brokersBehind(byBroker, own)
+  if (behind.length === 0) return
+  const message = `The cluster is older than this command: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
+  shell.warn({ code: 'NODES_NOT_UPGRADED', message })
 }
 
 async function downgrade(words: readonly string[], _: object, command: Command): Promise<void> {

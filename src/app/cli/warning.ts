@@ -6,7 +6,7 @@ import { type Command } from 'commander'
 
 /** Says why an answer may be wrong. Programs match on `code`. */
 export interface Warning {
-  readonly code: 'NO_ACTIVE_CONTROLLER'
+  readonly code: 'NO_ACTIVE_CONTROLLER' | 'NODES_NOT_UPGRADED'
   readonly message: string
 }
 

@@ -12,6 +12,10 @@ export interface StopFacts {
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'>
   /** `min.insync.replicas` as it is set, by topic. */
   readonly minIsr: ReadonlyMap<string, string>
+  /** Brokers that do not respond now. They do not count as in sync, whatever the metadata says. */
+  readonly silent: readonly number[]
+  /** Voters that do not fetch now. */
+  readonly silentVoters: readonly number[]
 }
 
 /** A voter that is further behind, in ms, does not count: it may be down. */
@@ -21,8 +25,14 @@ const voterLagMsMax = 10_000
 type LeftOf = (isr: readonly number[]) => number
 
 /** Judges the end of the broker `id`; if it is the first of its machine, that of all brokers there. */
-export function checkStop(id: number, facts: StopFacts): readonly Finding[] {
-  const ids = brokersMeant(facts.brokers, id)
+export function checkStop(id: number, given: StopFacts): readonly Finding[] {
+  const ids = brokersMeant(given.brokers, id)
+  const counts = (broker: number): boolean => ids.includes(broker) || !given.silent.includes(broker)
+  const topics = given.topics.map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((one) => ({ ...one, isr: one.isr.filter(counts) })),
+  }))
+  const facts = { ...given, topics }
   const leftOf: LeftOf = (isr) => isr.filter((one) => !ids.includes(one)).length
   return [checkPartitions(leftOf, facts), checkWrites(leftOf, facts), checkQuorum(ids, facts)]
 }
@@ -64,9 +74,14 @@ function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {
   return brokersOutOfSync(wanted).join(', ')
 }
 
-function checkQuorum(stopping: readonly number[], { quorum: { voters } }: StopFacts): Finding {
+function checkQuorum(
+  stopping: readonly number[],
+  { quorum: { voters }, silentVoters }: StopFacts,
+): Finding {
   const others = voters.filter(({ nodeId }) => !stopping.includes(nodeId))
-  const left = others.filter(({ lagMs }) => lagMs <= voterLagMsMax)
+  const left = others.filter(
+    ({ nodeId, lagMs }) => lagMs <= voterLagMsMax && !silentVoters.includes(nodeId),
+  )
   if (others.length === voters.length || left.length > voters.length / 2)
     return ok('controller', 'A majority of the controllers stays.')
   const why = `Only ${left.length} of ${voters.length} controllers would be left, which is no majority`

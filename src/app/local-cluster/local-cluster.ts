@@ -62,6 +62,10 @@ const stopLimitMs = 20_000
 /** The kernel may free the ports of a process a moment after the process has ended. */
 const releaseLimitMs = 2000
 const releasePollMs = 50
+/** Another program can take a port between the moment when it is found free and the moment when a node binds it. */
+const portAttemptCountMax = 5
+/** Matches the errors of this file and those that a node prints when it cannot bind. */
+const portTaken = /(?:Port \d+|:\d+) (?:of node \d+ )?is in use/
 const host = '127.0.0.1'
 
 export class LocalCluster {
@@ -77,9 +81,23 @@ export class LocalCluster {
     await requireClusterOrEmpty(this.#dir)
     const known = await openState(this.#dir)
     if (known !== undefined) this.#checkShape(known, shape)
-    const state = known ?? (await this.#create(shape))
-    await this.#startAll(state.nodes.map(({ id }) => id))
-    return this.status()
+    const choosesPorts = known === undefined && shape.ports === 'auto'
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const state = known ?? (await this.#create(shape))
+        await this.#startAll(state.nodes.map(({ id }) => id))
+        return await this.status()
+      } catch (cause) {
+        const isPortTaken = cause instanceof LocalClusterError && portTaken.test(cause.message)
+        if (!choosesPorts || !isPortTaken || attempt === portAttemptCountMax) throw cause
+        const made = await openState(this.#dir)
+        if (made === undefined) continue
+        // Log directories elsewhere would keep the old cluster ID.
+        if ((await directoriesOutside(this.#dir, made)).length > 0) throw cause
+        // The voters' ports are in the formatted metadata, so the new cluster is formatted again.
+        await this.wipe()
+      }
+    }
   }
 
   /**
@@ -206,6 +224,9 @@ export class LocalCluster {
       return areReady.every(Boolean)
     } catch (cause) {
       for (const { identity } of started.values()) signal(identity, 'SIGKILL')
+      await Promise.all(
+        Array.from(started.values(), async ({ identity }) => waitForEnd(identity, stopLimitMs)),
+      )
       await this.#forget(Array.from(started.values(), ({ identity }) => identity))
       throw cause
     }

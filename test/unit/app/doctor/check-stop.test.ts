@@ -35,6 +35,8 @@ function facts(
     brokers: all.map((id) => ({ id })),
     topics: [{ name: 'orders', partitions: [partition] }],
     quorum: { voters },
+    silent: [],
+    silentVoters: [],
     minIsr: new Map([['orders', minIsr]]),
   }
 }
@@ -44,6 +46,13 @@ test.each<[string, StopFacts, readonly string[]]>([
   ['it is not in sync', facts([2, 3]), []],
   ['two are in sync, and two have to be', facts([1, 2]), ['writes']],
   ['two are in sync, and one is enough', facts([1, 2], { minIsr: '1' }), []],
+  [
+    'another broker hangs and is still in the ISR',
+    { ...facts([1, 2, 3]), silent: [2] },
+    ['writes'],
+  ],
+  ['another voter hangs', { ...facts([1, 2, 3]), silentVoters: [2] }, ['controller']],
+  ['it hangs itself', { ...facts([1, 2, 3]), silent: [1], silentVoters: [1] }, []],
   ['it alone is in sync', facts([1]), ['partitions']],
   [
     'its machine has a second replica and a second voter',

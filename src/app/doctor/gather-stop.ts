@@ -1,0 +1,85 @@
+/**
+ * Collects the facts that `check-stop.ts` judges. The metadata lists a hung node as in sync until a timeout expires, so each node that has to
+ * take over must show that it is alive now: a broker by responding, a voter by fetching.
+ */
+import { type MetadataResponse } from '../../core/api/metadata.ts'
+import { brokersMeant } from '../../core/metadata/machines.ts'
+import { askAnyBroker } from '../../engine/client/ask-any-broker.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { mapBounded } from '../../engine/runtime/gate.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Client } from '../sdk/client.ts'
+import { type StopFacts } from './check-stop.ts'
+
+/** Requests for topic configurations that are in flight at once. */
+const atOnceMax = 32
+const pollMs = 100
+
+/** `timeoutMs` is how long another node may take to show that it is alive. */
+export async function gatherStop(
+  client: Client,
+  { id, known, timeoutMs }: { id: number; known: MetadataResponse; timeoutMs: number },
+): Promise<StopFacts> {
+  const { admin } = client
+  const ids = brokersMeant(known.brokers, id)
+  const [{ cluster, silent }, { quorum, silentVoters }] = await Promise.all([
+    askEveryBroker(client, known, timeoutMs),
+    awaitVoters(client, ids, timeoutMs),
+  ])
+  const names = cluster.topics
+    .filter(({ partitions }) => partitions.some(({ isr }) => isr.some((one) => ids.includes(one))))
+    .map(({ name }) => name)
+  const minIsr = await mapBounded(atOnceMax, names, async (name) => {
+    const entries = await admin.describeConfig({ type: 'topic', name })
+    return [name, entries.find(({ key }) => key === 'min.insync.replicas')?.value ?? '-1'] as const
+  })
+  const { brokers, topics } = cluster
+  return { brokers, topics, quorum, minIsr: new Map(minIsr), silent, silentVoters }
+}
+
+/** The newest metadata that any broker has, and the unfenced brokers that do not respond. */
+async function askEveryBroker(
+  client: Client,
+  known: MetadataResponse,
+  timeoutMs: number,
+): Promise<{ readonly cluster: MetadataResponse; readonly silent: readonly number[] }> {
+  const view = client.connection()
+  const deadline = { atMs: view.ports.clock.nowMs() + timeoutMs }
+  const silent: number[] = []
+  let newest = { to: -1, metadataOffset: known.metadataOffset }
+  const live = known.brokers.filter(({ isFenced }) => !isFenced)
+  await Promise.all(
+    live.map(async ({ id: to }) => {
+      try {
+        const asked = { to, deadline }
+        const { metadataOffset } = await askAnyBroker(view, 'metadata', { topics: 'none' }, asked)
+        if (metadataOffset > newest.metadataOffset) newest = { to, metadataOffset }
+      } catch (cause) {
+        if (!(cause instanceof SluiceError)) throw cause
+        silent.push(to)
+      }
+    }),
+  )
+  if (newest.to === -1) return { cluster: known, silent }
+  const again = { to: newest.to, deadline: { atMs: view.ports.clock.nowMs() + timeoutMs } }
+  return { cluster: await askAnyBroker(view, 'metadata', { topics: 'all' }, again), silent }
+}
+
+/** Waits until each voter that is to stay has fetched from the leader. `silentVoters` have not within the timeout. */
+async function awaitVoters(
+  client: Client,
+  stopping: readonly number[],
+  timeoutMs: number,
+): Promise<Pick<StopFacts, 'quorum' | 'silentVoters'>> {
+  const { clock } = client.connection().ports
+  const startMs = clock.nowMs()
+  for (;;) {
+    const elapsedMs = clock.nowMs() - startMs
+    const quorum = await client.admin.describeQuorum()
+    const silentVoters = quorum.voters
+      .filter(({ nodeId, lastFetchMs }) => !stopping.includes(nodeId) && lastFetchMs > elapsedMs)
+      .map(({ nodeId }) => nodeId)
+    if (silentVoters.length === 0 || elapsedMs >= timeoutMs) return { quorum, silentVoters }
+    await sleep(clock, pollMs)
+  }
+}
