@@ -1,4 +1,4 @@
-/** `npm run locking`: an open cluster gets encryption, logins and rights as `cluster/while-it-runs.md` says, and goes back. */
+/** `npm run locking`: an open cluster gets encryption, logins and rights as `docs/security/securing-a-running-cluster.md` says, and goes back. */
 import { walkLocking } from '../test/rolling/locking.ts'
 
 try {

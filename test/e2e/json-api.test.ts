@@ -228,12 +228,13 @@ test('no answer of the HTTP port has a password: not of a setting, of a user, or
 })
 
 test.runIf(spawnSync('curl', ['--version']).status === 0)(
-  'the calls of console.md run as they are written',
+  'the calls of http-api.md run as they are written',
   async () => {
-    const [address = '', ...calls] = shellLinesOf('cluster/console.md', 'curl').map((line) =>
-      line
-        .replace('127.0.0.1:7080', running.status.nodes[0]?.http ?? '')
-        .replaceAll('orders', 'guide'),
+    const [address = '', ...calls] = shellLinesOf('docs/reference/http-api.md', 'curl').map(
+      (line) =>
+        line
+          .replace('127.0.0.1:7080', running.status.nodes[0]?.http ?? '')
+          .replaceAll('orders', 'guide'),
     )
     const answers: string[] = []
     for (const call of calls) {

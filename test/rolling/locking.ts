@@ -16,7 +16,7 @@ import { loadTopic } from './load.ts'
 import { commandOf, thisBuild } from './releases.ts'
 import { awaitWhole, onCluster, type Scene } from './scene.ts'
 
-const page = new URL('../../cluster/while-it-runs.md', import.meta.url)
+const page = new URL('../../docs/security/securing-a-running-cluster.md', import.meta.url)
 const password = 'top-secret'
 const program = 'billing'
 const answerMsMax = 60_000

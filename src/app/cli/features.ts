@@ -60,7 +60,8 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
       // An old controller rejects a level that it does not know, and names no node.
       const isKnown = Object.entries(wanted).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
-      if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message)) throw cause
+      if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message))
+        throw cause
       const { leaderId } = await client.admin.describeQuorum()
       const behind = [
         `controller ${leaderId} runs an older version`,
