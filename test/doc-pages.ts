@@ -5,6 +5,7 @@
  * A comment after or below a `console.log` is its expected output. A block that mentions SIGTERM gets that signal once it has printed everything.
  */
 export const programPages = [
+  'docs/getting-started.md',
   'docs/guides/client-configuration.md',
   'docs/guides/consuming.md',
   'docs/guides/dead-letter-queues.md',

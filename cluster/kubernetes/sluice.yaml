@@ -4,7 +4,8 @@
 #   kubectl run shell --rm -it --restart=Never --image=sluice -- --bootstrap sluice:7092 topic list
 #
 # Before the first start: your image, your storage class, and ids of your own in the ConfigMap (sluice random-uuid). Nodes have the ids
-# of their pods, 0 to 2 (Kubernetes 1.28 or later labels pods with them). Never delete the volume of a controller: in-production.md says why.
+# of their pods, 0 to 2 (Kubernetes 1.28 or later labels pods with them). Never delete the volume of a controller:
+# see docs/operations/docker-kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -93,9 +93,11 @@ test('the first steps of schema-registry.md and its program run as they are writ
   await typeAll(shellLinesOf(page, 'sluice.schema.validation'))
 })
 
-test.each(['quota set', '--throttle 50MB'])(
-  'the block of in-production.md with %s runs as it is written',
-  async (text) => {
-    await typeAll(shellLinesOf('cluster/in-production.md', text))
-  },
-)
+test.each([
+  ['cluster/in-production.md', 'quota set'],
+  ['docs/operations/scaling.md', 'reassign plan'],
+  ['docs/operations/scaling.md', '--throttle 50MB'],
+  ['docs/operations/troubleshooting.md', '--under-replicated'],
+])('the block of %s with %s runs as it is written', async (page, text) => {
+  await typeAll(shellLinesOf(page, text))
+})
