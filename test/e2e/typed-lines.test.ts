@@ -94,7 +94,7 @@ test('the first steps of schema-registry.md and its program run as they are writ
 })
 
 test.each([
-  ['cluster/in-production.md', 'quota set'],
+  ['docs/operations/quotas.md', 'quota set'],
   ['docs/operations/scaling.md', 'reassign plan'],
   ['docs/operations/scaling.md', '--throttle 50MB'],
   ['docs/operations/troubleshooting.md', '--under-replicated'],
