@@ -125,7 +125,7 @@ test('list and restore name the partitions that a copy lacks, and restore says w
     /halved .*no copy of partition 1/,
   )
   const { stderr } = await on('backup', 'restore', 'halved', '--store', url, '--as', 'half')
-  expect(stderr).toContain('The store has no copy of partition 1 of halved: restored empty.')
+  expect(stderr).toContain('These partitions have no backup and are empty: half-1.')
   expect(stderr).toMatch(/several topics halved, and this was .*, which was deleted/)
 })
 
@@ -148,6 +148,28 @@ test('list says how old the newest records of the partitions are, however recent
   expect(table).toMatch(/ s ago +3 hours to 5 hours ago/)
   expect(await list('--json')).toMatch(new RegExp(`"newestRecordAtMs": ?${times[0]}`))
   await client.admin.deleteTopic('behind')
+})
+
+test('list shows a future timestamp as such, and list and restore warn of expired records before they are copied', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const config = { 'remote.storage.enable': 'true', 'retention.ms': '-1' }
+  await client.admin.createTopic('aged', { partitions: 2, config })
+  for (const [partition, hours] of [-3, 0.5].entries()) {
+    const timestampMs = Date.now() + hours * 3_600_000
+    await client.producer().send('aged', { value: 'x', partition, timestampMs })
+  }
+  const listed = async (pattern: RegExp): Promise<string> =>
+    until(`the list shows ${String(pattern)}`, 30_000, async () => {
+      const { stdout } = await sluice(['backup', 'list', '--store', url])
+      return pattern.exec(stdout)?.[0]
+    })
+  await listed(/aged .* 2 +2 .* [1-9]\d* s to 3 hours ago/)
+  // The broker applies it at its next retention check, minutes from now.
+  await client.admin.alterConfig({ type: 'topic', name: 'aged' }, { 'retention.ms': '3600000' })
+  const row = await listed(/aged .*expired.*/)
+  expect(row).toMatch(/has timestamps in the future, \d+ bytes expired: restore with --config/)
+  const { stderr } = await on('backup', 'restore', 'aged', '--store', url, '--as', 'aged-again')
+  expect(stderr).toMatch(/^\d+ bytes of aged-again are older .* run the command again with/)
 })
 
 test('a damaged topic does not keep the next from its restore, and is finished with --skip-damaged', async () => {
@@ -213,7 +235,11 @@ test('a new cluster gets the schemas with the topic, and a registry with other i
   expect(refused.stderr).toMatch(
     /the id 1 of .*counts-value.* stands for another schema.*--no-schemas/,
   )
-  expect((await there(...restore, '--no-schemas', '--as', 'plain')).status).toBe(0)
+  const plain = await there(...restore, '--no-schemas', '--as', 'plain', '--json')
+  const [{ notRestored }] = JSON.parse(plain.stdout) as [{ notRestored: { kind: string }[] }]
+  expect(notRestored.map(({ kind }) => kind)).toEqual(
+    expect.arrayContaining(['schemas', 'topics', 'tiered-storage']),
+  )
 
   await other.admin.schemas.undoTakeOver()
   await other.admin.deleteTopic('_schemas')

@@ -8,5 +8,6 @@ test('records in an object store that fails, on a cluster that fails, are all th
   expect(verdict.broken).toBeUndefined()
   expect(verdict.counts['objects']).toBeGreaterThan(20)
   expect(verdict.counts['ranges read']).toBeGreaterThan(20)
+  expect(verdict.counts['restores']).toBeGreaterThan(0)
   expect(verdict.counts['store faults']).toBeGreaterThan(5)
 })

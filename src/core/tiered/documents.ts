@@ -1,9 +1,10 @@
 /**
- * Writes and reads the JSON documents in a bucket: manifests, their pages, positions of groups, the note of a deletion. They are JSON so that
+ * Writes and reads the JSON documents in a bucket: manifests, their pages, committed offsets, the note of a deletion, the inventory. They are JSON so that
  * people can read a backup without Sluice. Readers throw `MalformedBytesError`, also for a format that this build does not know.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 import * as kinds from '../api/shape.ts'
+import { type Inventory } from './inventory.ts'
 import { type Manifest, type StoredObject, type TopicFacts, unpaged } from './manifest.ts'
 
 /** The committed offset of a group in one partition. */
@@ -11,6 +12,10 @@ export interface StoredPosition {
   readonly group: string
   readonly partition: number
   readonly committed: number
+  /** Absent in backups of older releases. */
+  readonly metadata?: string
+  /** The group starts at the log start offset, wherever that is. */
+  readonly isFromStart?: true
 }
 
 type JsonObject = Readonly<Record<string, unknown>>
@@ -73,14 +78,19 @@ export function decodePage(bytes: Uint8Array): readonly StoredObject[] {
 }
 
 export function encodePositions(positions: readonly StoredPosition[]): Uint8Array {
-  return encode({ positions })
+  const stored = positions.map(({ group, partition, committed, metadata, isFromStart }) => ({
+    group, partition, committed, metadata, isFromStart,
+  }))
+  return encode({ positions: stored })
 }
 
 export function decodePositions(bytes: Uint8Array): readonly StoredPosition[] {
   return listAt(decode(bytes), 'positions').map((position) => ({
     group: textAt(position, 'group'),
     partition: kinds.readNumber(kinds.partition, numberAt(position, 'partition')),
-    committed: numberAt(position, 'committed'),
+    committed: kinds.readNumber(kinds.whole, numberAt(position, 'committed')),
+    ...('metadata' in position && { metadata: textAt(position, 'metadata') }),
+    ...(position['isFromStart'] === true && { isFromStart: true as const }),
   }))
 }
 
@@ -93,13 +103,45 @@ export function decodeDeletion(bytes: Uint8Array): number {
   return numberAt(decode(bytes), 'atMs')
 }
 
+export function encodeInventory(inventory: Inventory): Uint8Array {
+  return encode(inventory)
+}
+
+export function decodeInventory(bytes: Uint8Array): Inventory {
+  const fields = decode(bytes)
+  const counts = objectOf(fields['counts'])
+  return {
+    topics: listAt(fields, 'topics').map((topic) => ({
+      name: textAt(topic, 'name'),
+      id: textAt(topic, 'id'),
+      isCompacted: topic['isCompacted'] === true,
+    })),
+    topicDefaults: stringsAt(fields, 'topicDefaults'),
+    clusterConfigKeys: Object.values(stringsAt(fields, 'clusterConfigKeys')),
+    configuredGroups: Object.values(stringsAt(fields, 'configuredGroups')),
+    counts: {
+      users: numberAt(counts, 'users'),
+      acls: numberAt(counts, 'acls'),
+      quotas: numberAt(counts, 'quotas'),
+      mirrors: numberAt(counts, 'mirrors'),
+    },
+  }
+}
+
+export function encodeShareGroups(groups: readonly string[]): Uint8Array {
+  return encode({ groups })
+}
+
+export function decodeShareGroups(bytes: Uint8Array): readonly string[] {
+  return Object.values(stringsAt(decode(bytes), 'groups'))
+}
+
 function topicOf(fields: JsonObject): TopicFacts {
-  const configs = objectOf(fields['configs'])
   return {
     name: textAt(fields, 'name'),
     partitionCount: kinds.readNumber(kinds.partition, numberAt(fields, 'partitionCount')),
     replicationFactor: numberAt(fields, 'replicationFactor'),
-    configs: Object.fromEntries(Object.keys(configs).map((key) => [key, textAt(configs, key)])),
+    configs: stringsAt(fields, 'configs'),
     asOf: numberAt(fields, 'asOf'),
   }
 }
@@ -148,6 +190,12 @@ function listAt(fields: JsonObject, key: string): readonly JsonObject[] {
   const value = fields[key]
   if (Array.isArray(value)) return value.map(objectOf)
   throw new MalformedBytesError(`its ${key} is no list`)
+}
+
+/** An object or a list whose values are all strings. */
+function stringsAt(fields: JsonObject, key: string): Readonly<Record<string, string>> {
+  const strings = objectOf(fields[key])
+  return Object.fromEntries(Object.keys(strings).map((name) => [name, textAt(strings, name)]))
 }
 
 function numberAt(fields: JsonObject, key: string): number {

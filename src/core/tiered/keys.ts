@@ -6,6 +6,8 @@
  *   CLUSTER/TOPIC/PARTITION/begin-anew                put there by an operator: the leader may do without records that the bucket lacks
  *   CLUSTER/TOPIC/groups/N.json                       positions of the groups in partition N of __consumer_offsets
  *   CLUSTER/TOPIC/deleted.json                        when the topic was found deleted
+ *   CLUSTER/inventory.json                            what the cluster has, with or without a backup
+ *   CLUSTER/share-groups/BROKER.json                  the share groups that a broker coordinates
  *   CLUSTER/schemas/TOPIC.jsonl                       the schema registry; TOPIC is the id of _schemas
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
@@ -27,6 +29,14 @@ export function topicPrefix({ clusterId, topicId }: TopicPlace): string {
 
 export function schemasPrefix(clusterId: string): string {
   return `${clusterId}/schemas/`
+}
+
+export function inventoryKey(clusterId: string): string {
+  return `${clusterId}/inventory.json`
+}
+
+export function shareGroupsPrefix(clusterId: string): string {
+  return `${clusterId}/share-groups/`
 }
 
 export function partitionPrefix(topic: TopicPlace, partition: number): string {

@@ -42,6 +42,12 @@ export function isStoreRequired(image: MetadataImage): boolean {
   return image.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
 }
 
+/** Whether this is the serving broker with the lowest ID, which does the work that belongs to no partition. */
+export function isLowestBroker(image: MetadataImage, nodeId: number): boolean {
+  const serving = [...image.brokers.entries()].filter(([, { isFenced }]) => !isFenced)
+  return Math.min(...serving.map(([id]) => id)) === nodeId
+}
+
 /** Grows each time a topic enables tiered storage again after disabling it; 0 before the first time. */
 export function storeGeneration(image: MetadataImage, topicId: string): number {
   const generation = Number(image.configs.get(clusterResource)?.[generationPrefix + topicId])

@@ -7,16 +7,21 @@ import { ProducerState } from '../../core/replica/producer-state.ts'
 import { decodeCopy, type RegistryCopy } from '../../core/schema/registry/copy.ts'
 import {
   decodeDeletion,
+  decodeInventory,
   decodePositions,
+  decodeShareGroups,
   type StoredPosition,
 } from '../../core/tiered/documents.ts'
 import { type BeforeGap, fillGap } from '../../core/tiered/fill-gap.ts'
+import { type Inventory } from '../../core/tiered/inventory.ts'
 import {
   deletedName,
   groupsFolder,
+  inventoryKey,
   manifestName,
   partitionPrefix,
   schemasPrefix,
+  shareGroupsPrefix,
   type TopicPlace,
   topicPrefix,
   writerEpoch,
@@ -73,8 +78,14 @@ type Piece =
 export interface FoundBackups {
   /** By name, then by cluster and id. */
   readonly topics: readonly TopicBackup[]
-  /** A sentence for each topic that cannot be read. */
-  readonly unreadable: readonly string[]
+  readonly unreadable: readonly UnreadableTopic[]
+}
+
+/** A topic none of whose manifests can be read. */
+export interface UnreadableTopic extends TopicPlace {
+  /** From the inventory; absent when that does not list the topic. */
+  readonly name?: string
+  readonly reason: string
 }
 
 const togetherMax = 8
@@ -84,6 +95,7 @@ const firstPauseMs = 100
 export class Backups {
   readonly #bucket: Bucket
   readonly #clock: Clock
+  readonly #inventories = new Map<string, Promise<Inventory | undefined>>()
 
   constructor(bucket: Bucket, clock: Clock) {
     this.#bucket = bucket
@@ -96,11 +108,12 @@ export class Backups {
     for (const clusterId of await this.#idsBelow(''))
       for (const topicId of await this.#idsBelow(`${clusterId}/`))
         places.push({ clusterId, topicId })
-    const unreadable: string[] = []
+    const unreadable: UnreadableTopic[] = []
     const found = await mapBounded(togetherMax, places, async (place) =>
-      this.#topic(place).catch((cause: unknown) => {
+      this.#topic(place).catch(async (cause: unknown) => {
         if (!(cause instanceof ObjectStoreFault)) throw cause
-        unreadable.push(cause.message)
+        const known = (await this.inventory(place.clusterId))?.topics.find(({ id }) => id === place.topicId)
+        unreadable.push({ ...place, ...(known && { name: known.name }), reason: cause.message })
       }),
     )
     const topics = found.flatMap((topic) => topic ?? [])
@@ -169,6 +182,38 @@ export class Backups {
       positions: found.flatMap((one) => (typeof one === 'string' ? [] : (one?.value ?? []))),
       damaged: found.flatMap((one) => (typeof one === 'string' ? [{ reason: one }] : [])),
     }
+  }
+
+  /** Whether a transaction is open at the end of a partition's backup. */
+  async endsInTransaction(backup: TopicBackup, partition: number): Promise<boolean> {
+    const last = backup.manifests.get(partition)?.objects.at(-1)
+    const producers = await this.#producersAfter(this.#partition(backup, partition), last)
+    return producers.transactions.open().length > 0
+  }
+
+  /** Undefined when an older release wrote the backup, or the inventory cannot be read: records are restored without it. */
+  async inventory(clusterId: string): Promise<Inventory | undefined> {
+    const reading =
+      this.#inventories.get(clusterId) ??
+      this.#persistently(async () => this.#bucket.get(inventoryKey(clusterId), decodeInventory)).then(
+        (found) => found?.value,
+        (cause: unknown) => {
+          if (cause instanceof ObjectStoreFault) return undefined
+          throw cause
+        },
+      )
+    this.#inventories.set(clusterId, reading)
+    return reading
+  }
+
+  async shareGroups(clusterId: string): Promise<readonly string[]> {
+    const prefix = shareGroupsPrefix(clusterId)
+    const names = await this.#persistently(async () => this.#bucket.list(prefix))
+    const own = names.filter((name) => /^\d+\.json$/.test(name))
+    const found = await mapBounded(togetherMax, own, async (name) =>
+      this.#persistently(async () => this.#bucket.get(prefix + name, decodeShareGroups)),
+    )
+    return [...new Set(found.flatMap((one) => one?.value ?? []))].toSorted()
   }
 
   /** The ids that `_schemas` has had in a cluster: one, unless the topic or the cluster was made anew. */

@@ -7,6 +7,7 @@
  * Ending a partition takes offsets. So nothing is copied after the second step, though the backup of a living cluster may have grown by then.
  */
 import { offset, partitionIndex, type Offset, type TopicId } from '../../base/id.ts'
+import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
 import { restoreKey } from '../../core/config/remote-settings.ts'
@@ -22,6 +23,7 @@ import { SluiceError } from '../client/errors.ts'
 import { type Deadline } from '../client/waiting.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
+import { sleep } from '../runtime/sleep.ts'
 import { type Backups, type Damage, type TopicBackup } from './backups.ts'
 
 export interface RestoreOptions {
@@ -33,6 +35,8 @@ export interface RestoreOptions {
   readonly config?: Readonly<Record<string, string>>
   /** How long one step may be tried. */
   readonly timeoutMs: number
+  /** Called with the topic's effective configuration before any record is copied. */
+  readonly onConfigured?: (config: readonly ConfigEntry[]) => void
   /** Called with the bytes of each run of batches that the cluster has taken. */
   readonly onCopied?: (bytes: number) => void
   /** Lets the restore go on without what the backup has lost, and is told of each loss before it is passed by. */
@@ -60,6 +64,7 @@ export interface RestoringClient {
 
 const partitionsTogetherMax = 4
 const attemptMsMax = 10_000
+const unknownPauseMs = 100
 /** Settings that name brokers of the old cluster. */
 const leftBehind = /\.throttled\.replicas$/
 
@@ -116,13 +121,15 @@ class Restore {
     // Read first: later ones may lie beyond what is copied.
     const { positions, damaged } = await backups.positions(backup)
     await this.#create()
-    const mark = (await admin.describeConfig(resource)).find(({ key }) => key === restoreKey)?.value
+    const config = await this.#onceKnown(async () => admin.describeConfig(resource))
+    const mark = config.find(({ key }) => key === restoreKey)?.value
     if (mark !== this.#source && mark !== copied)
       throw new SluiceError(
         'TOPIC_ALREADY_EXISTS',
         `Topic ${name} exists, and a restore writes over nothing: delete it, or restore under another name with --as`,
       )
-    const { id, partitions: described } = await admin.describeTopic(name)
+    await this.#configure(config)
+    const { id, partitions: described } = await this.#onceKnown(async () => admin.describeTopic(name))
     const indexes = described.map(({ partition }) => partition)
     for (const damage of [...backup.damaged, ...damaged]) this.#skips(damage)
     if (mark !== copied)
@@ -138,9 +145,9 @@ class Restore {
     )
     const groups = await this.#commitAll(id, positions, partitions)
     await admin.alterConfig(resource, { [restoreKey]: undefined })
-    const { config = {} } = this.#parts.options
+    const { config: given = {} } = this.#parts.options
     const settingsLeftOut = Object.entries(backup.facts.configs)
-      .filter(([key, value]) => leftBehind.test(key) && value !== '' && config[key] === undefined)
+      .filter(([key, value]) => leftBehind.test(key) && value !== '' && given[key] === undefined)
       .map(([key]) => key)
       .toSorted()
     return { name, partitions, ...groups, settingsLeftOut, skipped }
@@ -166,6 +173,40 @@ class Restore {
       config: { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source },
       ifNotExists: true,
     })
+  }
+
+  /**
+   * Applies `options.config`, which may have changed since the run that created the topic. A topic that inherited a longer retention than
+   * this cluster's default gets it as an override: otherwise the cluster would delete what was just restored.
+   */
+  async #configure(config: readonly ConfigEntry[]): Promise<void> {
+    const { admin, backups, backup, name, options } = this.#parts
+    const resource = { type: 'topic', name } as const
+    const { topicDefaults = {} } = (await backups.inventory(backup.clusterId)) ?? {}
+    const limitOf = (value: string): number => (Number(value) < 0 ? Infinity : Number(value))
+    const inherited = config.flatMap(({ key, value, source }) => {
+      const before = topicDefaults[key] ?? value
+      const isRetention = key === 'retention.ms' || key === 'retention.bytes'
+      const isShorter = isRetention && source !== 'topic' && limitOf(value) < limitOf(before)
+      return isShorter ? [[key, before] as const] : []
+    })
+    const changes: Readonly<Record<string, string>> = { ...Object.fromEntries(inherited), ...options.config }
+    if (Object.keys(changes).length > 0) await admin.alterConfig(resource, changes)
+    options.onConfigured?.(config.map((one) => ({ ...one, value: changes[one.key] ?? one.value })))
+  }
+
+  /** A broker that has not yet replayed the creation of the topic denies that it exists. */
+  async #onceKnown<T>(describe: () => Promise<T>): Promise<T> {
+    const { clock } = this.#parts.cluster.ports
+    const { atMs } = this.#deadline()
+    for (;;)
+      try {
+        return await describe()
+      } catch (cause) {
+        const isUnknown = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+        if (!isUnknown || clock.nowMs() >= atMs) throw cause
+        await sleep(clock, unknownPauseMs)
+      }
   }
 
   async #copy(partition: number): Promise<void> {
@@ -225,11 +266,13 @@ class Restore {
     const groups: string[] = []
     const groupsLeftOut: { group: string; reason: string }[] = []
     for (const group of [...new Set(positions.map((position) => position.group))].toSorted()) {
-      const partitions = positions.flatMap(({ group: of, partition, committed }) => {
-        const end = ranges[partition]?.end
-        if (of !== group || end === undefined || committed < 0) return []
-        const at = offset(Math.min(committed, end))
-        return [{ topicId, partition: partitionIndex(partition), offset: at, metadata: '' }]
+      const partitions = positions.flatMap((position) => {
+        const { partition, committed, metadata = '', isFromStart } = position
+        const range = ranges[partition]
+        if (position.group !== group || range === undefined || committed < 0) return []
+        // The leader epoch of a commit is not restored: the restored batches have this cluster's epochs.
+        const at = offset(isFromStart === true ? range.start : Math.min(committed, range.end))
+        return [{ topicId, partition: partitionIndex(partition), offset: at, metadata }]
       })
       const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
       const outcome = await calls.ask(

@@ -34,9 +34,9 @@ export async function groupProgress(
 ): Promise<readonly GroupPosition[]> {
   const positions = await groups.positions(partitionCountMax, timeoutMs)
   const ends = await endsOf(parts, positions)
-  const ofConsumers = positions.map(({ topicId, ...position }) => {
-    const end = ends.get(partitionKey({ topicId, partition: position.partition }))
-    return { ...position, ...(end !== undefined && { end }) }
+  const ofConsumers = positions.map(({ group, topic, topicId, partition, committed }) => {
+    const end = ends.get(partitionKey({ topicId, partition }))
+    return { group, topic, partition, committed, ...(end !== undefined && { end }) }
   })
   return [...ofConsumers, ...(await sharePositions(parts, groups))].slice(0, partitionCountMax)
 }

@@ -1,10 +1,12 @@
 /** Joins the object store (`engine/tiered`) to the other parts of a broker. */
+import { ownNode } from '../../core/api/request-context.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
 import { type TierChores, Tiers } from '../tiered/tiers.ts'
 import { type TierSurroundings } from '../tiered/tier-parts.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type Partitions } from '../partitions/partitions.ts'
+import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
@@ -49,10 +51,18 @@ export function tierChores(
   groups: GroupCoordinator,
   link: ControllerLink,
   registry: SchemaRegistry,
+  clock: Clock,
 ): TierChores {
   return {
     positions: async () => groups.positionsBySeat(Infinity, timeoutMs),
     schemas: async (known) => registry.changedSince(known, timeoutMs),
+    shareGroups: async () => {
+      const deadlineAtMs = clock.nowMs() + timeoutMs
+      const context = { principal: ownNode, listener: '', clientId: '', peer: '', deadlineAtMs }
+      const request = { types: ['share'], knowsShareGroups: true } as const
+      const listed = await groups.handle('list-groups', request, context)
+      return listed.ok ? listed.value.groups.map(({ groupId }) => groupId) : undefined
+    },
     alterCluster: async (key, value) => {
       const changes = [{ key, ...(value !== undefined && { value }) }]
       const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const

@@ -11,6 +11,7 @@ import { clusterResource, dynamicSetting } from '../../core/config/effective-con
 import { deletedTopicPrefix } from '../../core/config/remote-settings.ts'
 import { decodeDeletion, encodeDeletion } from '../../core/tiered/documents.ts'
 import { deletedName, manifestName, topicPrefix } from '../../core/tiered/keys.ts'
+import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { type TierParts } from './tier-parts.ts'
 
@@ -33,8 +34,7 @@ export class DeletedTopics {
   async turn(): Promise<void> {
     const { viewer, clusterId, time, ports } = this.#parts
     const image = this.#parts.image()
-    const serving = [...image.brokers.entries()].filter(([, { isFenced }]) => !isFenced)
-    if (Math.min(...serving.map(([id]) => id)) !== viewer.nodeId) return
+    if (!isLowestBroker(image, viewer.nodeId)) return
     const keepMs = dynamicSetting(image, viewer, 'remote.log.keep.after.delete.ms')
     for (const [key, topic] of Object.entries(image.configs.get(clusterResource) ?? {})) {
       const topicId = key.slice(deletedTopicPrefix.length)

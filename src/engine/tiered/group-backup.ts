@@ -41,9 +41,9 @@ export class GroupBackup {
       this.#written.set(seat, written)
       // A topic whose groups were all deleted gets an empty list.
       const byTopic = new Map([...written.keys()].map((id) => [id, [] as StoredPosition[]]))
-      for (const { topicId, group, partition, committed } of positions) {
+      for (const { topicId, ...position } of positions) {
         if (!byTopic.has(topicId)) byTopic.set(topicId, [])
-        byTopic.get(topicId)?.push({ group, partition, committed })
+        byTopic.get(topicId)?.push(position)
       }
       for (const [topicId, ofTopic] of byTopic) {
         if (!this.#isBackedUp(topicId)) {

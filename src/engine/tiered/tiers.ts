@@ -15,6 +15,7 @@ import { Throttle } from '../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
 import { DeletedTopics } from './deleted-topics.ts'
 import { GroupBackup, type PositionsBySeat } from './group-backup.ts'
+import { InventoryBackup, type ShareGroupIds } from './inventory-backup.ts'
 import { PartitionTier, type TierProblem } from './partition-tier.ts'
 import { ReadCache } from './read-cache.ts'
 import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
@@ -25,6 +26,7 @@ import { type TierParts, type TierSurroundings, type Transfer } from './tier-par
 export interface TierChores {
   readonly positions: () => Promise<PositionsBySeat>
   readonly schemas: ChangedSchemas
+  readonly shareGroups: ShareGroupIds
   /** Asks the controller to set a config of the cluster, or without a value, to unset it. It may fail silently. */
   readonly alterCluster: (key: string, value?: string) => Promise<void>
 }
@@ -88,35 +90,27 @@ export class Tiers {
   }
 
   /** Starts the background work. */
-  start({ positions, schemas, alterCluster }: TierChores): void {
+  start({ positions, schemas, shareGroups, alterCluster }: TierChores): void {
     const { background, viewer, image, checked } = this.#parts
     const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
     const groups = new GroupBackup(this.#parts, positions)
     const registry = new SchemaBackup(this.#parts, schemas)
     const deleted = new DeletedTopics(this.#parts, alterCluster)
+    const inventory = new InventoryBackup(this.#parts, shareGroups)
     const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
     background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, lookMsMax), signal))
-    this.#repeat('store-check', checked, () => taskMs)
-    this.#repeat(
-      'store-required',
-      async () => {
-        if (isStoreRequired(image()) || !this.#isInUse()) return
-        await alterCluster('remote.log.storage.required', 'true')
-      },
-      () => taskMs,
-    )
+    const requireStore = async (): Promise<void> => {
+      if (isStoreRequired(image()) || !this.#isInUse()) return
+      await alterCluster('remote.log.storage.required', 'true')
+    }
+    const everyTask = (): number => taskMs
+    this.#repeat('store-check', checked, everyTask)
+    this.#repeat('store-required', requireStore, everyTask)
     this.#repeat('group-backup', async () => groups.turn(), uploadMs)
     // As often as records may go: their schemas must not be an upload interval behind them.
-    this.#repeat(
-      'schema-backup',
-      async () => registry.turn(),
-      () => taskMs,
-    )
-    this.#repeat(
-      'deleted-topics',
-      async () => deleted.turn(),
-      () => taskMs,
-    )
+    this.#repeat('schema-backup', async () => registry.turn(), everyTask)
+    this.#repeat('inventory-backup', async () => inventory.turn(), everyTask)
+    this.#repeat('deleted-topics', async () => deleted.turn(), everyTask)
   }
 
   /** How the store does for the logs in one directory. */

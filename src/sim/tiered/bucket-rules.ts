@@ -9,6 +9,7 @@
  * - O6 no bit that flips on its way from the store reaches a reader. Readers would ask again, and so hide it.
  */
 import { concatBytes } from '../../base/bytes.ts'
+import { isUuid } from '../../base/id.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
 import { baseOffset, forEachBatch, verifyBatch } from '../../core/record/batch-header.ts'
 import { manifestName } from '../../core/tiered/keys.ts'
@@ -87,7 +88,7 @@ export class BucketRules {
   litter(isLive: (topicId: string) => boolean): string | undefined {
     return [...this.#store.objects.keys()].find((key) => {
       const { topicId, partition, name } = partsOf(key)
-      if (topicId.startsWith('probe-')) return false
+      if (!isUuid(topicId)) return false
       if (!isLive(topicId)) return true
       const manifest = this.#manifests.get(partition)
       if (name.endsWith('.json')) return false

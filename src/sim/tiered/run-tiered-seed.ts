@@ -1,6 +1,6 @@
 /**
  * One seed of a cluster whose topics keep old records in an object store: the faults of the cluster scenario, and those of the store. In a
- * third of the seeds the clients work in transactions, so that aborted records are read from the store.
+ * third of the seeds the clients work in transactions, so that aborted records are read from the store. Most seeds end with a restore (`restore-check.ts`).
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterShape, clusterShape } from '../cluster/cluster-shape.ts'
@@ -31,6 +31,7 @@ function tieredShape(random: Random): TieredShape {
   return {
     ...shape,
     settings: {
+      'offsets.topic.num.partitions': '1',
       ...shape.settings,
       'remote.log.storage.url': 'sim://bucket',
       'remote.log.manager.task.interval.ms': between(50, 400),
@@ -52,6 +53,7 @@ function tieredShape(random: Random): TieredShape {
       faultKinds: faultKinds.length === 0 ? ['refused'] : faultKinds,
       faultChance: [0, 0.03, 0.1, 0.25][own.below(4)] ?? 0,
       hasOutages: own.chance(0.5),
+      isRestored: own.chance(0.7),
     },
   }
 }

@@ -15,6 +15,7 @@ import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
 import { type StoreFaultKind, type StoreRequest } from '../sim-object-store.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 import { BucketRules } from './bucket-rules.ts'
+import { RestoreCheck } from './restore-check.ts'
 
 /** How the store of one seed fails. */
 export interface StorePlan {
@@ -23,11 +24,15 @@ export interface StorePlan {
   readonly faultChance: number
   /** Whether there are times in which all requests fail, or all of one node. */
   readonly hasOutages: boolean
+  /** Whether the topics are restored from a copy of the bucket at the end. */
+  readonly isRestored: boolean
 }
 
 const lookMs = 20
 const readerStayMsMax = 2500
 const outageMsMax = 2500
+/** On average. The last copy is the one that is restored. */
+const backupEveryMs = 3000
 
 export class TieredWork implements Guests {
   readonly topics: readonly WorkTopic[]
@@ -37,6 +42,7 @@ export class TieredWork implements Guests {
   readonly #rules: BucketRules
   readonly #random: Random
   readonly #client: ClusterClient
+  readonly #restore: RestoreCheck | undefined
   readonly #running: Promise<unknown>[] = []
   #reader: ConsumerWork | undefined
   /** The reader that began after the faults, and reads to the end. */
@@ -65,6 +71,7 @@ export class TieredWork implements Guests {
       return outcome
     })
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, requestTimeoutMs: 3000 })
+    this.#restore = plan.isRestored ? new RestoreCheck(place, this.#client) : undefined
   }
 
   start(): void {
@@ -88,9 +95,11 @@ export class TieredWork implements Guests {
     this.#phase = 'closed'
     await this.#reader?.close()
     await Promise.all(this.#running)
+    const { violations } = this.#rules
+    const ofInner = violations.length > 0 ? [] : ((await this.#inner?.close()) ?? [])
+    const ofRestore = violations.length > 0 ? [] : ((await this.#restore?.check()) ?? [])
     await this.#client.close()
-    if (this.#rules.violations.length > 0) return this.#rules.violations
-    return (await this.#inner?.close()) ?? []
+    return [...violations, ...ofInner, ...ofRestore]
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -112,12 +121,14 @@ export class TieredWork implements Guests {
     return faultKinds[this.#random.below(faultKinds.length)]
   }
 
-  /** Looks at all replicas, and begins outages. */
+  /** Looks at all replicas, begins outages, and copies the bucket. */
   async #watch(): Promise<void> {
     const { cluster } = this.#place
     const random = this.#random.fork('outages')
+    const backups = this.#random.fork('backups')
     while (this.#phase !== 'closed') {
       this.#lookAtReplicas()
+      if (backups.chance(lookMs / backupEveryMs)) this.#restore?.takeBackup()
       if (this.#plan.hasOutages && random.chance(lookMs / (2 * outageMsMax))) {
         const host = cluster.nodes[random.below(2 * cluster.nodes.length)]?.host
         this.#outage = { untilMs: cluster.scheduler.nowMs() + random.next() * outageMsMax, host }

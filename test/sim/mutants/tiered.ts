@@ -110,6 +110,28 @@ export const tieredMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/backup/restore.test.ts',
   },
   {
+    ...found,
+    name: 'a restore drops the metadata of commits',
+    file: 'src/engine/backup/restore.ts',
+    find: 'offset: at, metadata }',
+    replacement: "offset: at, metadata: '' }",
+  },
+  {
+    ...found,
+    name: 'a restore keeps an offset beyond the end of the backup',
+    file: 'src/engine/backup/restore.ts',
+    find: 'Math.min(committed, range.end)',
+    replacement: 'committed',
+  },
+  {
+    ...found,
+    name: 'a broker without a store reports remote records as deleted',
+    file: 'src/engine/tiered/missing-store.ts',
+    find: 'if (!isStoreRequired(image)) return undefined',
+    replacement: 'return undefined',
+    stagedIn: 'test/unit/engine/tiered/unavailable.test.ts',
+  },
+  {
     name: 'a restore is told that the log has kept batches that it refused',
     file: 'src/engine/broker/handlers/restore-records.ts',
     find: 'appender.committed(hosted, landed, ',

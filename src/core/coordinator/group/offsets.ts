@@ -293,6 +293,8 @@ export interface CommittedPosition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly committed: Offset
+  readonly metadata: string
+  readonly isFromStart?: true
 }
 
 /** The offsets of all groups, of `countMax` partitions at most; those of topics that are gone do not count. */
@@ -302,11 +304,13 @@ export function committedPositions(
 ): readonly CommittedPosition[] {
   const positions: CommittedPosition[] = []
   for (const group of groups.ids()) {
-    for (const { topic, partition, offset: committed, topicId: ofLife } of groups.offsets(group)) {
+    for (const stored of groups.offsets(group)) {
+      const { topic, partition, offset: committed, topicId: ofLife, metadata, isFromStart } = stored
       const topicId = topics.byName(topic)?.id
       if (topicId === undefined || (ofLife ?? topicId) !== topicId) continue
       if (positions.length >= countMax) return positions
-      positions.push({ group, topic, topicId, partition, committed })
+      const mark = isFromStart && { isFromStart }
+      positions.push({ group, topic, topicId, partition, committed, metadata, ...mark })
     }
   }
   return positions

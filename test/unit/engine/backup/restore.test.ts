@@ -10,33 +10,13 @@ import {
   restoreTopic,
 } from '../../../../src/engine/backup/restore.ts'
 import { numbers, onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+import { afterDisaster } from './after-disaster.ts'
 
 async function restore(
   stage: TieredStage,
   options: Partial<RestoreOptions> = {},
 ): Promise<RestoredTopic> {
   return restoreTopic(stage.client, await stage.found(), { timeoutMs: 30_000, ...options })
-}
-
-/** Runs `write` on one cluster, and `read` on an empty one that has nothing of it but the bucket. */
-async function afterDisaster(
-  write: (stage: TieredStage) => Promise<void>,
-  read: (stage: TieredStage) => Promise<void>,
-  nodeCount = 2,
-): Promise<void> {
-  let objects = new Map<string, Uint8Array>()
-  await onTiers(1, async (stage) => {
-    await write(stage)
-    objects = new Map(stage.store.objects)
-  })
-  await onTiers(nodeCount, async (stage) => {
-    for (const [key, bytes] of objects) stage.store.objects.set(key, bytes)
-    await read(stage)
-    // The restored topic is written under a prefix of its own.
-    expect([...objects].filter(([key, bytes]) => stage.store.objects.get(key) !== bytes)).toEqual(
-      [],
-    )
-  })
 }
 
 test('an empty cluster gets offsets, settings and positions; those beyond the backup are cut, and no new record counts as a repeated one', async () => {
@@ -377,7 +357,7 @@ test('a manifest that is gone from beside its objects is damage, unless its dele
     lose('/1/manifest.json')
     expect((await backups.list()).unreadable).toEqual([])
     lose('deleted.json')
-    expect((await backups.list()).unreadable).toEqual([expect.stringContaining('no manifest.json')])
+    expect((await backups.list()).unreadable).toMatchObject([{ reason: expect.stringContaining('no manifest.json') as unknown }])
   })
 })
 

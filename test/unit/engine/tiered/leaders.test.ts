@@ -41,7 +41,8 @@ test('a new leader writes its epoch into the manifest before anything else, and 
     stage.store.faults = ({ operation, from, key }) => {
       // Held up between the upload of an object and the write of the manifest.
       if (operation === 'put' && from === 'node-1' && writes.length === 0) process?.pause()
-      if (['put', 'swap', 'remove'].includes(operation) && from === 'node-2') writes.push(key)
+      const isWrite = ['put', 'swap', 'remove'].includes(operation)
+      if (isWrite && from === 'node-2' && key.includes('/0/')) writes.push(key)
       return undefined
     }
     await stage.send(5, 6)

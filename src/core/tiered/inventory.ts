@@ -1,0 +1,63 @@
+/**
+ * The inventory says what a cluster had, so that a restore can name what the backup lacks. It holds names and counts only, never a secret.
+ * `engine/tiered/inventory-backup.ts` writes it, and `engine/backup/not-restored.ts` reads it.
+ */
+import {
+  clusterResource,
+  type ConfigViewer,
+  describeTopicConfig,
+  topicConfig,
+} from '../config/effective-config.ts'
+import { groupResourcePrefix } from '../config/group-settings.ts'
+import { topicMarkerSetting } from '../config/remote-settings.ts'
+import { isCompacted } from '../config/topic-settings.ts'
+import { type MetadataImage } from '../metadata/image/image.ts'
+
+export interface InventoryTopic {
+  readonly name: string
+  readonly id: string
+  readonly isCompacted: boolean
+}
+
+export interface Inventory {
+  /** All topics, with or without tiered storage, by name. */
+  readonly topics: readonly InventoryTopic[]
+  /** The configuration of a topic without overrides. */
+  readonly topicDefaults: Readonly<Record<string, string>>
+  /** The keys of the cluster's dynamic configuration. */
+  readonly clusterConfigKeys: readonly string[]
+  /** The groups that have a configuration. */
+  readonly configuredGroups: readonly string[]
+  readonly counts: Readonly<Record<(typeof countedKinds)[number], number>>
+}
+
+export const countedKinds = ['users', 'acls', 'quotas', 'mirrors'] as const
+
+export function inventoryOf(image: MetadataImage, viewer: ConfigViewer): Inventory {
+  const topics = [...image.topics.values()].map(({ name, id }) => ({
+    name,
+    id,
+    isCompacted: isCompacted(topicConfig(image, viewer, name)),
+  }))
+  // The built-in min.insync.replicas depends on the replication factor, so it is no default of the cluster.
+  const defaults = describeTopicConfig(image, viewer, { name: '', replicaCount: Infinity }).filter(
+    ({ key, source }) => key !== 'min.insync.replicas' || source !== 'default',
+  )
+  return {
+    topics: topics.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+    topicDefaults: Object.fromEntries(defaults.map(({ key, value }) => [key, value])),
+    clusterConfigKeys: Object.keys(image.configs.get(clusterResource) ?? {})
+      .filter((key) => topicMarkerSetting(key) === undefined && key !== 'remote.log.storage.required')
+      .toSorted(),
+    configuredGroups: [...image.configs.keys()]
+      .filter((key) => key.startsWith(groupResourcePrefix))
+      .map((key) => key.slice(groupResourcePrefix.length))
+      .toSorted(),
+    counts: {
+      users: image.users.size,
+      acls: image.acls.size,
+      quotas: image.quotas.size,
+      mirrors: image.mirrors.sources.size,
+    },
+  }
+}

@@ -1,0 +1,57 @@
+/** Decides which backups a restore takes for the names that it is given. It never guesses between topics of one name. */
+import { restoreKey } from '../../core/config/remote-settings.ts'
+import { type FoundBackups, type TopicBackup, type UnreadableTopic } from './backups.ts'
+
+/** `ambiguous`: the user has to name a topic by its ID. */
+export interface NoChoice {
+  readonly why: 'unavailable' | 'ambiguous'
+  readonly message: string
+}
+
+/**
+ * One backup for each name or ID; without names, for all topics that were not deleted. The target's own topics (`liveIds`) count only when
+ * nothing else has their name, since a restored topic is soon in the store itself.
+ */
+export function chooseBackups(
+  { topics, unreadable }: FoundBackups,
+  { names, liveIds }: { readonly names: readonly string[]; readonly liveIds: ReadonlySet<string> },
+): readonly TopicBackup[] | NoChoice {
+  const isForeign = ({ topicId, facts }: TopicBackup): boolean =>
+    !liveIds.has(topicId) && !(restoreKey in facts.configs)
+  const isAll = names.length === 0
+  const among = topics.filter((one) => !isAll || (isForeign(one) && one.deletedAtMs === undefined))
+  const lacks = (what: string): NoChoice => ({
+    why: 'unavailable',
+    message: [`The store has no topic ${what}.`, ...unreadable.map(describeUnreadable)].join('\n'),
+  })
+  if (isAll && among.length === 0) return lacks('that was not deleted and that this cluster lacks')
+  const chosen = new Set<TopicBackup>()
+  for (const name of new Set(isAll ? among.map(({ facts }) => facts.name) : names)) {
+    const named = among.filter(({ facts, topicId }) => facts.name === name || topicId === name)
+    const [first, ...others] = named.some(isForeign) ? named.filter(isForeign) : named
+    if (first === undefined) return lacks(name)
+    if (others.length > 0) {
+      const ids = [first, ...others].map((one) => `${one.topicId} of cluster ${one.clusterId}`)
+      const message = `The store has ${ids.length} topics ${name}: ${ids.join(', ')}. Name one by its id, or give --cluster.`
+      return { why: 'ambiguous', message }
+    }
+    const rivals = unreadable.filter((one) => !liveIds.has(one.topicId) && mayBeMeant(one, first))
+    if (!isAll && first.topicId !== name && rivals.length > 0) {
+      const which = first.deletedAtMs === undefined ? 'another topic' : 'a deleted topic'
+      const advice = `The only readable backup named ${name} is of ${which}. To restore that one, name it by its id: ${first.topicId}`
+      return { why: 'unavailable', message: [...rivals.map(describeUnreadable), advice].join('\n') }
+    }
+    chosen.add(first)
+  }
+  return [...chosen]
+}
+
+/** An unreadable topic whose name is unknown may be the successor of any deleted one. */
+function mayBeMeant({ name }: UnreadableTopic, readable: TopicBackup): boolean {
+  return name === undefined ? readable.deletedAtMs !== undefined : name === readable.facts.name
+}
+
+export function describeUnreadable({ name, topicId, clusterId, reason }: UnreadableTopic): string {
+  const topic = name === undefined ? topicId : `${name} (${topicId})`
+  return `Topic ${topic} of cluster ${clusterId} cannot be read: ${reason}.`
+}

@@ -1,0 +1,245 @@
+/**
+ * Lists what a restore has not brought back, by comparing the backup and its inventory with the target cluster. What cannot be checked is
+ * listed too, with the kind `unchecked`, so an empty list is never a guess.
+ */
+import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
+import { schemasTopic } from '../../core/api/schemas.ts'
+import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
+import { ownTopics } from '../../core/topology/own-topics.ts'
+import { type Admin } from '../client/admin.ts'
+import { SluiceError } from '../client/errors.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { type Backups, type TopicBackup } from './backups.ts'
+import { type RestoredTopic } from './restore.ts'
+
+export interface NotRestored {
+  readonly kind:
+    | 'partitions'
+    | 'transactions'
+    | 'group-offsets'
+    | 'replication-factor'
+    | 'topic-config'
+    | 'expired-records'
+    | 'streams-state'
+    | 'compacted-topics'
+    | 'topics'
+    | 'queue-state'
+    | 'scheduled-records'
+    | 'schemas'
+    | 'cluster-config'
+    | 'group-config'
+    | (typeof countedKinds)[number]
+    | 'tiered-storage'
+    | 'unchecked'
+  /** The topics, partitions, groups or configuration keys concerned. */
+  readonly names: readonly string[]
+  readonly message: string
+}
+
+interface Sides {
+  readonly admin: Admin
+  readonly backups: Backups
+}
+
+/** A topic's backup, and what became of it. */
+export interface RestoredBackup {
+  readonly backup: TopicBackup
+  readonly restored: RestoredTopic
+}
+
+const countedNames = { users: 'Users', acls: 'ACLs', quotas: 'Quotas', mirrors: 'Mirrors' }
+
+/** One entry that names all of `names` after `lead`; none when there are no names. */
+function listing(
+  kind: NotRestored['kind'],
+  lead: string,
+  names: readonly string[],
+  advice = '',
+): readonly NotRestored[] {
+  const message = `${lead}: ${names.join(', ')}. ${advice}`.trimEnd()
+  return names.length === 0 ? [] : [{ kind, names, message }]
+}
+
+/** A check that fails is reported as such: the restore itself has succeeded, and cannot be run again. */
+async function orUnchecked(what: string, check: () => Promise<readonly NotRestored[]>): Promise<readonly NotRestored[]> {
+  try {
+    return await check()
+  } catch (cause) {
+    if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause
+    return [{ kind: 'unchecked', names: [], message: `Cannot check ${what}: ${cause.message}` }]
+  }
+}
+
+/** How a restored topic differs from the original. */
+export async function topicDifferences(sides: Sides, done: RestoredBackup): Promise<readonly NotRestored[]> {
+  const { name } = done.restored
+  return [
+    ...(await orUnchecked(`what topic ${name} lacks`, async () => dataDifferences(sides, done))),
+    ...(await orUnchecked(`the configuration of topic ${name}`, async () => configDifferences(sides, done))),
+  ]
+}
+
+async function dataDifferences(
+  { backups }: Sides,
+  { backup, restored }: RestoredBackup,
+): Promise<readonly NotRestored[]> {
+  const { name, partitions } = restored
+  const indexes = partitions.map((_, partition) => partition)
+  const named = (some: readonly number[]): readonly string[] => some.map((at) => `${name}-${at}`)
+  const aborted: number[] = []
+  for (const at of indexes) if (await backups.endsInTransaction(backup, at)) aborted.push(at)
+  const { positions } = await backups.positions(backup)
+  const ahead = positions.filter(
+    ({ group, partition, committed }) =>
+      committed > (partitions[partition]?.end ?? -1) && restored.groups.includes(group),
+  )
+  return [
+    ...listing(
+      'partitions',
+      'These partitions have no backup and are empty',
+      named(indexes.filter((at) => !backup.manifests.has(at))),
+    ),
+    ...listing(
+      'transactions',
+      'The backup ends inside a transaction, which is aborted although it may have committed, in',
+      named(aborted),
+    ),
+    ...listing(
+      'group-offsets',
+      `These groups had consumed records of ${name} that the backup lacks, and resume at its end`,
+      [...new Set(ahead.map(({ group }) => group))].toSorted(),
+    ),
+  ]
+}
+
+async function configDifferences(
+  { admin, backups }: Sides,
+  { backup: { clusterId, facts }, restored: { name } }: RestoredBackup,
+): Promise<readonly NotRestored[]> {
+  const { topicDefaults = {} } = (await backups.inventory(clusterId)) ?? {}
+  const found: NotRestored[] = []
+  for (const { key, value, source } of await admin.describeConfig({ type: 'topic', name })) {
+    const before = topicDefaults[key] ?? value
+    if (source === 'topic' || before === value) continue
+    const message = `Topic ${name} has ${key}=${value}, the default of this cluster. The default of the source cluster was ${before}.`
+    found.push({ kind: 'topic-config', names: [key], message })
+  }
+  const factor = (await admin.describeTopic(name)).partitions[0]?.replicas.length ?? 0
+  if (factor >= facts.replicationFactor) return found
+  const message = `Topic ${name} has replication factor ${factor} instead of ${facts.replicationFactor}.`
+  return [...found, { kind: 'replication-factor', names: [name], message }]
+}
+
+/** The topics of one source cluster that were restored, and whether its schemas were. */
+interface RestoredSource {
+  readonly clusterId: string
+  readonly done: readonly RestoredBackup[]
+  readonly hasSchemas: boolean
+}
+
+/** What a source cluster had beside the restored topics, and the target lacks. */
+export async function clusterDifferences(sides: Sides, source: RestoredSource): Promise<readonly NotRestored[]> {
+  const queues = async (): Promise<readonly NotRestored[]> =>
+    listing(
+      'queue-state',
+      'The state of queues (share groups) is not backed up',
+      await sides.backups.shareGroups(source.clusterId),
+      'In a restored topic, client.queue handles every record again, and Kafka share consumers start at share.auto.offset.reset.',
+    )
+  const message = 'Records and commits after the last upload are not in the backup. `sluice backup list` shows the time of that upload.'
+  return [
+    ...(await orUnchecked('what else the source cluster had', async () => inventoryDifferences(sides, source))),
+    ...(await orUnchecked('which queues have lost their state', queues)),
+    ...(await orUnchecked('whether this cluster has an object store', async () => storeDifference(sides.admin))),
+    { kind: 'unchecked', names: [], message },
+  ]
+}
+
+async function inventoryDifferences(
+  { admin, backups }: Sides,
+  { clusterId, done, hasSchemas }: RestoredSource,
+): Promise<readonly NotRestored[]> {
+  const inventory = await backups.inventory(clusterId)
+  if (inventory === undefined) {
+    const message = `The backup of cluster ${clusterId} has no readable inventory, so what it lacks cannot be listed. Topics without tiered storage, compacted topics, Streams changelogs, queue state, scheduled records, users, ACLs, quotas and cluster configuration are never restored. Run \`sluice streams reset\` for each Streams application before you start it.`
+    return [{ kind: 'unchecked', names: [], message }]
+  }
+  const isSameCluster = (await admin.describeCluster()).clusterId === clusterId
+  const liveIds = (await admin.listTopics({ internal: true })).map(({ id }) => id)
+  const presentIds = new Set<unknown>([...liveIds, ...done.map(({ backup }) => backup.topicId)])
+  const absent = inventory.topics.filter(({ id }) => !presentIds.has(id))
+  const groups = new Set(done.flatMap(({ restored }) => restored.groups))
+  return [
+    ...absentTopics(inventory, { absent, groups, hasSchemas }),
+    ...(isSameCluster ? [] : clusterState(inventory)),
+  ]
+}
+
+function absentTopics(
+  { topics }: Inventory,
+  { absent, groups, hasSchemas }: { readonly absent: Inventory['topics']; readonly groups: ReadonlySet<string>; readonly hasSchemas: boolean },
+): readonly NotRestored[] {
+  const allNames = topics.map(({ name }) => name)
+  const left = new Map(absent.map((topic) => [topic.name, topic]))
+  const found: NotRestored[] = []
+  for (const group of groups) {
+    const own = ownTopics(group, allNames).filter((name) => left.has(name))
+    for (const name of own) left.delete(name)
+    found.push(
+      ...listing(
+        'streams-state',
+        `Streams application ${group} has its offsets back, but not the state in`,
+        own.filter((name) => name !== `${group}-tasks`),
+        `Run \`sluice streams reset ${group}\` before you start it, so that it rebuilds its state from its input.`,
+      ),
+    )
+  }
+  if (left.has(scheduledTopic)) {
+    const message = 'Scheduled records that were not yet due are not backed up.'
+    found.push({ kind: 'scheduled-records', names: [scheduledTopic], message })
+  }
+  if (left.delete(schemasTopic) && !hasSchemas)
+    found.push({ kind: 'schemas', names: [schemasTopic], message: 'The schema registry is not restored.' })
+  const namesOf = (isCompacted: boolean): readonly string[] =>
+    [...left.values()]
+      .filter((topic) => topic.isCompacted === isCompacted && !isInternalTopic(topic.name))
+      .map(({ name }) => name)
+  return [
+    ...found,
+    ...listing('compacted-topics', 'Compacted topics are not backed up', namesOf(true)),
+    ...listing(
+      'topics',
+      'This run did not restore these topics of the source cluster',
+      namesOf(false),
+      'Only those that `sluice backup list` shows have a backup.',
+    ),
+  ]
+}
+
+function clusterState({ clusterConfigKeys, configuredGroups, counts }: Inventory): readonly NotRestored[] {
+  return [
+    ...listing('cluster-config', 'The cluster configuration is not backed up', clusterConfigKeys),
+    ...listing('group-config', 'The configuration of groups is not backed up', configuredGroups),
+    ...countedKinds
+      .filter((kind) => counts[kind] > 0)
+      .map((kind) => ({
+        kind,
+        names: [],
+        message: `${countedNames[kind]} are not backed up: the source cluster had ${counts[kind]}.`,
+      })),
+  ]
+}
+
+async function storeDifference(admin: Admin): Promise<readonly NotRestored[]> {
+  const without: string[] = []
+  const { brokers } = await admin.describeCluster()
+  for (const { id } of brokers.filter(({ isFenced }) => !isFenced)) {
+    const directories = await admin.describeLogDirs(id, { topics: [] })
+    if (directories.every(({ objectStore }) => (objectStore?.url ?? '') === '')) without.push(String(id))
+  }
+  return listing(
+    'tiered-storage',
+    'The restored topics have no backup from now on, because remote.log.storage.url is not set on brokers',
+    without,
+  )
+}

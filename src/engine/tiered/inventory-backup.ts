@@ -1,0 +1,59 @@
+/**
+ * Uploads the cluster's inventory (`core/tiered/inventory.ts`) and the names of its share groups, once a topic uses the object store. The
+ * serving broker with the lowest ID writes the inventory, and each broker writes the share groups that it coordinates.
+ */
+import { equalBytes } from '../../base/bytes.ts'
+import { shareStateTopic } from '../../core/api/internal-topics.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { encodeInventory, encodeShareGroups } from '../../core/tiered/documents.ts'
+import { inventoryOf } from '../../core/tiered/inventory.ts'
+import { inventoryKey, shareGroupsPrefix } from '../../core/tiered/keys.ts'
+import { isLowestBroker, isStoreRequired } from '../../core/tiered/policy.ts'
+import { type TierParts } from './tier-parts.ts'
+
+/** The share groups that this broker coordinates; undefined while a coordinator cannot say. */
+export type ShareGroupIds = () => Promise<readonly string[] | undefined>
+
+/** Unchanged documents are written again after this time, in case a late write of another broker or process replaced them. */
+const refreshMs = 3_600_000
+
+export class InventoryBackup {
+  readonly #parts: TierParts
+  readonly #shareGroups: ShareGroupIds
+  readonly #written = new Map<string, { readonly bytes: Uint8Array; readonly atMs: number }>()
+  #encoded: { readonly image: MetadataImage; readonly bytes: Uint8Array } | undefined
+
+  constructor(parts: TierParts, shareGroups: ShareGroupIds) {
+    this.#parts = parts
+    this.#shareGroups = shareGroups
+  }
+
+  /** Rejects with `ObjectStoreFault`. */
+  async turn(): Promise<void> {
+    const { viewer, clusterId } = this.#parts
+    const image = this.#parts.image()
+    if (!isStoreRequired(image)) return
+    if (isLowestBroker(image, viewer.nodeId)) await this.#write(inventoryKey(clusterId), this.#encode(image))
+    else this.#written.delete(inventoryKey(clusterId))
+    const groups = image.topicIds.has(shareStateTopic) ? await this.#shareGroups() : undefined
+    if (groups === undefined) return
+    const key = `${shareGroupsPrefix(clusterId)}${viewer.nodeId}.json`
+    await this.#write(key, encodeShareGroups(groups.toSorted()))
+  }
+
+  #encode(image: MetadataImage): Uint8Array {
+    if (this.#encoded?.image !== image)
+      this.#encoded = { image, bytes: encodeInventory(inventoryOf(image, this.#parts.viewer)) }
+    return this.#encoded.bytes
+  }
+
+  async #write(key: string, bytes: Uint8Array): Promise<void> {
+    const { bucket, ports } = this.#parts
+    const atMs = ports.clock.nowMs()
+    const last = this.#written.get(key)
+    if (last !== undefined && atMs - last.atMs < refreshMs && equalBytes(bytes, last.bytes)) return
+    this.#written.delete(key)
+    await bucket.put(key, [bytes])
+    this.#written.set(key, { bytes, atMs })
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Backup followed by restore. The bucket is copied at a random moment of a seed, as a disaster would leave it. At the end each topic is
+ * restored from that copy under a new name, while the store fails and the restore is interrupted, and is compared with the original:
+ *
+ * - B1 the restored topic has the original's records at their offsets, up to the end of the backup.
+ * - B2 a reader of committed records gets the same from both, unless the restore reported a transaction that it had to abort.
+ * - B3 a group gets its offset and commit metadata back. An offset beyond the backup is moved to its end, and that is reported.
+ */
+import { present } from '../../base/assert.ts'
+import { textOf } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
+import { partitionIndex } from '../../base/id.ts'
+import { type Random } from '../../base/random.ts'
+import { type Isolation } from '../../core/api/fetch.ts'
+import { groupsFolder } from '../../core/tiered/keys.ts'
+import { Backups, type TopicBackup } from '../../engine/backup/backups.ts'
+import { type NotRestored, topicDifferences } from '../../engine/backup/not-restored.ts'
+import { type RestoredTopic, restoreTopic } from '../../engine/backup/restore.ts'
+import { type ClusterClient } from '../../engine/client/client.ts'
+import { CoordinatorCalls } from '../../engine/client/coordinator-calls.ts'
+import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { Bucket } from '../../engine/tiered/bucket.ts'
+import { type Violation } from '../checker/history.ts'
+import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { SimObjectStore } from '../sim-object-store.ts'
+
+const group = 'backup-check'
+const metadata = 'commit metadata'
+const timeoutMs = 30_000
+const pollMs = 100
+const interruptionChance = 0.05
+const storeFaultChance = 0.05
+const attemptCountMax = 10
+/** The restored topic has to stay as it is while it is compared. */
+const config = { 'remote.storage.enable': 'false', 'retention.ms': '-1', 'retention.bytes': '-1' }
+
+interface SeenRecord {
+  readonly partition: number
+  readonly offset: number
+  readonly text: string
+}
+
+class Interruption extends Error {
+  override readonly name = 'Interruption'
+}
+
+export class RestoreCheck {
+  readonly #place: WorkloadPlace
+  readonly #client: ClusterClient
+  readonly #random: Random
+  readonly #copy: SimObjectStore
+
+  constructor(place: WorkloadPlace, client: ClusterClient) {
+    this.#place = place
+    this.#client = client
+    this.#random = place.cluster.scheduler.random.fork('restore')
+    this.#copy = new SimObjectStore(place.cluster.scheduler)
+  }
+
+  /** Copies the bucket as it is now, in place of an earlier copy. */
+  takeBackup(): void {
+    this.#copy.objects.clear()
+    for (const [key, bytes] of this.#place.cluster.objectStore.objects) this.#copy.objects.set(key, bytes)
+  }
+
+  /** Called once the cluster has healed and the workload has ended. */
+  async check(): Promise<readonly Violation[]> {
+    const { machine, ports } = this.#place.cluster.clientMachine()
+    const store = this.#copy.portOf(present(machine.process(), 'the process of the restore'))
+    const { clock } = ports
+    const backups = new Backups(new Bucket({ store, clock, timeoutMs, signal: new AbortController().signal }), clock)
+    const { topics, unreadable } = await backups.list()
+    const violations = [...unreadable, ...topics.flatMap(({ damaged }) => damaged)].map(
+      ({ reason }) => ({ rule: 'B1', message: `the backup is damaged: ${reason}` }),
+    )
+    for (const backup of topics) {
+      const committed = await this.#commitAtEnd(backup)
+      const restored = await this.#restore(backups, backup)
+      const reported = await topicDifferences({ admin: this.#client.admin, backups }, { backup, restored })
+      violations.push(
+        ...(await this.#compareRecords(backup, restored, reported)),
+        ...(await this.#compareCommit(restored, committed, reported)),
+      )
+      this.#place.count('restores')
+    }
+    return violations
+  }
+
+  /** Commits the end of partition 0 and adds that commit to the copy, as if offsets had been uploaded after the last records. */
+  async #commitAtEnd({ facts }: TopicBackup): Promise<number> {
+    const { admin } = this.#client
+    const { clock, objectStore } = this.#place.cluster
+    const { id: topicId } = await admin.describeTopic(facts.name)
+    const offset = present((await admin.listOffsets(facts.name, { type: 'latest' }))[0]?.offset, 'an end')
+    const partitions = [{ topicId, partition: partitionIndex(0), offset, metadata }]
+    await this.#coordinator().ask('commit-offsets', { groupId: group, partitions }, this.#deadline())
+    for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += pollMs) {
+      const found = [...objectStore.objects].find(
+        ([key, bytes]) => key.includes(`${topicId}/${groupsFolder}`) && textOf(bytes).includes(group),
+      )
+      if (found !== undefined) {
+        this.#copy.objects.set(...found)
+        break
+      }
+      await sleep(clock, pollMs)
+    }
+    return offset
+  }
+
+  async #restore(backups: Backups, backup: TopicBackup): Promise<RestoredTopic> {
+    const name = `${backup.facts.name}-restored`
+    for (let attempt = 1; ; attempt++) {
+      const isHindered = attempt < attemptCountMax
+      this.#copy.faults = () => {
+        if (!isHindered || !this.#random.chance(storeFaultChance)) return undefined
+        return this.#random.chance(0.5) ? 'garbled' : 'unanswered'
+      }
+      const onCopied = (): void => {
+        if (isHindered && this.#random.chance(interruptionChance)) throw new Interruption()
+      }
+      try {
+        return await restoreTopic(this.#client, { backups, backup }, { name, config, timeoutMs, onCopied })
+      } catch (cause) {
+        const mayResume = cause instanceof Interruption || cause instanceof ObjectStoreFault
+        if (!isHindered || !mayResume) throw cause
+        this.#place.count('restores resumed')
+      } finally {
+        this.#copy.faults = () => undefined
+      }
+    }
+  }
+
+  async #compareRecords(
+    { facts }: TopicBackup,
+    { name, partitions }: RestoredTopic,
+    reported: readonly NotRestored[],
+  ): Promise<readonly Violation[]> {
+    const violations: Violation[] = []
+    const aborted = reported.find(({ kind }) => kind === 'transactions')?.names ?? []
+    for (const isolation of ['uncommitted', 'committed'] as const) {
+      const [original, copy] = [await this.#read(facts.name, isolation), await this.#read(name, isolation)]
+      // Asked after the read: retention may have moved the start meanwhile.
+      const starts = await this.#client.admin.listOffsets(facts.name, { type: 'earliest' })
+      for (const [partition, { end }] of partitions.entries()) {
+        const start = starts[partition]?.offset ?? 0
+        const within = (records: readonly SeenRecord[]): readonly string[] =>
+          records.flatMap((one) => (one.partition === partition && one.offset >= start && one.offset < end ? [one.text] : []))
+        const [wanted, found] = [new Set(within(original)), new Set(within(copy))]
+        const mayLack = isolation === 'committed' && aborted.includes(`${name}-${partition}`)
+        const extra = [...found].find((text) => !wanted.has(text))
+        const lacking = mayLack ? undefined : [...wanted].find((text) => !found.has(text))
+        if (extra === undefined && lacking === undefined) continue
+        const message = `${name}-${partition} ${extra === undefined ? 'lacks' : 'adds'} ${extra ?? lacking ?? ''}`
+        violations.push({ rule: isolation === 'committed' ? 'B2' : 'B1', message })
+      }
+    }
+    return violations
+  }
+
+  async #compareCommit(
+    { name, partitions }: RestoredTopic,
+    committed: number,
+    reported: readonly NotRestored[],
+  ): Promise<readonly Violation[]> {
+    const { id } = await this.#client.admin.describeTopic(name)
+    const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
+    const fetched = await this.#coordinator().ask('fetch-offsets', request, this.#deadline())
+    const found = fetched.ok ? fetched.value.partitions.find(({ topicId }) => topicId === id)?.committed : undefined
+    const end = partitions[0]?.end ?? 0
+    const isReported = reported.some(({ kind, names }) => kind === 'group-offsets' && names.includes(group))
+    if (found?.offset === Math.min(committed, end) && found.metadata === metadata && isReported === committed > end) return []
+    const message = `${group} had committed ${committed}, and has ${JSON.stringify(found)} in ${name}, which ends at ${end}; reported: ${String(isReported)}`
+    return [{ rule: 'B3', message }]
+  }
+
+  async #read(topic: string, isolation: Isolation): Promise<readonly SeenRecord[]> {
+    const consumer = this.#client.consumer({ from: 'earliest', isolation })
+    const records: SeenRecord[] = []
+    for await (const record of consumer.subscribe(topic, { until: 'end' })) {
+      const { partition, offset, timestampMs, key, value } = record
+      const sums = [key, value].map((bytes) => (bytes instanceof Uint8Array ? crc32c(bytes) : 'null'))
+      records.push({ partition, offset, text: `offset ${offset} (time ${timestampMs}, checksums ${sums.join()})` })
+    }
+    await consumer.close()
+    return records
+  }
+
+  #coordinator(): CoordinatorCalls {
+    return new CoordinatorCalls(this.#client.connection(), { type: 'group', key: group })
+  }
+
+  #deadline(): { readonly atMs: number } {
+    return { atMs: this.#client.connection().ports.clock.nowMs() + timeoutMs }
+  }
+}

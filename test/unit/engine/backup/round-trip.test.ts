@@ -1,0 +1,278 @@
+/** A restore gives back everything that the backup was made of, and lists whatever it cannot. */
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { textOf, utf8 } from '../../../../src/base/bytes.ts'
+import { offset, partitionIndex } from '../../../../src/base/id.ts'
+import { endOf } from '../../../../src/core/tiered/manifest.ts'
+import { chooseBackups } from '../../../../src/engine/backup/choose-backups.ts'
+import { clusterDifferences, topicDifferences } from '../../../../src/engine/backup/not-restored.ts'
+import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
+import { CoordinatorCalls } from '../../../../src/engine/client/coordinator-calls.ts'
+import { onTiers, tiered, type TieredStage } from '../tiered/tiered-stage.ts'
+import { afterDisaster } from './after-disaster.ts'
+
+const partitionCount = 3
+const groups = ['billing', 'audit']
+const topic = { type: 'topic', name: 't' } as const
+const cluster = { type: 'cluster', name: '' } as const
+
+const aRecord = fc.record(
+  {
+    partition: fc.nat(partitionCount - 1),
+    key: fc.uint8Array({ maxLength: 8 }),
+    value: fc.uint8Array({ maxLength: 2000, size: 'medium' }),
+    headers: fc.dictionary(fc.constantFrom('a', 'b', 'ü'), fc.string()),
+    timestampMs: fc.nat(1_000_000),
+  },
+  { requiredKeys: ['partition'] },
+)
+const aTopic = fc.record({
+  config: fc.record(
+    {
+      'max.message.bytes': fc.constantFrom('50000', '2000000'),
+      'message.timestamp.type': fc.constantFrom('CreateTime', 'LogAppendTime'),
+      'compression.type': fc.constantFrom('gzip', 'uncompressed'),
+    },
+    { requiredKeys: [] },
+  ),
+  writes: fc.array(
+    fc.record({
+      end: fc.constantFrom('none', 'commit', 'abort'),
+      records: fc.array(aRecord, { minLength: 1, maxLength: 5 }),
+    }),
+    { minLength: 2, maxLength: 8 },
+  ),
+  deletedCount: fc.nat(2),
+  commits: fc.array(
+    fc.record({
+      group: fc.constantFrom(...groups),
+      partition: fc.nat(partitionCount - 1),
+      behind: fc.nat(3),
+      metadata: fc.string({ unit: 'grapheme', minLength: 1 }),
+    }),
+    { minLength: 1 },
+  ),
+})
+
+function coordinatorOf(stage: TieredStage, group: string) {
+  const calls = new CoordinatorCalls(stage.client.connection(), { type: 'group', key: group })
+  return { calls, deadline: { atMs: stage.on.nowMs() + 30_000 } }
+}
+
+async function commit(
+  stage: TieredStage,
+  groupId: string,
+  committed: { partition: number; at: number; metadata: string; isFromStart?: true },
+): Promise<void> {
+  const { partition, at, ...rest } = committed
+  const topicId = (await stage.admin.describeTopic('t')).id
+  const partitions = [{ topicId, partition: partitionIndex(partition), offset: offset(at), ...rest }]
+  const { calls, deadline } = coordinatorOf(stage, groupId)
+  expect((await calls.ask('commit-offsets', { groupId, partitions }, deadline)).ok).toBe(true)
+}
+
+async function commitsOf(stage: TieredStage, groupId: string) {
+  const { calls, deadline } = coordinatorOf(stage, groupId)
+  const request = { groupId, partitions: 'all', isStableRequired: false } as const
+  const fetched = await calls.ask('fetch-offsets', request, deadline)
+  if (!fetched.ok) throw new Error(fetched.message)
+  return fetched.value.partitions.map(({ partition, committed }) => ({ partition, ...committed }))
+}
+
+/** Everything that a client can see of the topic. */
+async function observe(stage: TieredStage) {
+  const records = []
+  for (const isolation of ['committed', 'uncommitted'] as const) {
+    await using consumer = stage.client.consumer({ from: 'earliest', isolation })
+    const read = []
+    for await (const record of consumer.subscribe('t', { until: 'end' })) {
+      const { partition, offset: at, timestampMs, key, value, headers } = record
+      read.push({ partition, at, timestampMs, key: key && [...key], value: value && [...value], headers: JSON.stringify([...headers]) })
+    }
+    records.push(read.toSorted((one, other) => one.partition - other.partition))
+  }
+  return {
+    records,
+    starts: (await stage.admin.listOffsets('t', { type: 'earliest' })).map((one) => one.offset),
+    config: (await stage.admin.describeConfig(topic)).map(({ key, value }) => [key, value]),
+    commits: await Promise.all(groups.map(async (group) => commitsOf(stage, group))),
+  }
+}
+
+async function restoreAndReport(stage: TieredStage) {
+  const { backups, backup } = await stage.found()
+  const restored = await restoreTopic(stage.client, { backups, backup }, { timeoutMs: 30_000 })
+  const sides = { admin: stage.admin, backups }
+  const source = { clusterId: backup.clusterId, done: [{ backup, restored }], hasSchemas: true }
+  return [
+    ...(await topicDifferences(sides, { backup, restored })),
+    ...(await clusterDifferences(sides, source)),
+  ]
+}
+
+test('restore(backup(x)) equals x: records, transactions, start offsets, configuration and commits with their metadata', async () => {
+  const property = fc.asyncProperty(aTopic, async ({ config, writes, deletedCount, commits }) => {
+    let original: unknown
+    await afterDisaster(
+      async (stage) => {
+        const { admin, client } = stage
+        await admin.alterConfig(cluster, { 'log.retention.ms': '-1' })
+        await admin.createTopic('t', { partitions: partitionCount, config: { ...tiered, ...config } })
+        const [plain, transactional] = [client.producer(), client.producer({ transactionalId: 'x' })]
+        for (const { end, records } of writes) {
+          const send = async (to: Pick<typeof plain, 'send'>) =>
+            Promise.all(records.map(async (record) => to.send('t', { value: '', ...record })))
+          if (end === 'none') await send(plain)
+          else
+            await transactional
+              .transaction(async (transaction) => {
+                await send(transaction)
+                if (end === 'abort') throw new RangeError('abort')
+              })
+              .catch((cause: unknown) => {
+                if (!(cause instanceof RangeError)) throw cause
+              })
+        }
+        await stage.on.sleep(500)
+        const ends = (await admin.listOffsets('t', { type: 'latest' })).map((one) => one.offset ?? 0)
+        await admin.deleteRecords('t', [{ partition: 0, before: Math.min(deletedCount, ends[0] ?? 0) }])
+        for (const { group, partition, behind, metadata } of commits)
+          await commit(stage, group, { partition, metadata, at: Math.max(0, (ends[partition] ?? 0) - behind) })
+        await stage.on.sleep(2000)
+        original = await observe(stage)
+      },
+      async (stage) => {
+        const differences = await restoreAndReport(stage)
+        expect(await observe(stage)).toEqual(original)
+        expect(differences.map(({ kind }) => kind)).toEqual(['cluster-config', 'unchecked'])
+      },
+    )
+  })
+  await fc.assert(property, { numRuns: 12, endOnFailure: true })
+})
+
+test('a restore lists everything that it does not bring back', async () => {
+  await afterDisaster(
+    async (stage) => {
+      const { admin, client } = stage
+      await admin.alterConfig(cluster, { 'message.max.bytes': '5000000' })
+      await admin.alterConfig({ type: 'group', name: 'workers' }, { 'share.auto.offset.reset': 'earliest' })
+      await admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 })
+      await stage.create([1])
+      await admin.createTopic('plain', { partitions: 1 })
+      for (const name of ['prices', 'app-counts-changelog', 'app-tasks'])
+        await admin.createTopic(name, { partitions: 1, config: { 'cleanup.policy': 'compact' } })
+      await stage.send(0, 3)
+      await client.producer().send('t', { value: 'later', delayMs: 3_600_000 })
+      const stop = new AbortController()
+      await client.queue('t', { group: 'workers' }).run(() => { stop.abort() }, { signal: stop.signal })
+      await commit(stage, 'app', { partition: 0, at: 3, metadata: '' })
+      await client.producer({ transactionalId: 'x' }).transaction(async (committed) => {
+        await committed.send('t', { value: 'committed' })
+        await new Promise((begun) => {
+          client
+            .producer({ transactionalId: 'y' })
+            .transaction(async (open) => {
+              begun(await open.send('t', { value: 'open' }))
+              await stage.on.sleep(50_000)
+            })
+            .catch(() => undefined)
+        })
+      })
+      await commit(stage, 'ahead', { partition: 0, at: 5, metadata: '' })
+      await stage.on.sleep(2000)
+      expect(endOf(present(stage.manifest(), 'a manifest'))).toBe(4)
+    },
+    async (stage) => {
+      const found = await restoreAndReport(stage)
+      expect(Object.fromEntries(found.map(({ kind, names }) => [kind, names]))).toEqual({
+        transactions: ['t-0'],
+        'group-offsets': ['ahead'],
+        'topic-config': ['max.message.bytes'],
+        'streams-state': ['app-counts-changelog'],
+        'scheduled-records': ['__scheduled'],
+        'compacted-topics': ['prices'],
+        topics: expect.arrayContaining(['plain']) as unknown,
+        'cluster-config': ['message.max.bytes'],
+        'group-config': ['workers'],
+        quotas: [],
+        'queue-state': ['workers'],
+        unchecked: [],
+      })
+      expect(found.find(({ kind }) => kind === 'streams-state')?.message).toContain('sluice streams reset app')
+    },
+  )
+})
+
+test('a backup of an older release is restored, with a warning that its gaps cannot be listed', async () => {
+  await afterDisaster(
+    async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 3)
+      await commit(stage, 'billing', { partition: 0, at: 2, metadata: 'dropped' })
+      await stage.on.sleep(1000)
+      const { objects } = stage.store
+      for (const key of stage.keys('inventory.json')) objects.delete(key)
+      for (const key of stage.keys('.json')) {
+        const text = textOf(present(objects.get(key), key))
+        objects.set(key, utf8(text.replaceAll(/,"metadata":"dropped"|,"generation":\d+/g, '')))
+      }
+    },
+    async (stage) => {
+      const [first] = await restoreAndReport(stage)
+      expect(first).toMatchObject({ kind: 'unchecked', message: expect.stringContaining('streams reset') as unknown })
+      expect(await stage.values()).toEqual(['0', '1', '2'])
+      expect(await commitsOf(stage, 'billing')).toEqual([{ partition: 0, offset: 2, metadata: '' }])
+    },
+  )
+})
+
+test('a group that starts at the beginning of the log resumes at the start of the backup', async () => {
+  await afterDisaster(
+    async (stage) => {
+      await stage.create([1])
+      await stage.send(0, 5)
+      await stage.admin.deleteRecords('t', [{ partition: 0, before: 2 }])
+      await commit(stage, 'billing', { partition: 0, at: 0, metadata: '', isFromStart: true })
+      await stage.on.sleep(1000)
+    },
+    async (stage) => {
+      await restoreAndReport(stage)
+      expect(await commitsOf(stage, 'billing')).toMatchObject([{ offset: 2 }])
+    },
+  )
+})
+
+test.each([
+  ['corrupt', true],
+  ['corrupt', false],
+  ['missing', true],
+  ['failing', true],
+])('a name does not select a deleted topic when the manifest of its successor is %s (inventory: %s)', async (how, hasInventory) => {
+  await onTiers(1, async (stage) => {
+    const ids = []
+    for (const isDeleted of [true, false]) {
+      await stage.create([1])
+      await stage.send(0, 1)
+      await stage.on.sleep(1000)
+      ids.push((await stage.admin.describeTopic('t')).id)
+      if (isDeleted) await stage.admin.deleteTopic('t')
+    }
+    const [deletedId = '', liveId = ''] = ids
+    stage.on.cluster.stop(stage.node(1), 'kill')
+    const { objects } = stage.store
+    const [manifest = ''] = stage.keys(`${liveId}/0/manifest.json`)
+    if (how === 'corrupt') objects.set(manifest, utf8('{"format":1,"obj'))
+    if (how === 'missing') objects.delete(manifest)
+    if (how === 'failing') stage.store.faults = ({ key }) => (key === manifest ? 'refused' : undefined)
+    if (!hasInventory) for (const key of stage.keys('inventory.json')) objects.delete(key)
+    const found = await (await stage.found()).backups.list()
+    const choose = (name: string) => chooseBackups(found, { names: [name], liveIds: new Set() })
+    expect(choose('t')).toEqual({
+      why: 'unavailable',
+      message: expect.stringMatching(`${liveId}.* cannot be read.*\n.*deleted topic.*${deletedId}`) as unknown,
+    })
+    expect(choose(deletedId)).toMatchObject([{ topicId: deletedId }])
+  })
+})
