@@ -274,9 +274,9 @@ test.each([
   expect(ended).toMatchObject({ status, stderr: expect.stringMatching(said) as unknown })
 })
 
-test('the first steps of object-store.md run as they are written', async () => {
+test('the first steps of backup-restore.md run as they are written', async () => {
   // The first line starts a cluster like this one.
-  const [, ...lines] = shellLinesOf('cluster/object-store.md', 'cluster up').map((line) =>
+  const [, ...lines] = shellLinesOf('docs/operations/backup-restore.md', 'cluster up').map((line) =>
     line.replace('file://$PWD/store', url).replace('orders', 'guide'),
   )
   const listed = async (): Promise<string> => (await on('backup', 'list', '--store', url)).stdout

@@ -1,17 +1,38 @@
 /** `sluice backup restore`: restores topics from an object store into a cluster, and lists what it could not bring back. */
 import { type Command } from 'commander'
 import { bytesOf } from '../../core/tiered/manifest.ts'
-import { type Backups, type Damage, type FoundBackups, type TopicBackup } from '../../engine/backup/backups.ts'
+import {
+  type Backups,
+  type Damage,
+  type FoundBackups,
+  type TopicBackup,
+} from '../../engine/backup/backups.ts'
 import { chooseBackups, describeUnreadable } from '../../engine/backup/choose-backups.ts'
-import { clusterDifferences, type NotRestored, type RestoredBackup, topicDifferences } from '../../engine/backup/not-restored.ts'
-import { type RestoredTopic, type RestoreOptions, restoreTopic } from '../../engine/backup/restore.ts'
+import {
+  clusterDifferences,
+  type NotRestored,
+  type RestoredBackup,
+  topicDifferences,
+} from '../../engine/backup/not-restored.ts'
+import {
+  type RestoredTopic,
+  type RestoreOptions,
+  restoreTopic,
+} from '../../engine/backup/restore.ts'
 import { restoreSchemas } from '../../engine/backup/restore-schemas.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { pairOf } from '../config/read-config.ts'
 import { roughBytes } from '../doctor/roughly.ts'
 import { type Client } from '../sdk/client.ts'
-import { defaultTimeoutMs, expiredBytes, findBackups, hasSetAside, lossSentence, type StoreOptions } from './backup-store.ts'
+import {
+  defaultTimeoutMs,
+  expiredBytes,
+  findBackups,
+  hasSetAside,
+  lossSentence,
+  type StoreOptions,
+} from './backup-store.ts'
 import { withClient } from './connect.ts'
 import { CommandError, describeFailure } from './failure.ts'
 import { Shell, wholeNumber } from './shell.ts'
@@ -68,7 +89,9 @@ export async function restore(
       const own = done.filter(({ backup }) => backup.clusterId === clusterId)
       const source = { clusterId, done: own, hasSchemas }
       // The JSON output is a list of topics, so the first one carries what concerns their whole cluster.
-      own[0]?.notRestored.push(...(await clusterDifferences({ admin: client.admin, backups }, source)))
+      own[0]?.notRestored.push(
+        ...(await clusterDifferences({ admin: client.admin, backups }, source)),
+      )
     }
   })
   if (done.length > 0 || problems.length === 0) report(shell, done)
@@ -88,10 +111,15 @@ async function restoreOne(
   const name = options.name ?? backup.facts.name
   const notRestored: NotRestored[] = []
   const onConfigured: RestoreOptions['onConfigured'] = (config) => {
-    const bytes = expiredBytes(backup, Object.fromEntries(config.map(({ key, value }) => [key, value])))
+    const bytes = expiredBytes(
+      backup,
+      Object.fromEntries(config.map(({ key, value }) => [key, value])),
+    )
     if (bytes === 0) return
     const expired = `${roughBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
-    shell.note(`${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`)
+    shell.note(
+      `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
+    )
     const message = `${expired} To keep them, delete the topic and restore it with --config retention.ms=-1.`
     notRestored.push({ kind: 'expired-records', names: [name], message })
   }
@@ -99,7 +127,9 @@ async function restoreOne(
     const reported = { ...options, ...reporting(shell, backup, flags), onConfigured }
     const restored = await restoreTopic(client, { backups, backup }, reported)
     remarkOnChoice(shell, backup, found)
-    notRestored.push(...(await topicDifferences({ admin: client.admin, backups }, { backup, restored })))
+    notRestored.push(
+      ...(await topicDifferences({ admin: client.admin, backups }, { backup, restored })),
+    )
     return { backup, restored, notRestored }
   } catch (cause) {
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
@@ -118,7 +148,9 @@ function report(shell: Shell, done: readonly TopicOutcome[]): void {
     return { ...restored, source: { clusterId, topicId, deletedAtMs }, notRestored }
   })
   shell.answer(json, done.map(({ restored }) => sentenceOn(restored)).join('\n'))
-  const lines = done.flatMap(({ notRestored }) => notRestored.map(({ message }) => `  - ${message}`))
+  const lines = done.flatMap(({ notRestored }) =>
+    notRestored.map(({ message }) => `  - ${message}`),
+  )
   if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
 }
 
@@ -129,7 +161,9 @@ function reporting(
   { skipDamaged = false }: RestoreFlags,
 ): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
   const { name } = backup.facts
-  const total = roughBytes(bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)))
+  const total = roughBytes(
+    bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
+  )
   let bytes = 0
   const onSkipped = (damage: Damage): void => {
     shell.endProgress()
@@ -219,7 +253,8 @@ function remarkOnChoice(shell: Shell, backup: TopicBackup, { topics }: FoundBack
     shell.note(
       `The store has several topics ${facts.name}, and this was ${which}. Name another by its id.`,
     )
-  else if (deletedAtMs !== undefined) shell.note(`The backup of ${facts.name} is of topic ${which}.`)
+  else if (deletedAtMs !== undefined)
+    shell.note(`The backup of ${facts.name} is of topic ${which}.`)
 }
 
 function sentenceOn(restored: RestoredTopic): string {
@@ -241,4 +276,3 @@ function sentenceOn(restored: RestoredTopic): string {
     )
   return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${lost}${leftOut.join('')}`
 }
-

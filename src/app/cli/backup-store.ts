@@ -2,7 +2,12 @@
 import { bytesOf } from '../../core/tiered/manifest.ts'
 import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
-import { Backups, type Damage, type FoundBackups, type TopicBackup } from '../../engine/backup/backups.ts'
+import {
+  Backups,
+  type Damage,
+  type FoundBackups,
+  type TopicBackup,
+} from '../../engine/backup/backups.ts'
 import { describeDamage } from '../../engine/backup/restore.ts'
 import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'
@@ -49,12 +54,17 @@ export function lossSentence(name: string, damage: Damage): string {
 }
 
 /** The bytes of a backup that a topic with this configuration deletes at once, since records keep their timestamps. */
-export function expiredBytes({ manifests }: TopicBackup, config: Readonly<Record<string, string>>): number {
+export function expiredBytes(
+  { manifests }: TopicBackup,
+  config: Readonly<Record<string, string>>,
+): number {
   const { 'retention.ms': retention = '-1', 'cleanup.policy': policy = 'delete' } = config
   if (Number(retention) < 0 || !policy.includes('delete')) return 0
   const beforeMs = Date.now() - Number(retention)
   const objects = [...manifests.values()].flatMap((manifest) => manifest.objects)
-  return bytesOf(objects.filter(({ maxTimestampMs }) => maxTimestampMs >= 0 && maxTimestampMs < beforeMs))
+  return bytesOf(
+    objects.filter(({ maxTimestampMs }) => maxTimestampMs >= 0 && maxTimestampMs < beforeMs),
+  )
 }
 
 export function hasSetAside({ manifests }: TopicBackup): boolean {

@@ -6,7 +6,13 @@ import { type TopicBackup } from '../../engine/backup/backups.ts'
 import { describeUnreadable } from '../../engine/backup/choose-backups.ts'
 import { roughBytes, roughTime } from '../doctor/roughly.ts'
 import { restore } from './backup-restore.ts'
-import { expiredBytes, findBackups, hasSetAside, lossSentence, type StoreOptions } from './backup-store.ts'
+import {
+  expiredBytes,
+  findBackups,
+  hasSetAside,
+  lossSentence,
+  type StoreOptions,
+} from './backup-store.ts'
 import { CommandError } from './failure.ts'
 import { collect, Shell } from './shell.ts'
 
@@ -100,8 +106,12 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
         ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
         ...(lackingIn(row) === '' ? [] : [`no copy of ${lackingIn(row)}`]),
         ...(row.hasSetAside ? ['more with --set-aside'] : []),
-        ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax ? ['has timestamps in the future'] : []),
-        ...(row.expiredBytes === 0 ? [] : [`${roughBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
+        ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
+          ? ['has timestamps in the future']
+          : []),
+        ...(row.expiredBytes === 0
+          ? []
+          : [`${roughBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
         ...(restoreKey in row.config ? ['being restored'] : []),
       ].join(', '),
     ]),
@@ -141,7 +151,10 @@ interface BackupSummary {
   }[]
 }
 
-function summaryOf(backup: TopicBackup, topicDefaults: Readonly<Record<string, string>>): BackupSummary {
+function summaryOf(
+  backup: TopicBackup,
+  topicDefaults: Readonly<Record<string, string>>,
+): BackupSummary {
   const { facts, topicId, clusterId, manifests, deletedAtMs } = backup
   const all = [...manifests.values()]
   const indexes = Array.from({ length: facts.partitionCount }, (_, partition) => partition)
@@ -181,7 +194,9 @@ function newestRecordsIn({ partitions }: BackupSummary): string {
   const nowMs = Date.now()
   const ages = partitions
     // A record is at least as old as its upload, whatever its timestamp says.
-    .flatMap(({ newestRecordAtMs: atMs, copiedAtMs }) => (atMs === null ? [] : [Math.min(atMs, copiedAtMs ?? atMs)]))
+    .flatMap(({ newestRecordAtMs: atMs, copiedAtMs }) =>
+      atMs === null ? [] : [Math.min(atMs, copiedAtMs ?? atMs)],
+    )
     .toSorted((one, other) => other - one)
     .map((atMs) => roughTime(Math.max(0, nowMs - atMs)))
   return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
@@ -193,4 +208,3 @@ function lackingIn({ partitionsWithoutCopy: lacking }: BackupSummary): string {
     ? ''
     : `partition${lacking.length === 1 ? '' : 's'} ${lacking.join(', ')}`
 }
-

@@ -79,7 +79,11 @@ export function decodePage(bytes: Uint8Array): readonly StoredObject[] {
 
 export function encodePositions(positions: readonly StoredPosition[]): Uint8Array {
   const stored = positions.map(({ group, partition, committed, metadata, isFromStart }) => ({
-    group, partition, committed, metadata, isFromStart,
+    group,
+    partition,
+    committed,
+    metadata,
+    isFromStart,
   }))
   return encode({ positions: stored })
 }

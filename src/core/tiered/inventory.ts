@@ -47,7 +47,9 @@ export function inventoryOf(image: MetadataImage, viewer: ConfigViewer): Invento
     topics: topics.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
     topicDefaults: Object.fromEntries(defaults.map(({ key, value }) => [key, value])),
     clusterConfigKeys: Object.keys(image.configs.get(clusterResource) ?? {})
-      .filter((key) => topicMarkerSetting(key) === undefined && key !== 'remote.log.storage.required')
+      .filter(
+        (key) => topicMarkerSetting(key) === undefined && key !== 'remote.log.storage.required',
+      )
       .toSorted(),
     configuredGroups: [...image.configs.keys()]
       .filter((key) => key.startsWith(groupResourcePrefix))

@@ -112,7 +112,9 @@ export class Backups {
     const found = await mapBounded(togetherMax, places, async (place) =>
       this.#topic(place).catch(async (cause: unknown) => {
         if (!(cause instanceof ObjectStoreFault)) throw cause
-        const known = (await this.inventory(place.clusterId))?.topics.find(({ id }) => id === place.topicId)
+        const known = (await this.inventory(place.clusterId))?.topics.find(
+          ({ id }) => id === place.topicId,
+        )
         unreadable.push({ ...place, ...(known && { name: known.name }), reason: cause.message })
       }),
     )
@@ -195,7 +197,9 @@ export class Backups {
   async inventory(clusterId: string): Promise<Inventory | undefined> {
     const reading =
       this.#inventories.get(clusterId) ??
-      this.#persistently(async () => this.#bucket.get(inventoryKey(clusterId), decodeInventory)).then(
+      this.#persistently(async () =>
+        this.#bucket.get(inventoryKey(clusterId), decodeInventory),
+      ).then(
         (found) => found?.value,
         (cause: unknown) => {
           if (cause instanceof ObjectStoreFault) return undefined

@@ -61,7 +61,10 @@ function listing(
 }
 
 /** A check that fails is reported as such: the restore itself has succeeded, and cannot be run again. */
-async function orUnchecked(what: string, check: () => Promise<readonly NotRestored[]>): Promise<readonly NotRestored[]> {
+async function orUnchecked(
+  what: string,
+  check: () => Promise<readonly NotRestored[]>,
+): Promise<readonly NotRestored[]> {
   try {
     return await check()
   } catch (cause) {
@@ -71,11 +74,16 @@ async function orUnchecked(what: string, check: () => Promise<readonly NotRestor
 }
 
 /** How a restored topic differs from the original. */
-export async function topicDifferences(sides: Sides, done: RestoredBackup): Promise<readonly NotRestored[]> {
+export async function topicDifferences(
+  sides: Sides,
+  done: RestoredBackup,
+): Promise<readonly NotRestored[]> {
   const { name } = done.restored
   return [
     ...(await orUnchecked(`what topic ${name} lacks`, async () => dataDifferences(sides, done))),
-    ...(await orUnchecked(`the configuration of topic ${name}`, async () => configDifferences(sides, done))),
+    ...(await orUnchecked(`the configuration of topic ${name}`, async () =>
+      configDifferences(sides, done),
+    )),
   ]
 }
 
@@ -138,7 +146,10 @@ interface RestoredSource {
 }
 
 /** What a source cluster had beside the restored topics, and the target lacks. */
-export async function clusterDifferences(sides: Sides, source: RestoredSource): Promise<readonly NotRestored[]> {
+export async function clusterDifferences(
+  sides: Sides,
+  source: RestoredSource,
+): Promise<readonly NotRestored[]> {
   const queues = async (): Promise<readonly NotRestored[]> =>
     listing(
       'queue-state',
@@ -146,11 +157,16 @@ export async function clusterDifferences(sides: Sides, source: RestoredSource): 
       await sides.backups.shareGroups(source.clusterId),
       'In a restored topic, client.queue handles every record again, and Kafka share consumers start at share.auto.offset.reset.',
     )
-  const message = 'Records and commits after the last upload are not in the backup. `sluice backup list` shows the time of that upload.'
+  const message =
+    'Records and commits after the last upload are not in the backup. `sluice backup list` shows the time of that upload.'
   return [
-    ...(await orUnchecked('what else the source cluster had', async () => inventoryDifferences(sides, source))),
+    ...(await orUnchecked('what else the source cluster had', async () =>
+      inventoryDifferences(sides, source),
+    )),
     ...(await orUnchecked('which queues have lost their state', queues)),
-    ...(await orUnchecked('whether this cluster has an object store', async () => storeDifference(sides.admin))),
+    ...(await orUnchecked('whether this cluster has an object store', async () =>
+      storeDifference(sides.admin),
+    )),
     { kind: 'unchecked', names: [], message },
   ]
 }
@@ -177,7 +193,15 @@ async function inventoryDifferences(
 
 function absentTopics(
   { topics }: Inventory,
-  { absent, groups, hasSchemas }: { readonly absent: Inventory['topics']; readonly groups: ReadonlySet<string>; readonly hasSchemas: boolean },
+  {
+    absent,
+    groups,
+    hasSchemas,
+  }: {
+    readonly absent: Inventory['topics']
+    readonly groups: ReadonlySet<string>
+    readonly hasSchemas: boolean
+  },
 ): readonly NotRestored[] {
   const allNames = topics.map(({ name }) => name)
   const left = new Map(absent.map((topic) => [topic.name, topic]))
@@ -199,7 +223,11 @@ function absentTopics(
     found.push({ kind: 'scheduled-records', names: [scheduledTopic], message })
   }
   if (left.delete(schemasTopic) && !hasSchemas)
-    found.push({ kind: 'schemas', names: [schemasTopic], message: 'The schema registry is not restored.' })
+    found.push({
+      kind: 'schemas',
+      names: [schemasTopic],
+      message: 'The schema registry is not restored.',
+    })
   const namesOf = (isCompacted: boolean): readonly string[] =>
     [...left.values()]
       .filter((topic) => topic.isCompacted === isCompacted && !isInternalTopic(topic.name))
@@ -216,7 +244,11 @@ function absentTopics(
   ]
 }
 
-function clusterState({ clusterConfigKeys, configuredGroups, counts }: Inventory): readonly NotRestored[] {
+function clusterState({
+  clusterConfigKeys,
+  configuredGroups,
+  counts,
+}: Inventory): readonly NotRestored[] {
   return [
     ...listing('cluster-config', 'The cluster configuration is not backed up', clusterConfigKeys),
     ...listing('group-config', 'The configuration of groups is not backed up', configuredGroups),
@@ -235,7 +267,8 @@ async function storeDifference(admin: Admin): Promise<readonly NotRestored[]> {
   const { brokers } = await admin.describeCluster()
   for (const { id } of brokers.filter(({ isFenced }) => !isFenced)) {
     const directories = await admin.describeLogDirs(id, { topics: [] })
-    if (directories.every(({ objectStore }) => (objectStore?.url ?? '') === '')) without.push(String(id))
+    if (directories.every(({ objectStore }) => (objectStore?.url ?? '') === ''))
+      without.push(String(id))
   }
   return listing(
     'tiered-storage',

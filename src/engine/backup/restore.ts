@@ -129,7 +129,9 @@ class Restore {
         `Topic ${name} exists, and a restore writes over nothing: delete it, or restore under another name with --as`,
       )
     await this.#configure(config)
-    const { id, partitions: described } = await this.#onceKnown(async () => admin.describeTopic(name))
+    const { id, partitions: described } = await this.#onceKnown(async () =>
+      admin.describeTopic(name),
+    )
     const indexes = described.map(({ partition }) => partition)
     for (const damage of [...backup.damaged, ...damaged]) this.#skips(damage)
     if (mark !== copied)
@@ -190,7 +192,10 @@ class Restore {
       const isShorter = isRetention && source !== 'topic' && limitOf(value) < limitOf(before)
       return isShorter ? [[key, before] as const] : []
     })
-    const changes: Readonly<Record<string, string>> = { ...Object.fromEntries(inherited), ...options.config }
+    const changes: Readonly<Record<string, string>> = {
+      ...Object.fromEntries(inherited),
+      ...options.config,
+    }
     if (Object.keys(changes).length > 0) await admin.alterConfig(resource, changes)
     options.onConfigured?.(config.map((one) => ({ ...one, value: changes[one.key] ?? one.value })))
   }
@@ -203,7 +208,8 @@ class Restore {
       try {
         return await describe()
       } catch (cause) {
-        const isUnknown = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+        const isUnknown =
+          cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
         if (!isUnknown || clock.nowMs() >= atMs) throw cause
         await sleep(clock, unknownPauseMs)
       }

@@ -140,7 +140,9 @@ export class Broker {
     background.spawn('mirrors', async (signal) => this.#parts.mirrors.run(signal))
     background.spawn('schemas', async (signal) => this.#parts.schemas.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
-    this.#parts.tiers?.start(tierChores(groups, this.#parts.adminLink, this.#parts.schemas, this.#parts.ports.clock))
+    this.#parts.tiers?.start(
+      tierChores(groups, this.#parts.adminLink, this.#parts.schemas, this.#parts.ports.clock),
+    )
     if (!this.#options.settings['controller.crash.evidence.enable']) return
     background.spawn('follower-evidence', async (signal) => watchFollowers(this.#parts, signal))
   }

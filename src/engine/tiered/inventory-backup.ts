@@ -33,7 +33,8 @@ export class InventoryBackup {
     const { viewer, clusterId } = this.#parts
     const image = this.#parts.image()
     if (!isStoreRequired(image)) return
-    if (isLowestBroker(image, viewer.nodeId)) await this.#write(inventoryKey(clusterId), this.#encode(image))
+    if (isLowestBroker(image, viewer.nodeId))
+      await this.#write(inventoryKey(clusterId), this.#encode(image))
     else this.#written.delete(inventoryKey(clusterId))
     const groups = image.topicIds.has(shareStateTopic) ? await this.#shareGroups() : undefined
     if (groups === undefined) return

@@ -61,7 +61,8 @@ export class RestoreCheck {
   /** Copies the bucket as it is now, in place of an earlier copy. */
   takeBackup(): void {
     this.#copy.objects.clear()
-    for (const [key, bytes] of this.#place.cluster.objectStore.objects) this.#copy.objects.set(key, bytes)
+    for (const [key, bytes] of this.#place.cluster.objectStore.objects)
+      this.#copy.objects.set(key, bytes)
   }
 
   /** Called once the cluster has healed and the workload has ended. */
@@ -69,7 +70,10 @@ export class RestoreCheck {
     const { machine, ports } = this.#place.cluster.clientMachine()
     const store = this.#copy.portOf(present(machine.process(), 'the process of the restore'))
     const { clock } = ports
-    const backups = new Backups(new Bucket({ store, clock, timeoutMs, signal: new AbortController().signal }), clock)
+    const backups = new Backups(
+      new Bucket({ store, clock, timeoutMs, signal: new AbortController().signal }),
+      clock,
+    )
     const { topics, unreadable } = await backups.list()
     const violations = [...unreadable, ...topics.flatMap(({ damaged }) => damaged)].map(
       ({ reason }) => ({ rule: 'B1', message: `the backup is damaged: ${reason}` }),
@@ -77,7 +81,10 @@ export class RestoreCheck {
     for (const backup of topics) {
       const committed = await this.#commitAtEnd(backup)
       const restored = await this.#restore(backups, backup)
-      const reported = await topicDifferences({ admin: this.#client.admin, backups }, { backup, restored })
+      const reported = await topicDifferences(
+        { admin: this.#client.admin, backups },
+        { backup, restored },
+      )
       violations.push(
         ...(await this.#compareRecords(backup, restored, reported)),
         ...(await this.#compareCommit(restored, committed, reported)),
@@ -92,12 +99,20 @@ export class RestoreCheck {
     const { admin } = this.#client
     const { clock, objectStore } = this.#place.cluster
     const { id: topicId } = await admin.describeTopic(facts.name)
-    const offset = present((await admin.listOffsets(facts.name, { type: 'latest' }))[0]?.offset, 'an end')
+    const offset = present(
+      (await admin.listOffsets(facts.name, { type: 'latest' }))[0]?.offset,
+      'an end',
+    )
     const partitions = [{ topicId, partition: partitionIndex(0), offset, metadata }]
-    await this.#coordinator().ask('commit-offsets', { groupId: group, partitions }, this.#deadline())
+    await this.#coordinator().ask(
+      'commit-offsets',
+      { groupId: group, partitions },
+      this.#deadline(),
+    )
     for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += pollMs) {
       const found = [...objectStore.objects].find(
-        ([key, bytes]) => key.includes(`${topicId}/${groupsFolder}`) && textOf(bytes).includes(group),
+        ([key, bytes]) =>
+          key.includes(`${topicId}/${groupsFolder}`) && textOf(bytes).includes(group),
       )
       if (found !== undefined) {
         this.#copy.objects.set(...found)
@@ -120,7 +135,11 @@ export class RestoreCheck {
         if (isHindered && this.#random.chance(interruptionChance)) throw new Interruption()
       }
       try {
-        return await restoreTopic(this.#client, { backups, backup }, { name, config, timeoutMs, onCopied })
+        return await restoreTopic(
+          this.#client,
+          { backups, backup },
+          { name, config, timeoutMs, onCopied },
+        )
       } catch (cause) {
         const mayResume = cause instanceof Interruption || cause instanceof ObjectStoreFault
         if (!isHindered || !mayResume) throw cause
@@ -139,13 +158,20 @@ export class RestoreCheck {
     const violations: Violation[] = []
     const aborted = reported.find(({ kind }) => kind === 'transactions')?.names ?? []
     for (const isolation of ['uncommitted', 'committed'] as const) {
-      const [original, copy] = [await this.#read(facts.name, isolation), await this.#read(name, isolation)]
+      const [original, copy] = [
+        await this.#read(facts.name, isolation),
+        await this.#read(name, isolation),
+      ]
       // Asked after the read: retention may have moved the start meanwhile.
       const starts = await this.#client.admin.listOffsets(facts.name, { type: 'earliest' })
       for (const [partition, { end }] of partitions.entries()) {
         const start = starts[partition]?.offset ?? 0
         const within = (records: readonly SeenRecord[]): readonly string[] =>
-          records.flatMap((one) => (one.partition === partition && one.offset >= start && one.offset < end ? [one.text] : []))
+          records.flatMap((one) =>
+            one.partition === partition && one.offset >= start && one.offset < end
+              ? [one.text]
+              : [],
+          )
         const [wanted, found] = [new Set(within(original)), new Set(within(copy))]
         const mayLack = isolation === 'committed' && aborted.includes(`${name}-${partition}`)
         const extra = [...found].find((text) => !wanted.has(text))
@@ -166,10 +192,19 @@ export class RestoreCheck {
     const { id } = await this.#client.admin.describeTopic(name)
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
     const fetched = await this.#coordinator().ask('fetch-offsets', request, this.#deadline())
-    const found = fetched.ok ? fetched.value.partitions.find(({ topicId }) => topicId === id)?.committed : undefined
+    const found = fetched.ok
+      ? fetched.value.partitions.find(({ topicId }) => topicId === id)?.committed
+      : undefined
     const end = partitions[0]?.end ?? 0
-    const isReported = reported.some(({ kind, names }) => kind === 'group-offsets' && names.includes(group))
-    if (found?.offset === Math.min(committed, end) && found.metadata === metadata && isReported === committed > end) return []
+    const isReported = reported.some(
+      ({ kind, names }) => kind === 'group-offsets' && names.includes(group),
+    )
+    if (
+      found?.offset === Math.min(committed, end) &&
+      found.metadata === metadata &&
+      isReported === committed > end
+    )
+      return []
     const message = `${group} had committed ${committed}, and has ${JSON.stringify(found)} in ${name}, which ends at ${end}; reported: ${String(isReported)}`
     return [{ rule: 'B3', message }]
   }
@@ -179,8 +214,14 @@ export class RestoreCheck {
     const records: SeenRecord[] = []
     for await (const record of consumer.subscribe(topic, { until: 'end' })) {
       const { partition, offset, timestampMs, key, value } = record
-      const sums = [key, value].map((bytes) => (bytes instanceof Uint8Array ? crc32c(bytes) : 'null'))
-      records.push({ partition, offset, text: `offset ${offset} (time ${timestampMs}, checksums ${sums.join()})` })
+      const sums = [key, value].map((bytes) =>
+        bytes instanceof Uint8Array ? crc32c(bytes) : 'null',
+      )
+      records.push({
+        partition,
+        offset,
+        text: `offset ${offset} (time ${timestampMs}, checksums ${sums.join()})`,
+      })
     }
     await consumer.close()
     return records

@@ -357,7 +357,9 @@ test('a manifest that is gone from beside its objects is damage, unless its dele
     lose('/1/manifest.json')
     expect((await backups.list()).unreadable).toEqual([])
     lose('deleted.json')
-    expect((await backups.list()).unreadable).toMatchObject([{ reason: expect.stringContaining('no manifest.json') as unknown }])
+    expect((await backups.list()).unreadable).toMatchObject([
+      { reason: expect.stringContaining('no manifest.json') as unknown },
+    ])
   })
 })
 

@@ -67,7 +67,9 @@ async function commit(
 ): Promise<void> {
   const { partition, at, ...rest } = committed
   const topicId = (await stage.admin.describeTopic('t')).id
-  const partitions = [{ topicId, partition: partitionIndex(partition), offset: offset(at), ...rest }]
+  const partitions = [
+    { topicId, partition: partitionIndex(partition), offset: offset(at), ...rest },
+  ]
   const { calls, deadline } = coordinatorOf(stage, groupId)
   expect((await calls.ask('commit-offsets', { groupId, partitions }, deadline)).ok).toBe(true)
 }
@@ -88,7 +90,14 @@ async function observe(stage: TieredStage) {
     const read = []
     for await (const record of consumer.subscribe('t', { until: 'end' })) {
       const { partition, offset: at, timestampMs, key, value, headers } = record
-      read.push({ partition, at, timestampMs, key: key && [...key], value: value && [...value], headers: JSON.stringify([...headers]) })
+      read.push({
+        partition,
+        at,
+        timestampMs,
+        key: key && [...key],
+        value: value && [...value],
+        headers: JSON.stringify([...headers]),
+      })
     }
     records.push(read.toSorted((one, other) => one.partition - other.partition))
   }
@@ -118,8 +127,14 @@ test('restore(backup(x)) equals x: records, transactions, start offsets, configu
       async (stage) => {
         const { admin, client } = stage
         await admin.alterConfig(cluster, { 'log.retention.ms': '-1' })
-        await admin.createTopic('t', { partitions: partitionCount, config: { ...tiered, ...config } })
-        const [plain, transactional] = [client.producer(), client.producer({ transactionalId: 'x' })]
+        await admin.createTopic('t', {
+          partitions: partitionCount,
+          config: { ...tiered, ...config },
+        })
+        const [plain, transactional] = [
+          client.producer(),
+          client.producer({ transactionalId: 'x' }),
+        ]
         for (const { end, records } of writes) {
           const send = async (to: Pick<typeof plain, 'send'>) =>
             Promise.all(records.map(async (record) => to.send('t', { value: '', ...record })))
@@ -135,10 +150,18 @@ test('restore(backup(x)) equals x: records, transactions, start offsets, configu
               })
         }
         await stage.on.sleep(500)
-        const ends = (await admin.listOffsets('t', { type: 'latest' })).map((one) => one.offset ?? 0)
-        await admin.deleteRecords('t', [{ partition: 0, before: Math.min(deletedCount, ends[0] ?? 0) }])
+        const ends = (await admin.listOffsets('t', { type: 'latest' })).map(
+          (one) => one.offset ?? 0,
+        )
+        await admin.deleteRecords('t', [
+          { partition: 0, before: Math.min(deletedCount, ends[0] ?? 0) },
+        ])
         for (const { group, partition, behind, metadata } of commits)
-          await commit(stage, group, { partition, metadata, at: Math.max(0, (ends[partition] ?? 0) - behind) })
+          await commit(stage, group, {
+            partition,
+            metadata,
+            at: Math.max(0, (ends[partition] ?? 0) - behind),
+          })
         await stage.on.sleep(2000)
         original = await observe(stage)
       },
@@ -157,7 +180,10 @@ test('a restore lists everything that it does not bring back', async () => {
     async (stage) => {
       const { admin, client } = stage
       await admin.alterConfig(cluster, { 'message.max.bytes': '5000000' })
-      await admin.alterConfig({ type: 'group', name: 'workers' }, { 'share.auto.offset.reset': 'earliest' })
+      await admin.alterConfig(
+        { type: 'group', name: 'workers' },
+        { 'share.auto.offset.reset': 'earliest' },
+      )
       await admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 })
       await stage.create([1])
       await admin.createTopic('plain', { partitions: 1 })
@@ -166,7 +192,12 @@ test('a restore lists everything that it does not bring back', async () => {
       await stage.send(0, 3)
       await client.producer().send('t', { value: 'later', delayMs: 3_600_000 })
       const stop = new AbortController()
-      await client.queue('t', { group: 'workers' }).run(() => { stop.abort() }, { signal: stop.signal })
+      await client.queue('t', { group: 'workers' }).run(
+        () => {
+          stop.abort()
+        },
+        { signal: stop.signal },
+      )
       await commit(stage, 'app', { partition: 0, at: 3, metadata: '' })
       await client.producer({ transactionalId: 'x' }).transaction(async (committed) => {
         await committed.send('t', { value: 'committed' })
@@ -200,7 +231,9 @@ test('a restore lists everything that it does not bring back', async () => {
         'queue-state': ['workers'],
         unchecked: [],
       })
-      expect(found.find(({ kind }) => kind === 'streams-state')?.message).toContain('sluice streams reset app')
+      expect(found.find(({ kind }) => kind === 'streams-state')?.message).toContain(
+        'sluice streams reset app',
+      )
     },
   )
 })
@@ -221,7 +254,10 @@ test('a backup of an older release is restored, with a warning that its gaps can
     },
     async (stage) => {
       const [first] = await restoreAndReport(stage)
-      expect(first).toMatchObject({ kind: 'unchecked', message: expect.stringContaining('streams reset') as unknown })
+      expect(first).toMatchObject({
+        kind: 'unchecked',
+        message: expect.stringContaining('streams reset') as unknown,
+      })
       expect(await stage.values()).toEqual(['0', '1', '2'])
       expect(await commitsOf(stage, 'billing')).toEqual([{ partition: 0, offset: 2, metadata: '' }])
     },
@@ -249,30 +285,36 @@ test.each([
   ['corrupt', false],
   ['missing', true],
   ['failing', true],
-])('a name does not select a deleted topic when the manifest of its successor is %s (inventory: %s)', async (how, hasInventory) => {
-  await onTiers(1, async (stage) => {
-    const ids = []
-    for (const isDeleted of [true, false]) {
-      await stage.create([1])
-      await stage.send(0, 1)
-      await stage.on.sleep(1000)
-      ids.push((await stage.admin.describeTopic('t')).id)
-      if (isDeleted) await stage.admin.deleteTopic('t')
-    }
-    const [deletedId = '', liveId = ''] = ids
-    stage.on.cluster.stop(stage.node(1), 'kill')
-    const { objects } = stage.store
-    const [manifest = ''] = stage.keys(`${liveId}/0/manifest.json`)
-    if (how === 'corrupt') objects.set(manifest, utf8('{"format":1,"obj'))
-    if (how === 'missing') objects.delete(manifest)
-    if (how === 'failing') stage.store.faults = ({ key }) => (key === manifest ? 'refused' : undefined)
-    if (!hasInventory) for (const key of stage.keys('inventory.json')) objects.delete(key)
-    const found = await (await stage.found()).backups.list()
-    const choose = (name: string) => chooseBackups(found, { names: [name], liveIds: new Set() })
-    expect(choose('t')).toEqual({
-      why: 'unavailable',
-      message: expect.stringMatching(`${liveId}.* cannot be read.*\n.*deleted topic.*${deletedId}`) as unknown,
+])(
+  'a name does not select a deleted topic when the manifest of its successor is %s (inventory: %s)',
+  async (how, hasInventory) => {
+    await onTiers(1, async (stage) => {
+      const ids = []
+      for (const isDeleted of [true, false]) {
+        await stage.create([1])
+        await stage.send(0, 1)
+        await stage.on.sleep(1000)
+        ids.push((await stage.admin.describeTopic('t')).id)
+        if (isDeleted) await stage.admin.deleteTopic('t')
+      }
+      const [deletedId = '', liveId = ''] = ids
+      stage.on.cluster.stop(stage.node(1), 'kill')
+      const { objects } = stage.store
+      const [manifest = ''] = stage.keys(`${liveId}/0/manifest.json`)
+      if (how === 'corrupt') objects.set(manifest, utf8('{"format":1,"obj'))
+      if (how === 'missing') objects.delete(manifest)
+      if (how === 'failing')
+        stage.store.faults = ({ key }) => (key === manifest ? 'refused' : undefined)
+      if (!hasInventory) for (const key of stage.keys('inventory.json')) objects.delete(key)
+      const found = await (await stage.found()).backups.list()
+      const choose = (name: string) => chooseBackups(found, { names: [name], liveIds: new Set() })
+      expect(choose('t')).toEqual({
+        why: 'unavailable',
+        message: expect.stringMatching(
+          `${liveId}.* cannot be read.*\n.*deleted topic.*${deletedId}`,
+        ) as unknown,
+      })
+      expect(choose(deletedId)).toMatchObject([{ topicId: deletedId }])
     })
-    expect(choose(deletedId)).toMatchObject([{ topicId: deletedId }])
-  })
-})
+  },
+)
