@@ -8,6 +8,7 @@ import { httpSettings } from '../../src/core/config/http-settings.ts'
 import { logSettings } from '../../src/core/config/log-settings.ts'
 import { machineSettings } from '../../src/core/config/machine-settings.ts'
 import { memorySettings } from '../../src/core/config/memory-settings.ts'
+import { mirrorNodeSettings } from '../../src/core/config/mirror-settings.ts'
 import { nodeSettings } from '../../src/core/config/node-settings.ts'
 import { quorumSettings } from '../../src/core/config/quorum-settings.ts'
 import { remoteSettings } from '../../src/core/config/remote-settings.ts'
@@ -33,6 +34,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
   'Consumer groups and transactions': coordinatorSettings,
   'Share groups and scheduled records': { ...shareSettings, ...scheduleSettings },
   'Tiered storage': remoteSettings,
+  Mirroring: mirrorNodeSettings,
   'Schema validation': schemaSettings,
   TLS: securitySettings,
   'Authentication and authorization': accessSettings,

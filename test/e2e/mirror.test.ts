@@ -161,6 +161,9 @@ test('a topic moves in with its group, under every kind of login, and moves back
     const started = await run('mirror', 'start', ...from(login), '--topics', 'ord.*')
     expect(started.stdout).toContain(': orders.')
     expect(started.stderr).toContain(quotas)
+    expect(started.stderr).toMatch(
+      /metadata log now holds the source's .* and TLS key in clear text/,
+    )
     await producer.send('orders', { value: `old ${index}` })
     const caughtUp = new RegExp(`orders +caught-up +${index + 1} +0 +0`)
     await expect

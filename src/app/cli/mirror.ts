@@ -1,5 +1,6 @@
 /** `sluice mirror …`: topics of a Kafka cluster, or of another Sluice, continue here at the same offsets. */
 import { type Command } from 'commander'
+import { literalSecretsOf } from '../../core/mirror/secret-references.ts'
 import { type MirrorChoice } from '../../engine/client/mirror-admin.ts'
 import { withState } from './absent-nodes.ts'
 import { confirm } from './confirm.ts'
@@ -16,15 +17,16 @@ import {
 } from './source-options.ts'
 
 const help = `
-A copy is read-only until it is promoted. Patterns match whole names, and may have commas between them.
+A mirror topic is read-only until it is promoted. Patterns are comma-separated regular expressions that match whole names.
+In --from-config, a password or a PEM value can be a reference that the brokers resolve: \${env:NAME} or \${file:PATH}.
 
 Examples:
-  sluice doctor migrate --from kafka:9092                 what would not work here
+  sluice doctor migrate --from kafka:9092                 check what would not work here
   sluice mirror start --from kafka:9092 --topics 'orders.*'
   sluice mirror start --from kafka:9093 --from-config client.properties --topics '.*' --throttle 50MB
   sluice mirror status
-  sluice mirror promote                                   after the source's writers and readers have stopped
-  sluice mirror promote --now --topics orders             the source is gone`
+  sluice mirror promote                                   after the source's producers and consumers have stopped
+  sluice mirror promote --now --topics orders             when the source is gone`
 
 const whichOption = ['--from <host:port>', 'which mirror, if there are several'] as const
 
@@ -108,6 +110,11 @@ async function start(options: StartOptions, command: Command): Promise<void> {
   const started = await withClient(shell, async ({ admin }) => admin.mirrors.start(mirror))
   shell.answer(started, `Copying from ${mirror.from}: ${started.topics.join(', ')}.`)
   for (const problem of started.problems) shell.note(problem)
+  const literals = literalSecretsOf(mirror)
+  if (literals.length > 0)
+    shell.note(
+      `Warning: the metadata log now holds the source's ${literals.join(' and ')} in clear text, on every node. To avoid that, use a reference that the brokers resolve, such as \${env:MIRROR_SECRET_KAFKA} or \${file:/etc/sluice/secrets/kafka}.`,
+    )
   shell.note(
     'The copies are read-only until they are promoted. This shows how far they are: sluice mirror status',
   )

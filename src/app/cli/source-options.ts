@@ -1,6 +1,7 @@
 /**
  * How a source is reached: `--from`, and `--from-config`, a properties file as Kafka's own clients and tools take it. Its stores are
- * read here and handed on as texts, so that no broker needs the files. No message repeats a secret.
+ * read here and passed on as PEM strings, so that no broker needs the files. References such as `${file:…}` are passed on unresolved.
+ * No message repeats a secret.
  */
 import { readFileSync } from 'node:fs'
 import {
@@ -11,6 +12,7 @@ import {
 } from '../../core/api/mirrors.ts'
 import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
+import { parseSecretReference } from '../../core/mirror/secret-references.ts'
 import { readLoginOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
@@ -94,6 +96,10 @@ function loginOf(properties: Properties): SourceLogin {
     throw usage(
       `A mirror cannot log in by ${named}: set sasl.mechanism to one of ${sourceMechanisms.join(', ')}, or use a listener that knows clients by their certificates.`,
     )
+  if (parseSecretReference(properties['sasl.jaas.config']?.trim()) !== undefined)
+    throw usage(
+      'sasl.jaas.config cannot be a reference as a whole: use one for its password or clientSecret.',
+    )
   const options = readLoginOptions(properties['sasl.jaas.config'] ?? '')
   if (options === undefined) throw usage('sasl.jaas.config is malformed: look at its quotes.')
   const first = (option: string, ...keys: readonly string[]): string | undefined =>
@@ -125,7 +131,54 @@ function isGiven(value: string | undefined): value is string {
   return value !== undefined && value !== ''
 }
 
+/** The keys of PEM values, which may be references, by field. */
+const pemKeys = {
+  ca: 'ssl.truststore.certificates',
+  cert: 'ssl.keystore.certificate.chain',
+  key: 'ssl.keystore.key',
+  passphrase: 'ssl.key.password',
+} as const
+
+/** Only the brokers can resolve references, so a truststore or keystore that has one is passed on without being opened here. */
 function tlsOf(properties: Properties): SourceTls {
+  const valueOf = (key: string): string | undefined => properties[key]?.trim()
+  const isReference = (key: string): boolean => parseSecretReference(valueOf(key)) !== undefined
+  const misplaced = Object.keys(properties).find(
+    (key) =>
+      key.startsWith('ssl.') && isReference(key) && !Object.values<string>(pemKeys).includes(key),
+  )
+  if (misplaced !== undefined)
+    throw usage(
+      `${misplaced} cannot be a reference. These can, with PEM values: ${Object.values(pemKeys).join(', ')}.`,
+    )
+  const identity = ['cert', 'key', 'passphrase'] as const
+  const hasReferencedIdentity = identity.some((field) => isReference(pemKeys[field]))
+  const hasFiles = ['keystore', 'certificate', 'key'].some((store) =>
+    isGiven(valueOf(`ssl.${store}.location`)),
+  )
+  const isComplete = isGiven(valueOf(pemKeys.cert)) && isGiven(valueOf(pemKeys.key))
+  if (hasReferencedIdentity && (hasFiles || !isComplete))
+    throw usage(
+      `With a reference, give the client certificate as ${pemKeys.cert} and its key as ${pemKeys.key}, without a keystore file.`,
+    )
+  const passedOn = [
+    ...(hasReferencedIdentity ? identity : []),
+    ...(isReference(pemKeys.ca) ? (['ca'] as const) : []),
+  ]
+  const opened = Object.entries(properties).filter(
+    ([key]) => !passedOn.some((field) => pemKeys[field] === key),
+  )
+  let tls = openedTlsOf(Object.fromEntries(opened))
+  for (const field of passedOn) {
+    const key = pemKeys[field]
+    const literal = field === 'passphrase' ? properties[key] : `${valueOf(key) ?? ''}\n`
+    const value = isReference(key) ? valueOf(key) : literal
+    if (isGiven(value)) tls = { ...tls, [field]: value }
+  }
+  return tls
+}
+
+function openedTlsOf(properties: Properties): SourceTls {
   const storesOf = (keys: Readonly<Record<string, string>>): readonly Store[] =>
     Object.entries(keys).flatMap(([key, passwordKey]): readonly Store[] => {
       const value = properties[`ssl.${key}`] ?? ''

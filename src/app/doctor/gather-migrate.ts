@@ -6,6 +6,7 @@ import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
 import { kafkaLines } from '../../edge/kafka/lines.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
+import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { nameOf, SourceCluster, type SourceLayout } from '../../engine/mirror/source-cluster.ts'
@@ -20,8 +21,13 @@ export async function gatherSource(
   chosen: Chosen,
 ): Promise<SourceFacts | TransportFault> {
   const clock = systemClock()
+  // The command runs with its user's own permissions, so references need no allowlist here.
+  const secrets = systemSecrets({
+    'mirror.secrets.allowed.paths': ['/'],
+    'mirror.secrets.allowlist.pattern': '.*',
+  })
   const source = new SourceCluster(
-    { clock, kafka: kafkaLines(clock), passwords: systemPasswords },
+    { clock, kafka: kafkaLines(clock), passwords: systemPasswords, secrets },
     access,
   )
   try {

@@ -4,6 +4,7 @@
  */
 import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { metadataTopicId } from '../../core/raft/metadata-topic.ts'
 import { type Offset } from '../../base/id.ts'
 import { baseOffset, forEachBatch, verifyBatch } from '../../core/record/batch-header.ts'
 import { systemCodeOf } from '../../edge/system/file-fault.ts'
@@ -94,7 +95,9 @@ async function write(log: PartitionLog, target: string): Promise<WrittenSegment>
   )
   const name = `${String(startOffset).padStart(20, '0')}.log`
   const file = isFolder ? join(target, name) : target
-  const output = await open(file, 'wx').catch((cause: unknown) => {
+  // The metadata log can be exported too, and holds credentials.
+  const mode = log.topicId === metadataTopicId ? 0o600 : 0o666
+  const output = await open(file, 'wx', mode).catch((cause: unknown) => {
     const code = systemCodeOf(cause)
     const why = { EEXIST: 'it is there already', ENOENT: 'its folder is not there' }[code]
     throw new Error(`${file} cannot be made: ${why ?? String(cause)}; name another file`, { cause })

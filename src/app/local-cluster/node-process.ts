@@ -3,7 +3,7 @@
  * ready.
  */
 import { spawn } from 'node:child_process'
-import { closeSync, openSync, readSync, statSync } from 'node:fs'
+import { chmodSync, closeSync, openSync, readSync, statSync } from 'node:fs'
 import { getCompileCacheDir } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -32,6 +32,15 @@ export function configFileOf(nodeDir: string): string {
   return join(nodeDir, 'node.properties')
 }
 
+/** The configuration may hold passwords, and an older release or an editor may have left it readable for other users. */
+function protectConfig(nodeDir: string): void {
+  try {
+    chmodSync(configFileOf(nodeDir), 0o600)
+  } catch {
+    // The node reports a missing file itself, and a file of another user keeps its mode.
+  }
+}
+
 /**
  * Starts the node of a directory, and appends its output to its log file. `variables` are added to its
  * environment.
@@ -40,6 +49,7 @@ export function spawnNode(
   nodeDir: string,
   variables: Readonly<Record<string, string>> = {},
 ): StartedNode {
+  protectConfig(nodeDir)
   const logFile = logFileOf(nodeDir)
   const output = openSync(logFile, 'a')
   const logStart = statSync(logFile).size

@@ -12,6 +12,7 @@ import { type EntranceTls } from '../../edge/tls/entrance.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
 import { AccessTokens } from '../../edge/system/access-tokens.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
+import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../edge/system/system-entropy.ts'
 import { systemFileStore } from '../../edge/system/system-file-store.ts'
@@ -81,6 +82,7 @@ export function systemPorts(
     },
     compressor,
     kafka: kafkaLines(clock),
+    secrets: systemSecrets(own),
     passwords: systemPasswords,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     schemaJudge: threadJudge(schemaProgram),

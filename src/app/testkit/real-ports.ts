@@ -8,6 +8,7 @@ import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
 import { kafkaLines } from '../../edge/kafka/lines.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
+import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { type KafkaLines } from '../../engine/ports/kafka-lines.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
@@ -57,6 +58,7 @@ export class RealPorts {
       ...ports,
       kafka: linesOf(process, ports),
       passwords: systemPasswords,
+      secrets: systemSecrets(own),
       listeners: {
         listen: async (options) =>
           options.endpoint.listener === publicListener

@@ -43,7 +43,7 @@ const sourceLogin = shape({
 })
 export type SourceLogin = Value<typeof sourceLogin>
 
-/** How brokers encrypt their connections to the source. Certificates and key are PEM texts, never names of files. */
+/** How brokers encrypt their connections to the source. Certificates and key are PEM strings or references (`core/mirror/secret-references.ts`). */
 const sourceTls = shape({
   ca: optional(text),
   cert: optional(text),

@@ -9,6 +9,7 @@ import { httpSettings } from './http-settings.ts'
 import { logSettings } from './log-settings.ts'
 import { machineSettings } from './machine-settings.ts'
 import { memorySettings } from './memory-settings.ts'
+import { mirrorNodeSettings } from './mirror-settings.ts'
 import { nodeSettings } from './node-settings.ts'
 import { quorumSettings } from './quorum-settings.ts'
 import { remoteSettings } from './remote-settings.ts'
@@ -35,6 +36,7 @@ export const settings = {
   ...shareSettings,
   ...scheduleSettings,
   ...remoteSettings,
+  ...mirrorNodeSettings,
   ...schemaSettings,
 } as const
 

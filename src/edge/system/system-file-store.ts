@@ -10,6 +10,7 @@ import { StorageFault } from '../../engine/ports/fault.ts'
 import { type FileStore, type OpenFile } from '../../engine/ports/file-store.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { faulting, systemCodeOf } from './file-fault.ts'
+import { PrivateDirectories } from './private-directories.ts'
 import { SystemFile } from './system-file.ts'
 
 /**
@@ -17,17 +18,23 @@ import { SystemFile } from './system-file.ts'
  * it. There a sync follows each durable write, which Node takes to the disk.
  */
 export function systemFileStore({ hasDurableOpen = process.platform === 'linux' } = {}): FileStore {
+  const privates = new PrivateDirectories()
   return {
     open: async (file, how) =>
       faulting(`open ${file}`, async () => {
         const isDurable = how.durable === true
-        const handle = await fs.open(file, flagsOf(how, isDurable && hasDurableOpen))
+        const handle = await fs.open(
+          file,
+          flagsOf(how, isDurable && hasDurableOpen),
+          privates.modesAt(file).file,
+        )
         const syncsWrites = isDurable && !hasDurableOpen
         return new SystemFile(file, handle, { canWrite: how.mode !== 'read', syncsWrites })
       }),
     list: async (directory) =>
       faulting(`list ${directory}`, async () => (await fs.readdir(directory)).sort()),
-    makeDirectory,
+    makeDirectory: async (directory) => makeDirectory(directory, privates),
+    makePrivate: async (directory) => privates.add(directory),
     syncDirectory,
     truncate: async (file, length) =>
       faulting(`truncate ${file}`, async () => fs.truncate(file, length)),
@@ -71,12 +78,12 @@ async function stat(file: string): Promise<Stats | undefined> {
 }
 
 /** Makes the missing directories, outermost first, and syncs the parent of each. */
-async function makeDirectory(directory: string): Promise<void> {
+async function makeDirectory(directory: string, privates: PrivateDirectories): Promise<void> {
   await faulting(`create ${directory}`, async () => {
     const missing: string[] = []
     for (let at = directory; (await stat(at)) === undefined; at = path.dirname(at)) missing.push(at)
     for (const each of missing.reverse()) {
-      await fs.mkdir(each).catch((cause: unknown) => {
+      await fs.mkdir(each, privates.modesAt(each).directory).catch((cause: unknown) => {
         if (systemCodeOf(cause) === 'ENOTDIR') throw isFile(path.dirname(each))
         if (systemCodeOf(cause) !== 'EEXIST') throw cause
       })

@@ -33,9 +33,12 @@ export interface NewMirror {
   readonly bytesPerSecondMax?: number
   /** The pause between two looks at the source's topics, groups and access entries. Default 5000. */
   readonly syncMs?: number
-  /** Default: no login. */
+  /**
+   * SASL credentials. Default: none. A literal `password` is stored in the metadata log in clear text. To avoid that, give a reference
+   * that each broker resolves: `${env:NAME}`, `${file:PATH}` or `${file:PATH:KEY}`, within the brokers' `mirror.secrets.*` settings.
+   */
   readonly login?: SourceLogin
-  /** Texts of PEM files; `{}` trusts the authorities that Node.js trusts. Default: plain connections. */
+  /** Texts of PEM files; `{}` trusts the authorities that Node.js trusts. Each string can be a reference, as in `login`. Default: plain connections. */
   readonly tls?: Partial<SourceTls>
 }
 

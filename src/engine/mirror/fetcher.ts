@@ -9,6 +9,7 @@
  * - Its epoch at the source is in the metadata before it is in the log.
  */
 import { type Moment } from '../../base/ages.ts'
+import { assert } from '../../base/assert.ts'
 import { type Budget } from '../../base/budget.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
@@ -284,12 +285,23 @@ export class Fetcher {
   }
 
   /** False when the epochs of the batches are not noted yet. */
-  #append({ asked: { led }, checked: { batches, stretches } }: Arrived): boolean {
+  #append({ asked, checked: { batches, stretches } }: Arrived): boolean {
+    const { led } = asked
     const { appender, announcer, background, ports } = this.#parts
     const bytes = batches.length
     if (bytes === 0) return true
     const noted = led.noted()
     if (withStretches(noted, stretches, led.leaderEpoch) !== noted) return false
+    assert(led.isCopying(), 'batches are appended only to a partition that is being mirrored')
+    assert(
+      led.compared?.connection === this.#connection() &&
+        led.compared.sourceEpoch === asked.leaderEpoch,
+      'batches come from the connection and leader epoch under which the histories were compared',
+    )
+    assert(
+      led.hosted.log.endOffset() === asked.endOffset,
+      'batches are appended where they were requested',
+    )
     const landed = appender.appendCopy(led.hosted, led.leader, batches)
     announcer.moved(led.hosted)
     led.commitsFirst = landed.baseOffset
@@ -297,6 +309,7 @@ export class Fetcher {
     background.spawn('mirror-commit', async () => {
       await appender.committed(led.hosted, landed, ports.clock.nowMs() + commitMsMax)
       this.#waitingBytes -= bytes
+      assert(this.#waitingBytes >= 0, 'each append is counted as uncommitted once')
       this.#changed.ring()
     })
     return true

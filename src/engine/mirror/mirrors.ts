@@ -21,6 +21,7 @@ import {
   refuseImpossible,
   someOf,
 } from '../../core/mirror/names.ts'
+import { refuseMisplacedReference } from '../../core/mirror/secret-references.ts'
 import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
@@ -75,6 +76,7 @@ export class Mirrors {
     const chosen =
       refuseExtension(metadata.current(), 'A mirror') ??
       refuseNumbers(settings) ??
+      refuseMisplacedReference(settings) ??
       refuseImpossible(settings) ??
       parseChoice(settings)
     if (!chosen.ok) return chosen

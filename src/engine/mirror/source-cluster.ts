@@ -72,7 +72,7 @@ export class SourceCluster {
         return layout
       }
     }
-    const sentences = faults.slice(0, 3).map(({ message }) => message)
+    const sentences = [...new Set(faults.map(({ message }) => message))].slice(0, 3)
     throw new TransportFault(faults[0]?.code ?? 'refused', sentences.join('; '))
   }
 

@@ -19,8 +19,9 @@ import { TransportFault } from '../ports/fault.ts'
 import { type KafkaLine } from '../ports/kafka-lines.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Gate } from '../runtime/gate.ts'
+import { resolveLogin, resolveTls } from './source-credentials.ts'
 
-export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords'>
+export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords' | 'secrets'>
 
 /** The versions of a request that its sender can use. */
 export interface Asking {
@@ -86,21 +87,28 @@ export class SourceLink {
   }
 
   async #ready(): Promise<KafkaLine> {
-    const { kafka, clock } = this.#ports
-    if (this.#isClosed) throw this.#fault('closed', 'was closed')
+    const { kafka, clock, secrets } = this.#ports
+    this.#throwIfClosed()
     if (kafka === undefined) throw this.#fault('refused', 'is outside of this cluster’s network')
     const known = this.#line?.isOpen() === true ? this.#line : undefined
     if (known !== undefined && clock.nowMs() < this.#renewAtMs) return known
-    const line = known ?? kafka.open({ ...this.address, tls: this.#access.tls })
+    const login = this.#access.login && (await resolveLogin(this.#access.login, secrets))
+    const tls = this.#access.tls && (await resolveTls(this.#access.tls, secrets))
+    this.#throwIfClosed()
+    const line = known ?? kafka.open({ ...this.address, tls })
     this.#line = line
     try {
       if (known === undefined) await this.#greet(line)
-      if (this.#access.login !== undefined) await this.#logIn(line, this.#access.login)
+      if (login !== undefined) await this.#logIn(line, login)
       return line
     } catch (cause) {
       line.close()
       throw cause
     }
+  }
+
+  #throwIfClosed(): void {
+    if (this.#isClosed) throw this.#fault('closed', 'was closed')
   }
 
   async #greet(line: KafkaLine): Promise<void> {

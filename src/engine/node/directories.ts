@@ -66,6 +66,22 @@ export async function checkDirectory(
   return marker
 }
 
+/**
+ * Restricts the metadata directory to the node's user: its log and snapshots hold SCRAM keys and literal mirror credentials. This also
+ * covers the files of older releases, and those that LevelDB has created itself.
+ */
+export async function protectMetadata(
+  { files, telemetry }: Pick<Ports, 'files' | 'telemetry'>,
+  path: string,
+): Promise<void> {
+  const [first, ...others] = (await files.makePrivate?.(path)) ?? []
+  if (first !== undefined)
+    telemetry.log('warn', 'metadata-permissions-unchanged', {
+      path: first,
+      count: 1 + others.length,
+    })
+}
+
 /** The cluster that a directory is formatted for; undefined when it is not formatted. */
 export async function clusterAt(
   files: Ports['files'],

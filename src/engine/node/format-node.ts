@@ -92,6 +92,8 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
     return { path, directoryId }
   }
   const metadata = await format(paths.metadata, isController ? self?.directoryId : undefined)
+  // Before the first users are written, and again afterwards for the files that LevelDB creates itself.
+  await files.makePrivate?.(paths.metadata)
   if (isFirst) await writeVoters(options, paths.metadata)
   const { firstUsers = [] } = options
   if (isFirst && firstUsers.length > 0) {
@@ -99,6 +101,7 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
       writeFirstRecords(files, paths.metadata, firstUsers),
     )
   }
+  await files.makePrivate?.(paths.metadata)
   const formatted: FormattedDirectory[] = []
   for (const path of data) formatted.push(await format(path))
   return { metadata, data: formatted }

@@ -33,6 +33,7 @@ import {
   checkDirectory,
   faultsAsFailures,
   pathsOf,
+  protectMetadata,
   withRoom,
   type NodeIdentity,
 } from './directories.ts'
@@ -304,7 +305,9 @@ export class Node {
     await this.#background.close()
     await this.#election?.close()
     await this.#broker?.closeDirectories()
-    await this.#metadataDirectory?.close()
+    if (this.#metadataDirectory === undefined) return
+    await this.#metadataDirectory.close()
+    await protectMetadata(this.#options.ports, pathsOf(this.#options.settings).metadata)
   }
 
   async #openDirectories(): Promise<void> {
@@ -323,6 +326,7 @@ export class Node {
         signal,
       }),
     )
+    await protectMetadata(ports, paths.metadata)
     this.#election = await faultsAsFailures(paths.metadata, async () =>
       ElectionStore.open({ files: ports.files, path: `${paths.metadata}/election` }),
     )

@@ -58,6 +58,11 @@ export interface FileStore {
   readonly space: (
     path: string,
   ) => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>
+  /**
+   * Makes a directory, its contents and everything that this store creates in it later accessible to the owner only. Never rejects:
+   * it returns the paths whose mode could not be changed. Absent where files have no modes.
+   */
+  readonly makePrivate?: (directory: string) => Promise<readonly string[]>
   /** Takes the lock file of a directory; rejects with `locked` when another process holds it. */
   readonly lock: (directory: string) => Promise<DirectoryLock>
   /** Id of this boot of the machine: it tells a process kill (same id) from a machine crash. */

@@ -9,6 +9,7 @@ import { type KafkaLines } from './kafka-lines.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
 import { type Passwords } from './passwords.ts'
+import { type Secrets } from './secrets.ts'
 import { type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type Tokens } from './tokens.ts'
@@ -26,6 +27,8 @@ export interface Ports {
   readonly telemetry: Telemetry
   /** Absent: no mirror reaches its source. */
   readonly kafka?: KafkaLines
+  /** Absent: a mirror's credentials cannot be references. */
+  readonly secrets?: Secrets
   /** Absent: everything runs in one thread. */
   readonly threads?: Threads
   /** Absent: the node cannot lead the schema registry. */

@@ -3,8 +3,10 @@
  * of it. The topic `orders` is copied to the end, begun anew if it has stopped, and promoted then. Besides `copy-rules.ts`:
  *
  * - M3 a partition stops only after a misdeed of the source, and always when records were dropped before they were sent.
- * - M4 after a promotion groups are where they were at the source, but not beyond the copy's end.
+ * - M4 after a promotion groups are where they were at the source, but not beyond the copy's end, also if they were rewound or deleted
+ *   just before the command.
  * - M5 the records of a new producer follow those of the source.
+ * - M6 a topic setting that changed just before the command has the source's value, unless the promotion reports that it did not compare.
  */
 import { type Random } from '../../base/random.ts'
 import { type MirroredTopicStatus } from '../../core/api/mirrors.ts'
@@ -110,6 +112,12 @@ export class MirrorWork implements Guests {
     this.#orders.endAll()
     const stopped = await this.#settled()
     if (stopped) await this.#restart()
+    // The mirror is restarted with a long interval, so that only the promotion itself can see the last changes.
+    await this.#insist('the slow mirror', async () =>
+      mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 60_000, ...limit }),
+    )
+    await this.#sleep(1000)
+    this.#orders.changeLate()
     const { topics } = await this.#insist('the last promotion', async () => mirrors.promote())
     await this.#judgePromoted(this.#orders, topics[0])
     this.#waitsFor = undefined
@@ -136,6 +144,7 @@ export class MirrorWork implements Guests {
     await this.#sleep(switchAfterMs)
     this.#writing = [this.#orders]
     if (!now) this.#switch.endAll()
+    this.#switch.changeLate()
     const promote = async () => this.#client.admin.mirrors.promote({ topics: 'switch', now })
     return (await this.#insist('the promotion of switch', promote)).topics[0]
   }
@@ -190,6 +199,7 @@ export class MirrorWork implements Guests {
     if (isWhole && (areGroupsBehind || partitions.length !== topic.logs.length))
       this.#broken('M1', `${name} was promoted as ${JSON.stringify(status)}`)
     await this.#replicated(name, partitions.length)
+    if (isWhole || status?.report !== undefined) await this.#judgeConfig(work)
     const producer = this.#client.producer()
     for (const { partition, endOffset = 0, openTransactionCount } of partitions) {
       const log = topic.logs[partition]
@@ -210,23 +220,43 @@ export class MirrorWork implements Guests {
     await producer.close()
   }
 
+  async #judgeConfig({ name, topic }: SourceWork): Promise<void> {
+    const { watch } = this.#place
+    const isPromoted = (): boolean => {
+      const id = watch.image()?.topicIds.get(name)
+      return id !== undefined && watch.image()?.mirrors.topics.get(id)?.phase === 'promoted'
+    }
+    await this.#until(`the promotion of ${name} in the metadata`, isPromoted)
+    const found = watch.image()?.configs.get(`topic/${name}`)?.['segment.ms']
+    const wanted = topic.configs['segment.ms']
+    if (found !== wanted)
+      this.#broken(
+        'M6',
+        `segment.ms of ${name} is ${String(found)}, at the source ${String(wanted)}`,
+      )
+  }
+
   async #judgeGroups(
     topic: string,
     { partition, endOffset }: { readonly partition: number; readonly endOffset: number },
   ): Promise<void> {
     for (const [group, offsets] of this.#kafka.groups) {
       const wanted = offsets.get(`${topic}-${partition}`)
-      if (typeof wanted !== 'number') continue
+      if (wanted === 'unstable') continue
       const { partitions } = await this.#insist(group, async () =>
-        this.#client.admin.groups.describe(group),
+        this.#client.admin.groups.describe(group).catch((cause: unknown) => {
+          if (cause instanceof SluiceError && cause.code === 'GROUP_ID_NOT_FOUND')
+            return { partitions: [] }
+          throw cause
+        }),
       )
       const found = partitions.find(
         (one) => one.topic === topic && one.partition === partition,
       )?.committed
-      if (found !== Math.min(wanted, endOffset))
+      if (found !== (wanted === undefined ? undefined : Math.min(wanted, endOffset)))
         this.#broken(
           'M4',
-          `${group} is at ${String(found)} in ${topic}-${partition}, at the source at ${wanted}`,
+          `${group} is at ${String(found)} in ${topic}-${partition}, at the source at ${String(wanted)}`,
         )
     }
   }

@@ -67,6 +67,21 @@ export class SourceWork {
     else if (draw >= 97) this.#misbehave(log)
   }
 
+  /** Changes everything but the records. It may run while the topic is being promoted. */
+  changeLate(): void {
+    const { kafka, random, count } = this.#place
+    count('late changes')
+    this.topic.configs = random.chance(0.7)
+      ? { 'segment.ms': String(3_600_000 + random.below(1000)) }
+      : {}
+    for (const offsets of kafka.groups.values())
+      for (const [partition, log] of this.topic.logs.entries()) {
+        const place = `${this.name}-${partition}`
+        if (random.chance(0.3)) offsets.delete(place)
+        else offsets.set(place, random.below(log.endOffset + 1))
+      }
+  }
+
   /** Ends the transaction in all of its partitions. */
   endTransaction(isCommit: boolean): void {
     const producer = { id: transactionalId, epoch: ++this.#producerEpoch }

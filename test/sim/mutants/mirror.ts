@@ -34,6 +34,20 @@ export const mirrorMutants: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'a promotion ignores the settings of its final survey',
+    file: 'src/core/controller/mirrors/final-survey.ts',
+    find: 'syncConfigs(draft, topic, surveyed)',
+    replacement: '[syncConfigs.name].slice(1)',
+  },
+  {
+    ...found,
+    name: 'a mirrored offset is not rewound with the source',
+    file: 'src/core/coordinator/group/mirror-offsets.ts',
+    find: 'local.offset === local.mirroredOffset || ',
+    replacement: '',
+  },
+  {
+    ...found,
     name: 'a coordinator accepts a late commit of a mirror',
     file: 'src/engine/coordinator/group-desk.ts',
     find: 'mirror !== undefined && mirror.fence !==',

@@ -1,0 +1,46 @@
+/**
+ * References that stand in for a mirror's credentials, in the syntax of Kafka's config providers (KIP-297). The metadata log stores
+ * only the reference; each broker resolves it when it connects or authenticates. A reference is always the whole value.
+ */
+import { refuse, type Refusal } from '../api/error-code.ts'
+import { type SourceAccess } from '../api/mirrors.ts'
+
+export type SecretReference =
+  | { readonly type: 'env'; readonly name: string }
+  /** With `key`, the value of that key in a properties file; otherwise the whole file. */
+  | { readonly type: 'file'; readonly path: string; readonly key?: string }
+
+/** Reads `${env:NAME}`, `${file:PATH}`, `${file:PATH:KEY}` and `${directory:PATH:FILE}`. Undefined for a literal value. */
+export function parseSecretReference(value: string | undefined): SecretReference | undefined {
+  const [, provider, first = '', second] =
+    /^\$\{(env|file|directory):([^:}]*)(?::([^}]*))?\}$/.exec(value ?? '') ?? []
+  if (provider === undefined) return undefined
+  if (provider === 'env') return { type: 'env', name: second ?? first }
+  if (second === undefined) return { type: 'file', path: first }
+  return provider === 'file'
+    ? { type: 'file', path: first, key: second }
+    : { type: 'file', path: `${first}/${second}` }
+}
+
+/** What the metadata log would store in clear text. */
+export function literalSecretsOf({ login, tls }: SourceAccess): readonly string[] {
+  const secrets = {
+    [login?.mechanism === 'OAUTHBEARER' ? 'client secret' : 'password']: login?.password,
+    'TLS key': tls?.key,
+    'TLS key password': tls?.passphrase,
+  }
+  return Object.entries(secrets).flatMap(([name, value = '']) =>
+    value === '' || parseSecretReference(value) !== undefined ? [] : [name],
+  )
+}
+
+/** Error messages repeat these fields, so a reference in one of them would disclose a secret. */
+export function refuseMisplacedReference({ login }: SourceAccess): Refusal | undefined {
+  const fields = { username: login?.username, 'token URL': login?.tokenUrl, scope: login?.scope }
+  const [name] = Object.entries(fields).find(([, value]) => parseSecretReference(value)) ?? []
+  if (name === undefined) return undefined
+  return refuse(
+    'INVALID_CONFIG',
+    `The ${name} of a mirror cannot be a reference: write it out. Only the password and the TLS certificates, key and key password can.`,
+  )
+}
