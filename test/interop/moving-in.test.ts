@@ -1,5 +1,5 @@
 /**
- * The way from Apache Kafka to Sluice and back, as `cluster/from-kafka.md` tells it, and Kafka Connect on Sluice. Only by
+ * The way from Apache Kafka to Sluice and back, as `docs/migration/from-kafka.md` tells it, and Kafka Connect on Sluice. Only by
  * `npm run interop`, which fetches Kafka for it; needs a JDK and Maven.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
