@@ -116,7 +116,7 @@ export async function checkDataDirectories(
 export async function withRoom<T>(
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,
   path: string,
-  { open, signal }: { readonly open: () => Promise<T>; readonly signal: AbortSignal | undefined },
+  { open, makeRoom, signal }: { readonly open: () => Promise<T>; readonly makeRoom: () => Promise<void>; readonly signal: AbortSignal | undefined },
 ): Promise<T> {
   for (let isTold = false; ; isTold = true) {
     try {
@@ -124,6 +124,7 @@ export async function withRoom<T>(
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'no-space') throw cause
       if (!isTold) telemetry.log('error', 'node-waits-for-room', { path, cause })
+      await makeRoom()
       await sleep(clock, roomPauseMs, signal)
       if (signal?.aborted === true) {
         const message = `The node was told to stop while it waited for room in ${path}.`

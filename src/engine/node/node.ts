@@ -22,10 +22,11 @@ import { SnapshotFiles } from '../quorum/snapshot-files.ts'
 import { SnapshotKeeper } from '../quorum/snapshot-keeper.ts'
 import { type OpenQuorum, Quorum } from '../quorum/raft-driver.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
+import { releaseBallastIfFull } from '../storage/directory/directory-space.ts'
 import { ElectionStore } from '../storage/election-store.ts'
 import { LogDirectory } from '../storage/log-directory.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
-import { metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
+import { dataStorageSettings, metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
 import { awaitQuorum, quorumSentence } from './await-quorum.ts'
 import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
 import {
@@ -316,6 +317,11 @@ export class Node {
     const common = { ports, ...this.#identity }
     this.#metadataDirectory = await faultsAsFailures(paths.metadata, async () =>
       withRoom(ports, paths.metadata, {
+        // The metadata directory has no ballast, but may share its disk with a log directory.
+        makeRoom: async () => {
+          const storage = { ...ports, settings: dataStorageSettings(settings) }
+          for (const path of paths.data) await releaseBallastIfFull({ ...storage, path })
+        },
         open: async () =>
           LogDirectory.open({
             ...common,

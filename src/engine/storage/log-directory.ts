@@ -116,9 +116,10 @@ export class LogDirectory {
     const { files } = options.ports
     if (!(await files.exists(`${options.path}/${markerName}`)))
       throw new StorageFault('not-found', `${options.path} is not formatted`)
-    const lock = await files.lock(options.path)
     const { ports, path, settings, stateChanged: changed = new Bell() } = options
     const disk = new DirectorySpace({ ...ports, path, settings, changed })
+    await disk.makeRoomToOpen()
+    const lock = await files.lock(path)
     try {
       return new LogDirectory(options, lock, disk, await recover(options, disk))
     } catch (cause) {

@@ -46,6 +46,32 @@ export function reserveBytesOf(setting: number, totalBytes: number): number {
   return Math.max(autoReserveBytesMin, Math.floor(totalBytes * autoReserveShare))
 }
 
+/**
+ * Removes the ballast of a directory that is not open, if its disk is too full to open it. True when it was removed. A
+ * fault is ignored, because opening the directory reports it.
+ */
+export async function releaseBallastIfFull(
+  parts: Pick<DirectorySpaceParts, 'files' | 'telemetry' | 'path' | 'settings'>,
+): Promise<boolean> {
+  const { files, telemetry, path, settings } = parts
+  if (settings.ballastBytes === 0) return false
+  try {
+    if ((await files.space(path)).freeBytes > bytesToOpen(settings)) return false
+    if (!(await files.exists(`${path}/${ballastName}`))) return false
+    await files.remove(`${path}/${ballastName}`)
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    return false
+  }
+  telemetry.log('warn', 'ballast-released', { path })
+  return true
+}
+
+/** Recovery takes a journal file for each flush mode, and about as much for the table. */
+function bytesToOpen(settings: StorageSettings): number {
+  return 3 * settings.journalFirstBytes
+}
+
 export class DirectorySpace {
   /** Rings when the level changes. */
   readonly changed: Bell
@@ -54,6 +80,8 @@ export class DirectorySpace {
   #unseenBytes = 0
   #level: SpaceLevel = 'roomy'
   #hasBallast = false
+  /** Space that a ballast gave up so that the directory could open. It serves reads and deletions, not appends. */
+  #borrowedBytes = 0
 
   constructor(parts: DirectorySpaceParts) {
     this.changed = parts.changed
@@ -89,7 +117,8 @@ export class DirectorySpace {
     const { settings, telemetry, path } = this.#parts
     const space = await this.#spaceIfKnown()
     if (space === undefined) return
-    const level = this.#levelOf(space)
+    const level = this.#levelOf({ ...space, freeBytes: space.freeBytes - this.#borrowedBytes })
+    if (level === 'roomy') this.#borrowedBytes = 0
     if (level !== this.#level) {
       this.#level = level
       telemetry.log(level === 'roomy' ? 'info' : 'warn', 'directory-space', {
@@ -110,13 +139,15 @@ export class DirectorySpace {
     return { ...space, reserveBytes: reserveBytesOf(settings.reserveBytes, space.totalBytes) }
   }
 
-  /**
-   * Whether a directory can be recovered in the room that there is: it takes a journal file for each
-   * flush mode, and about as much for the table. A try that fails leaves nothing open for readers.
-   */
+  /** Called before the directory is opened, whose disk another program may have filled meanwhile. */
+  async makeRoomToOpen(): Promise<void> {
+    if (await releaseBallastIfFull(this.#parts)) this.#borrowedBytes = this.#parts.settings.ballastBytes
+  }
+
+  /** Whether a directory can be recovered in the free space. An attempt that fails leaves nothing open for readers. */
   async hasRoomToOpen(): Promise<boolean> {
     const space = await this.#spaceIfKnown()
-    return space !== undefined && space.freeBytes > 3 * this.#parts.settings.journalFirstBytes
+    return space !== undefined && space.freeBytes > bytesToOpen(this.#parts.settings)
   }
 
   /** Throws the ballast overboard; true when there was some. */
