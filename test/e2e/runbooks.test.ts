@@ -7,11 +7,18 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { Client } from '../../src/app/sdk/index.ts'
 import { Operator } from '../processes/runbook.ts'
-import { patientQuorum, startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import {
+  patientQuorum,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../processes/temporary-cluster.ts'
 
 const patience = { timeout: 60_000 }
 
-async function withClient<T>({ bootstrap }: TemporaryCluster, work: (client: Client) => Promise<T>): Promise<T> {
+async function withClient<T>(
+  { bootstrap }: TemporaryCluster,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
   await using client = new Client({ bootstrap })
   return await work(client)
 }
@@ -20,14 +27,18 @@ async function withClient<T>({ bootstrap }: TemporaryCluster, work: (client: Cli
 async function fill(client: Client, topic: string): Promise<void> {
   const producer = client.producer()
   await Promise.all(
-    Array.from({ length: 30 }, async (_, index) => producer.send(topic, { partition: index % 3, value: `record ${index}` })),
+    Array.from({ length: 30 }, async (_, index) =>
+      producer.send(topic, { partition: index % 3, value: `record ${index}` }),
+    ),
   )
 }
 
 async function countRecords(running: TemporaryCluster, topic: string): Promise<readonly number[]> {
   return withClient(running, async (client) => {
     const counts = [0, 0, 0]
-    for await (const { partition } of client.consumer().subscribe(topic, { from: 'beginning', until: 'end' }))
+    for await (const { partition } of client
+      .consumer()
+      .subscribe(topic, { from: 'beginning', until: 'end' }))
       counts[partition] = (counts[partition] ?? 0) + 1
     return counts
   })
@@ -38,7 +49,9 @@ describe('on three nodes', () => {
   let operator: Operator
 
   beforeAll(async () => {
-    running = await startTemporaryCluster({ set: [patientQuorum, 'offsets.topic.num.partitions=3', 'broker.session.timeout.ms=6000'] })
+    running = await startTemporaryCluster({
+      set: [patientQuorum, 'offsets.topic.num.partitions=3', 'broker.session.timeout.ms=6000'],
+    })
     operator = new Operator(running)
   }, 200_000)
 
@@ -55,7 +68,8 @@ describe('on three nodes', () => {
       for (const topic of [replicated, single]) await fill(client, topic)
       await client.admin.groups.resetOffsets(replicated, 'latest', { topic: replicated })
     })
-    for (const topic of [replicated, single]) expect(await countRecords(running, topic)).toEqual([10, 10, 10])
+    for (const topic of [replicated, single])
+      expect(await countRecords(running, topic)).toEqual([10, 10, 10])
     await expect.poll(async () => (await operator.run(['doctor'])).status, patience).toBe(0)
   }
 
@@ -84,7 +98,9 @@ describe('on three nodes', () => {
     await operator.step(3)
     expect(await operator.step(4)).toContain('The voters are 1, 2, 3.')
     expect((await operator.run(['elect', 'unclean'])).stderr).toContain('Nothing was changed')
-    expect(await operator.step(5)).toMatch(/sluice elect unclean --topic metrics\n[^]*1 of 1 partitions/)
+    expect(await operator.step(5)).toMatch(
+      /sluice elect unclean --topic metrics\n[^]*1 of 1 partitions/,
+    )
     await operator.finish(6)
 
     expect(await countRecords(running, 'orders')).toEqual([10, 10, 10])
@@ -98,11 +114,21 @@ describe('on three nodes', () => {
 
     operator.open('recover-lost-quorum.md')
     const lost = ['metrics-1', 'metrics-2', 'traces-1', 'traces-2']
-    expect(await operator.step(2, 1)).toMatch(/Lost partitions \(no replica is left\): .*traces-1, traces-2\n/)
-    const { stdout } = await operator.run(['quorum', 'recover', '-c', 'node-1.properties', '--json'])
+    expect(await operator.step(2, 1)).toMatch(
+      /Lost partitions \(no replica is left\): .*traces-1, traces-2\n/,
+    )
+    const { stdout } = await operator.run([
+      'quorum',
+      'recover',
+      '-c',
+      'node-1.properties',
+      '--json',
+    ])
     expect(JSON.parse(stdout)).toMatchObject({
       lostBrokers: [2, 3],
-      lostPartitions: expect.arrayContaining([{ topic: 'traces', partition: 1, replicas: [2] }]) as unknown,
+      lostPartitions: expect.arrayContaining([
+        { topic: 'traces', partition: 1, replicas: [2] },
+      ]) as unknown,
       incompletePartitions: [],
     })
     await operator.step(3)
@@ -112,10 +138,14 @@ describe('on three nodes', () => {
         const { topics } = await admin.describeCluster({ topics: 'all' })
         expect(topics.map(({ name }) => name)).toContain('__consumer_offsets')
         return topics.flatMap(({ name, partitions }) =>
-          partitions.filter(({ leader }) => leader !== 1).map(({ partition }) => `${name}-${partition}`),
+          partitions
+            .filter(({ leader }) => leader !== 1)
+            .map(({ partition }) => `${name}-${partition}`),
         )
       })
-    await expect.poll(async () => (await notLedBySurvivor()).filter((name) => !lost.includes(name)), patience).toEqual([])
+    await expect
+      .poll(async () => (await notLedBySurvivor()).filter((name) => !lost.includes(name)), patience)
+      .toEqual([])
     await operator.step(5)
     expect(await operator.step(6)).toContain('The voters are 1, 2, 3.')
     await operator.step(7)
@@ -132,7 +162,9 @@ describe('on three nodes', () => {
   }, 240_000)
 })
 
-test('a node that starts on a full disk serves reads, and accepts writes after a topic is deleted', async ({ skip }) => {
+test('a node that starts on a full disk serves reads, and accepts writes after a topic is deleted', async ({
+  skip,
+}) => {
   const disk = mkdtempSync(join(tmpdir(), 'sluice-disk-'))
   await using cleanup = new AsyncDisposableStack()
   cleanup.defer(() => {
@@ -143,14 +175,21 @@ test('a node that starts on a full disk serves reads, and accepts writes after a
   cleanup.defer(() => {
     spawnSync('umount', ['-l', disk])
   })
-  const set = [`log.dirs=${disk}/data`, `metadata.log.dir=${disk}/metadata`, 'log.dir.reserve.bytes=36000000', 'log.dir.ballast.bytes=4194304']
+  const set = [
+    `log.dirs=${disk}/data`,
+    `metadata.log.dir=${disk}/metadata`,
+    'log.dir.reserve.bytes=36000000',
+    'log.dir.ballast.bytes=4194304',
+  ]
   const running = cleanup.use(await startTemporaryCluster({ nodeCount: 1, set }))
   const operator = new Operator(running)
   await withClient(running, async (client) => {
-    for (const topic of ['clicks', 'debug-events']) await client.admin.createTopic(topic, { partitions: 3 })
+    for (const topic of ['clicks', 'debug-events'])
+      await client.admin.createTopic(topic, { partitions: 3 })
     await fill(client, 'clicks')
     const producer = client.producer({ compression: 'none' })
-    for (let count = 0; count < 50; count++) await producer.send('debug-events', { partition: 0, value: new Uint8Array(900_000) })
+    for (let count = 0; count < 50; count++)
+      await producer.send('debug-events', { partition: 0, value: new Uint8Array(900_000) })
   })
   expect(await countRecords(running, 'clicks')).toEqual([10, 10, 10])
   await running.cluster.stop(1)

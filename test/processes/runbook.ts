@@ -15,8 +15,14 @@ function stepsOf(page: string): Map<number, readonly (readonly string[])[]> {
   const text = readFileSync(new URL(`../../docs/operations/${page}`, import.meta.url), 'utf8')
   const steps = new Map<number, readonly (readonly string[])[]>()
   for (const section of text.split(/^## /m)) {
-    const lines = [...section.matchAll(/```sh\n([^`]*)\n```/g)].flatMap(([, block = '']) => block.split('\n'))
-    if (lines.length > 0) steps.set(Number.parseInt(section), lines.map((line) => line.split(' ').slice(1)))
+    const lines = [...section.matchAll(/```sh\n([^`]*)\n```/g)].flatMap(([, block = '']) =>
+      block.split('\n'),
+    )
+    if (lines.length > 0)
+      steps.set(
+        Number.parseInt(section),
+        lines.map((line) => line.split(' ').slice(1)),
+      )
   }
   return steps
 }
@@ -33,7 +39,10 @@ export class Operator {
     this.#running = running
     this.#cwd = dirname(running.dir)
     for (const { id } of running.status.nodes)
-      symlinkSync(configFileOf(nodeDirOf(running.dir, id)), join(this.#cwd, `node-${id}.properties`))
+      symlinkSync(
+        configFileOf(nodeDirOf(running.dir, id)),
+        join(this.#cwd, `node-${id}.properties`),
+      )
   }
 
   open(page: string): void {
@@ -46,7 +55,9 @@ export class Operator {
     expect(commands, `the commands of step ${number}`).not.toEqual([])
     let output = ''
     for (const words of commands) {
-      const args = words.map((word) => word.replace('"$CLUSTER_ID"', this.#running.status.clusterId))
+      const args = words.map((word) =>
+        word.replace('"$CLUSTER_ID"', this.#running.status.clusterId),
+      )
       if (args[0] === 'start') await this.#start(args)
       else {
         const ended = await this.run(args)
@@ -60,12 +71,18 @@ export class Operator {
 
   /** Repeats the last step of the page until it succeeds. No other step may be left. */
   async finish(number: number): Promise<void> {
-    await expect.poll(async () => this.step(number), { timeout: 90_000, interval: 500 }).toBeDefined()
+    await expect
+      .poll(async () => this.step(number), { timeout: 90_000, interval: 500 })
+      .toBeDefined()
     expect([...this.#steps.keys()]).toEqual([])
   }
 
   async run(args: readonly string[], input = ''): Promise<Ended> {
-    return sluice(args, { input, cwd: this.#cwd, env: { SLUICE_BOOTSTRAP: this.#running.bootstrap } })
+    return sluice(args, {
+      input,
+      cwd: this.#cwd,
+      env: { SLUICE_BOOTSTRAP: this.#running.bootstrap },
+    })
   }
 
   /** Kills a node, whether the local cluster or a page has started it. */

@@ -116,7 +116,15 @@ export async function checkDataDirectories(
 export async function withRoom<T>(
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,
   path: string,
-  { open, makeRoom, signal }: { readonly open: () => Promise<T>; readonly makeRoom: () => Promise<void>; readonly signal: AbortSignal | undefined },
+  {
+    open,
+    makeRoom,
+    signal,
+  }: {
+    readonly open: () => Promise<T>
+    readonly makeRoom: () => Promise<void>
+    readonly signal: AbortSignal | undefined
+  },
 ): Promise<T> {
   for (let isTold = false; ; isTold = true) {
     try {

@@ -26,7 +26,11 @@ import { releaseBallastIfFull } from '../storage/directory/directory-space.ts'
 import { ElectionStore } from '../storage/election-store.ts'
 import { LogDirectory } from '../storage/log-directory.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
-import { dataStorageSettings, metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
+import {
+  dataStorageSettings,
+  metadataPolicy,
+  metadataStorageSettings,
+} from '../storage/storage-settings.ts'
 import { awaitQuorum, quorumSentence } from './await-quorum.ts'
 import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
 import {

@@ -141,7 +141,8 @@ export class DirectorySpace {
 
   /** Called before the directory is opened, whose disk another program may have filled meanwhile. */
   async makeRoomToOpen(): Promise<void> {
-    if (await releaseBallastIfFull(this.#parts)) this.#borrowedBytes = this.#parts.settings.ballastBytes
+    if (await releaseBallastIfFull(this.#parts))
+      this.#borrowedBytes = this.#parts.settings.ballastBytes
   }
 
   /** Whether a directory can be recovered in the free space. An attempt that fails leaves nothing open for readers. */

@@ -36,7 +36,13 @@ test.each(['kill', 'shutdown'])(
 test('a directory that rejects new logs is logged once, not for each partition and attempt', async () => {
   await onBrokers(1, async (stage) => {
     const { faults } = stage.node(1).machine.disk
-    faults.inject({ on: 'write', code: 'no-space', afterCount: 0, isLasting: true, pathPrefix: '/data' })
+    faults.inject({
+      on: 'write',
+      code: 'no-space',
+      afterCount: 0,
+      isLasting: true,
+      pathPrefix: '/data',
+    })
     const topics = [{ name: 't', partitionCount: 20, replicationFactor: 1, configs: {} }]
     await stage.ask(1, 'create-topics', { topics, validateOnly: false })
     await stage.sleep(5000)
