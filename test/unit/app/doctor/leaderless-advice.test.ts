@@ -7,7 +7,7 @@ test.each([
   ['an ELR member is starting', [1], [], [], /^A replica with all acknowledged records/],
   ['a replica outside the ELR is down', [], [2], [], /^Start broker 2\./],
   ['the directory of a replica outside the ELR is offline', [], [], [3], /^Repair .* of broker 3:/],
-])('no unclean election is advised while %s', (_, elr, fencedIds, faultyIds, expected) => {
+])('no unclean election is advised while %s', (...[, elr, fencedIds, faultyIds, expected]) => {
   const advice = adviseLeaderless([{ replicas: [1, 2, 3], elr }], { fencedIds, faultyIds }, 't')
   expect(advice).toMatch(expected)
   expect(advice).not.toContain('unclean')
