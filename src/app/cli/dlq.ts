@@ -15,6 +15,7 @@ import { requireTopic } from './topic-rules.ts'
 
 interface SelectionOptions {
   readonly reason?: string
+  readonly exactReason?: string
   readonly all?: boolean
   readonly yes?: boolean
 }
@@ -24,6 +25,7 @@ export interface Selection {
   readonly topic: string
   readonly ids: readonly string[] | undefined
   readonly reason: string | undefined
+  readonly exactReason?: string | undefined
 }
 
 /** Changes selected records that are not dead-letter records, and resolves with their number. */
@@ -57,6 +59,7 @@ export function addCommand(program: Command): void {
     .command('list <topic>')
     .description('Count the dead-letter records of a topic by reason, and list the oldest')
     .option('--reason <text>', 'only records whose reason contains this text')
+    .option('--exact-reason <text>', 'only records with exactly this reason')
     .option('--max <n>', 'maximum number of rows in each table', '20')
     .action(list)
   addRetryCommand(dlq).description('Send dead-letter records back to their original topics')
@@ -76,25 +79,26 @@ export function addDeleteCommand(parent: Command, changeOthers?: ChangeOthers): 
 function withSelection(command: Command): Command {
   return command
     .option('--reason <text>', 'select the dead-letter records whose reason contains this text')
+    .option('--exact-reason <text>', 'select the dead-letter records with exactly this reason')
     .option('--all', 'select all dead-letter records')
 }
 
 async function list(
   topic: string,
-  { reason, max }: { readonly reason?: string; readonly max: string },
+  { reason, exactReason, max }: SelectionOptions & { readonly max: string },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
   const dead = await withState(shell, async (client) => {
     const found = await namingRights(client, { topics: [topic] }, async () =>
-      client.admin.deadLetters.list(topic, { reason, countMax }),
+      client.admin.deadLetters.list(topic, { reason, exactReason, countMax }),
     )
     if (found.count === 0) await requireTopic(client, topic)
     return found
   })
   if (shell.options.json) shell.answer({ topic, ...deadLettersJson(dead) }, '')
-  else await printDeadLetters(shell, { topic, reason, countMax }, dead)
+  else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
 }
 
 export function deadLettersJson(dead: DeadLetterList): object {
@@ -103,7 +107,7 @@ export function deadLettersJson(dead: DeadLetterList): object {
 
 export async function printDeadLetters(
   shell: Shell,
-  { topic, reason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
+  { topic, reason, exactReason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
   { count, reasons, letters }: DeadLetterList,
 ): Promise<void> {
   shell.answer({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
@@ -125,7 +129,11 @@ export async function printDeadLetters(
       textCell(record.reason),
     ]),
   })
-  const retrying = commandLine('dlq retry', [topic], { reason, all: reason === undefined })
+  const retrying = commandLine('dlq retry', [topic], {
+    reason,
+    'exact-reason': exactReason,
+    all: (reason ?? exactReason) === undefined,
+  })
   shell.note(`To retry them: ${retrying}`)
 }
 
@@ -134,8 +142,8 @@ function retryAction(changeOthers: ChangeOthers | undefined): Action {
     const shell = Shell.of(command)
     const selection = selectionOf(topic, ids, options)
     const { count, incompleteCount } = await withTopicAdmin(shell, topic, async (admin) => {
-      const { ids, reason } = selection
-      const retried = await admin.deadLetters.retry(topic, { ids, reason })
+      const { ids, reason, exactReason } = selection
+      const retried = await admin.deadLetters.retry(topic, { ids, reason, exactReason })
       const otherCount = (await changeOthers?.(admin, selection, retried.count)) ?? 0
       return { ...retried, count: retried.count + otherCount }
     })
@@ -153,9 +161,15 @@ function deleteAction(changeOthers: ChangeOthers | undefined): Action {
     const shell = Shell.of(command)
     const selection = selectionOf(topic, ids, options)
     const count = await withTopicAdmin(shell, topic, async (admin) => {
-      const { ids, reason } = selection
-      if (ids === undefined && options.yes !== true) await confirmDeletion(admin, selection)
-      const deletedCount = await admin.deadLetters.delete(topic, { ids, reason })
+      const { ids, reason, exactReason } = selection
+      const isConfirmed = ids !== undefined || options.yes === true
+      const snapshot = isConfirmed ? undefined : await confirmDeletion(admin, selection)
+      const deletedCount = await admin.deadLetters.delete(topic, {
+        ids,
+        reason,
+        exactReason,
+        snapshot,
+      })
       return deletedCount + ((await changeOthers?.(admin, selection, deletedCount)) ?? 0)
     })
     shell.answer({ topic, count }, `${counted(count, 'record')} deleted.`)
@@ -177,14 +191,20 @@ export async function withTopicAdmin<T>(
 function selectionOf(
   topic: string,
   ids: readonly string[],
-  { reason, all }: SelectionOptions,
+  { reason, exactReason, all }: SelectionOptions,
 ): Selection {
-  const ways = [ids.length > 0, reason !== undefined, all === true].filter(Boolean)
+  const ways = [
+    ids.length > 0,
+    reason !== undefined,
+    exactReason !== undefined,
+    all === true,
+  ].filter(Boolean)
   if (ways.length !== 1 || reason === '') {
-    const message = 'Select the records in exactly one way: by IDs, --reason TEXT or --all.'
+    const message =
+      'Select the records in exactly one way: by IDs, --reason TEXT, --exact-reason TEXT or --all.'
     throw new CommandError('USAGE', message)
   }
-  return { topic, ids: ids.length > 0 ? checkedIds(topic, ids) : undefined, reason }
+  return { topic, ids: ids.length > 0 ? checkedIds(topic, ids) : undefined, reason, exactReason }
 }
 
 /** The IDs without duplicates. Throws for a malformed ID. */
@@ -204,11 +224,20 @@ export function requireAllFound(
   throw new CommandError('FAILED', message)
 }
 
-async function confirmDeletion(admin: Admin, { topic, reason }: Selection): Promise<void> {
-  const { count } = await admin.deadLetters.list(topic, { reason, countMax: 0 })
-  if (count === 0) return
+/** Returns the snapshot of the records that were counted, so that later ones are not deleted without confirmation. */
+async function confirmDeletion(
+  admin: Admin,
+  { topic, reason, exactReason }: Selection,
+): Promise<string> {
+  const { count, snapshot } = await admin.deadLetters.list(topic, {
+    reason,
+    exactReason,
+    countMax: 0,
+  })
+  if (count === 0) return snapshot
   const what = `${counted(count, 'dead-letter record')} of ${topic}`
   const isSure = await confirm(`Delete ${what}?`)
   if (isSure === undefined) throw new CommandError('USAGE', `This deletes ${what}: add --yes.`)
   if (!isSure) throw new CommandError('FAILED', 'Nothing was deleted.')
+  return snapshot
 }

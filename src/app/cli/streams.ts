@@ -5,9 +5,10 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Command } from 'commander'
-import { ownTopics } from '../../core/topology/own-topics.ts'
+import { type ListOptions } from '../../engine/client/ask-every-broker.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type GroupDetail, type GroupTask } from '../../engine/client/group/group-admin.ts'
+import { findAppTopics } from '../../engine/streams/app-topics.ts'
 import { type Client } from '../sdk/client.ts'
 import { withState } from './absent-nodes.ts'
 import { withClient } from './connect.ts'
@@ -55,12 +56,9 @@ interface Application {
   readonly topics: readonly string[]
 }
 
-async function find({ admin }: Client, id: string): Promise<Application> {
-  const all = await admin.listTopics()
-  const topics = ownTopics(
-    id,
-    all.map(({ name }) => name),
-  )
+async function find(client: Client, id: string, options: ListOptions = {}): Promise<Application> {
+  const { admin } = client
+  const topics = await findAppTopics(client, id, options)
   try {
     const group = await admin.groups.describe(id)
     if (topics.length > 0 || group.members.length === 0) return { group, topics }
@@ -84,7 +82,9 @@ async function find({ admin }: Client, id: string): Promise<Application> {
 
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const { group, topics } = await withState(shell, async (client) => find(client, id))
+  const { group, topics } = await withState(shell, async (client) =>
+    find(client, id, { onSilentBroker: () => undefined }),
+  )
   const tasksTopic = `${id}-tasks`
   const places = placesOf(group)
   const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {

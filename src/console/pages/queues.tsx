@@ -269,7 +269,9 @@ function reasonColumns(
     {
       head: '',
       is: 'buttons',
-      cell: ({ reason }) => <Ways name={name} asked={{ reason }} />,
+      // This row stands for all reasons beyond the first 1000, so no reason selects its records.
+      cell: ({ reason }) =>
+        reason === '(other reasons)' ? '' : <Ways name={name} asked={{ exactReason: reason }} />,
     },
   ]
 }

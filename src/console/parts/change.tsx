@@ -102,7 +102,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
     event.preventDefault()
     if (!isReady) return
     isBusy.value = true
-    ask(change.endpoint, change.question(values.value)).then(
+    ask(change.endpoint, confirmed(change.question(values.value), preview.value?.change)).then(
       ({ records: [first] = [] }) => {
         done.value = `${visible(title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
         dialog.current?.close()
@@ -151,6 +151,15 @@ function Dialog({ change }: { readonly change: Change }): VNode {
       </form>
     </dialog>
   )
+}
+
+/** Limits a change to what its preview showed. */
+function confirmed(
+  question: Question<ChangeName>,
+  shown: ChangeView | undefined,
+): Question<ChangeName> {
+  const snapshot = shown?.snapshot
+  return snapshot === undefined ? question : { ...question, asked: { ...question.asked, snapshot } }
 }
 
 function firstValues(fields: Readonly<Record<string, Field>>): Values {

@@ -105,12 +105,19 @@ const history = {
   group: text,
 }
 
+const snapshot = said(
+  'The `snapshot` of a dry run. The change then affects what the dry run showed, and no records that arrived since.',
+  text,
+)
+
 const letters = object(
   {},
   {
     id: said('One dead letter, or one record that waits.', text),
     reason: said('Or the dead letters whose reason contains this.', text),
+    exactReason: said('Or the dead-letter records with exactly this reason.', text),
     all: said('Or all dead letters.', flag),
+    snapshot,
   },
 )
 
@@ -212,6 +219,7 @@ export const endpoints = {
         shift: said('Instead: so many records further, or back.', whole),
         topic: text,
         partition: index,
+        snapshot,
       },
     ),
   ),

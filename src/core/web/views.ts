@@ -374,6 +374,7 @@ export const changeView = object(
       'Of a reset.',
       list(object({ topic: text, partition: whole, from: nullable(whole), to: whole })),
     ),
+    snapshot: said('Send it with the change to limit that to what this dry run showed.', text),
     records: said('Where records were written.', list(object({ partition: whole, offset: whole }))),
   },
 )

@@ -5,6 +5,7 @@ import { type ItemError } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type PartitionDescription } from '../../core/api/metadata.ts'
 import { SluiceError } from './errors.ts'
+import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 
 /** How a topic is made; absent numbers take the cluster's defaults. */
@@ -98,8 +99,10 @@ export interface ElectLeadersOptions {
 /** The request for an election. */
 export function electionOf(
   partitions: ElectLeadersRequest['partitions'],
-  { unclean = false, force = false }: ElectLeadersOptions,
+  options: ElectLeadersOptions,
 ): ElectLeadersRequest {
+  checkSelector('electLeaders', options, ['unclean', 'force'])
+  const { unclean = false, force = false } = options
   if (force && !unclean)
     throw new SluiceError('INVALID_REQUEST', 'The option force applies only with unclean: true.')
   return {

@@ -37,12 +37,12 @@ import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { errorOfRefusal, SluiceError } from './errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
-import { askDeletions, type Deletion } from './delete-records.ts'
+import { askDeletions, checkDeletions, type Deletion } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminParts } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
 import { MirrorAdmin } from './mirror-admin.ts'
-import { refuseForeign } from './option-names.ts'
+import { checkSelector, refuseForeign } from './option-names.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from './records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
@@ -171,6 +171,7 @@ export class Admin {
 
   /** Deletes a topic and its records. `UNKNOWN_TOPIC_OR_PARTITION`. */
   async deleteTopic(topic: NamedTopic, options: CallOptions = {}): Promise<void> {
+    checkSelector('deleteTopic', options)
     const value = await this.#ask('delete-topics', { names: [nameOf(topic)] }, options)
     throwItem(value.topics[0]?.error)
   }
@@ -249,6 +250,7 @@ export class Admin {
    * `INVALID_REQUEST` while it is in service or still has replicas.
    */
   async unregisterBroker(broker: number, options: CallOptions = {}): Promise<void> {
+    checkSelector('unregisterBroker', options)
     const asked = this.#ask('unregister-broker', { brokerId: checkedNodeId(broker) }, options)
     await asked.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
   }
@@ -367,9 +369,7 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<readonly DeletedPartition[]> {
     const deadline = this.#deadline(options)
-    for (const { before } of deletions)
-      if (before !== 'end' && !(Number.isSafeInteger(before) && before >= 0))
-        throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${before}`)
+    checkDeletions(nameOf(given), deletions, options)
     return this.#withTopic(given, async (name) => {
       const { partitions } = await awaitTopic(this.#cluster, name, deadline)
       const missing = deletions.find(({ partition }) => partitions[partition] === undefined)

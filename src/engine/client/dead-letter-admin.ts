@@ -7,6 +7,7 @@ import { type ScheduledEntry, scheduleIdOf } from '../../core/api/scheduled.ts'
 import { producerDefaults } from '../../core/config/client-defaults.ts'
 import { existingTopic } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
+import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
 import { SluiceError } from './errors.ts'
 import { type LetterAction, LetterTopic, type TopicLetter } from './letter-topic.ts'
 import { isRefusedRight, withAllRights } from './missing-rights.ts'
@@ -15,6 +16,8 @@ import { type CallOptions } from './records.ts'
 import { type ScheduledCalls } from './scheduled-admin.ts'
 import { nameOf, type NamedTopic } from './topic-handle.ts'
 import { deadlineOf, type Deadline } from './waiting.ts'
+
+export { type DeadLetterChoice } from './dead-letter-selection.ts'
 
 /** A record that was set aside. */
 export interface DeadLetter {
@@ -41,14 +44,11 @@ export interface DeadLetterList {
   readonly reasons: readonly { readonly reason: string; readonly count: number }[]
   /** The first `countMax` that were found. */
   readonly letters: readonly DeadLetter[]
-}
-
-/** Which dead letters of a topic are meant; without a field, all. */
-export interface DeadLetterChoice {
-  /** Those whose reason contains this text. */
-  readonly reason?: string | undefined
-  /** Those with these ids. */
-  readonly ids?: readonly string[] | undefined
+  /**
+   * An opaque string. Pass it to `retry` or `delete` with the same selection to change only the records that this list
+   * counted, and none that were dead-lettered since.
+   */
+  readonly snapshot: string
 }
 
 /** The result of `retry`. */
@@ -66,6 +66,8 @@ type Found =
       readonly of: TopicLetter
       readonly topic: LetterTopic
     }
+
+type Selector = ReturnType<typeof selectorOf>
 
 const shownBytesMax = 1024
 const reasonCountMax = 1000
@@ -96,25 +98,30 @@ export class DeadLetterAdmin {
   /** Counts the dead letters of a topic by reason, and shows `countMax` of them, by default 100. It reads all of them. */
   async list(
     topic: NamedTopic,
-    options: DeadLetterChoice & CallOptions & { readonly countMax?: number } = {},
+    options: DeadLetterChoice & CallOptions = {},
   ): Promise<DeadLetterList> {
+    const isChosen = selectorOf('list', options)
+    const snapshot = new ListSnapshot()
     const { countMax = listedCountDefault } = options
     const counts = new Map<string, number>()
     const letters: DeadLetter[] = []
     let count = 0
-    const note = ({ letter }: Found): void => {
+    const note = (found: Found): void => {
+      const { letter } = found
+      snapshot.add(letter, found.type === 'topic' ? found.topic.id : undefined)
       const isKnown = counts.has(letter.reason) || counts.size < reasonCountMax
       const reason = isKnown ? letter.reason : '(other reasons)'
       counts.set(reason, (counts.get(reason) ?? 0) + 1)
       if (count++ < countMax) letters.push(letter)
     }
     try {
-      for await (const piece of this.#pieces(nameOf(topic), options)) piece.forEach(note)
+      for await (const piece of this.#pieces(nameOf(topic), isChosen, options)) piece.forEach(note)
     } catch (cause) {
-      throw await this.#withAllRights(cause, nameOf(topic), 'list', options)
+      throw await this.#withAllRights(cause, nameOf(topic), { action: 'list', isChosen }, options)
     }
     const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
-    return { count, reasons: reasons.sort((left, right) => right.count - left.count), letters }
+    reasons.sort((left, right) => right.count - left.count)
+    return { count, reasons, letters, snapshot: snapshot.toString() }
   }
 
   /**
@@ -140,14 +147,24 @@ export class DeadLetterAdmin {
     action: 'retry' | 'cancel',
     options: DeadLetterChoice & CallOptions,
   ): Promise<RetriedLetters> {
+    const isChosen = selectorOf(action === 'retry' ? 'retry' : 'delete', options)
+    const { countMax, signal, timeoutMs } = options
+    const call = {
+      topic: name,
+      ...(signal && { signal }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
+    }
+    let leftCount = countMax ?? Infinity
     const deliveryTimeoutMs = options.timeoutMs ?? this.#timeoutMs
     const producer = new Producer(this.#cluster, { ...producerDefaults, deliveryTimeoutMs })
     let [count, incompleteCount] = [0, 0]
     try {
-      for await (const piece of this.#pieces(name, options)) {
+      for await (const matching of this.#pieces(name, isChosen, options)) {
+        if (leftCount === 0) break
+        const piece = matching.slice(0, leftCount)
+        leftCount -= piece.length
         const ids = piece.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
-        count += (await this.#scheduled.change({ action }, ids, { ...options, topic: name }))
-          .doneCount
+        count += (await this.#scheduled.change({ action }, ids, call)).doneCount
         const all = piece.filter((found) => found.type === 'topic')
         const chosen = all.filter(({ of }) => action === 'cancel' || !of.facts.has('lacks'))
         incompleteCount += all.length - chosen.length
@@ -161,7 +178,7 @@ export class DeadLetterAdmin {
       }
       return { count, incompleteCount }
     } catch (cause) {
-      throw await this.#withAllRights(cause, name, action, options)
+      throw await this.#withAllRights(cause, name, { action, isChosen }, options)
     } finally {
       await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
     }
@@ -171,14 +188,13 @@ export class DeadLetterAdmin {
   async #withAllRights(
     cause: unknown,
     name: string,
-    action: LetterAction,
-    options: DeadLetterChoice & CallOptions,
+    { action, isChosen }: { readonly action: LetterAction; readonly isChosen: Selector },
+    options: CallOptions,
   ): Promise<unknown> {
     if (!isRefusedRight(cause)) return cause
-    const isChosen = chooser(options)
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     const used = await LetterTopic.open(parts, name)
-      .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of))))
+      .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of), topic.id)))
       .catch(() => undefined) // the letters cannot be read, so only their own topic is known
     return withAllRights(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
@@ -210,14 +226,16 @@ export class DeadLetterAdmin {
 
   async *#pieces(
     name: string,
-    options: DeadLetterChoice & CallOptions,
+    isChosen: Selector,
+    options: CallOptions,
   ): AsyncGenerator<readonly Found[]> {
-    const isChosen = chooser(options)
     const keeperCount = await this.#scheduled.partitionCount(options)
     for (let keptIn = 0; keptIn < keeperCount; keptIn++) {
       for await (const page of this.#scheduled.deadPages(name, keptIn, options)) {
         const letters = page.map((entry) => scheduledLetter(entry, name, keptIn))
-        yield letters.filter(isChosen).map((letter) => ({ type: 'scheduled', letter }))
+        yield letters
+          .filter((letter) => isChosen(letter, undefined))
+          .map((letter) => ({ type: 'scheduled', letter }))
       }
     }
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
@@ -227,7 +245,7 @@ export class DeadLetterAdmin {
     let bytes = 0
     for await (const of of topic.letters()) {
       const letter = topicLetter(of)
-      if (!isChosen(letter)) continue
+      if (!isChosen(letter, topic.id)) continue
       piece.push({ type: 'topic', letter, of, topic })
       bytes += letter.valueBytes
       if (piece.length < pieceCountMax && bytes < pieceBytesMax) continue
@@ -241,19 +259,6 @@ export class DeadLetterAdmin {
   #deadline(options: CallOptions): Deadline {
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
   }
-}
-
-/** Refuses options that it does not know: a misspelt choice would mean all letters. */
-function chooser(options: DeadLetterChoice): (letter: DeadLetter) => boolean {
-  const { reason = '', ids } = options
-  const known = ['reason', 'ids', 'countMax', 'signal', 'timeoutMs']
-  const unknown = Object.keys(options).find((name) => !known.includes(name))
-  if (unknown !== undefined || typeof (ids as unknown) === 'string') {
-    const message = `dead letters are chosen by { reason: 'text' } or { ids: ['0@17'] }, not by ${unknown ?? 'one id'}`
-    throw new SluiceError('INVALID_ARGUMENT', message)
-  }
-  const chosen = ids && new Set(ids)
-  return (letter) => letter.reason.includes(reason) && (chosen?.has(letter.id) ?? true)
 }
 
 function scheduledLetter(entry: ScheduledEntry, topic: string, keptIn: number): DeadLetter {

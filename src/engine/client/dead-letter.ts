@@ -6,6 +6,8 @@ type Letter = Pick<ConsumedRecord<unknown, unknown>, 'topic' | 'partition' | 'of
 
 /** Longer reasons are cut: some errors have their whole input in them, which would make the letter too large to write. */
 const reasonLengthMax = 1000
+/** A chain of causes may be a cycle. */
+const causeCountMax = 5
 
 /** Headers that say where the record was read and why it is here. They come after its own. */
 export function deadLetterHeaders(
@@ -20,10 +22,25 @@ export function deadLetterHeaders(
   return [...headers, ...added]
 }
 
-/** The message of an error, or what was thrown in its place, cut when it is long. */
+/** The messages of an error and of its causes, or what was thrown in its place, truncated if long. */
 export function reasonOf(error: unknown): string {
-  const text = textOf(error)
+  let text = textOf(error)
+  let cause = causeOf(error)
+  // Every failure of Node's `fetch` has the message "fetch failed": only its cause tells them apart.
+  for (let depth = 0; cause !== undefined && depth < causeCountMax; depth++) {
+    const more = textOf(cause)
+    if (!text.includes(more)) text += `: ${more}`
+    cause = causeOf(cause)
+  }
   return text.length <= reasonLengthMax ? text : `${text.slice(0, reasonLengthMax)}…`
+}
+
+function causeOf(error: unknown): Error | undefined {
+  try {
+    return error instanceof Error && error.cause instanceof Error ? error.cause : undefined
+  } catch {
+    return undefined
+  }
 }
 
 /** Handlers may throw anything, also what has no text. */

@@ -63,6 +63,11 @@ export class LetterTopic {
     return topic && new LetterTopic(parts, topic)
   }
 
+  /** Tells this topic from an earlier one with the same name. */
+  get id(): string {
+    return this.#topic.id ?? ''
+  }
+
   /** The letters that are not settled. A topic whose first record is no letter has none, and is read no further. */
   letters(): AsyncGenerator<TopicLetter> {
     return this.#lettersWithout(async () => this.#settled())
@@ -131,7 +136,7 @@ export class LetterTopic {
       else ranges.push([offset, offset + 1])
     }
     const sent = Array.from(byPartition, async ([partition, ranges]) => {
-      const settled: Settled = { topicId: this.#topic.id ?? '', action, partition, ranges }
+      const settled: Settled = { topicId: this.id, action, partition, ranges }
       return producer.send(this.#settledName, { value: utf8(JSON.stringify(settled)) })
     })
     await Promise.all(sent)

@@ -101,6 +101,32 @@ export function checkNames(
   throw new SluiceError('INVALID_ARGUMENT', unknownName(owner, name, known, hints))
 }
 
+/**
+ * Checks the options of a call that deletes or changes something. An unknown option is rejected: if a misspelled
+ * selector or a `dryRun` were ignored, the call would affect more than the caller meant. `signal` and `timeoutMs` are
+ * always known.
+ */
+export function checkSelector(owner: string, options: object, known: readonly string[] = []): void {
+  checkFields(owner, options, [...known, 'signal', 'timeoutMs'])
+}
+
+/** Throws `INVALID_ARGUMENT` unless `fields` is an object in which only `known` fields have a value. */
+export function checkFields(owner: string, fields: object, known: readonly string[]): void {
+  if (
+    typeof (fields as unknown) !== 'object' ||
+    (fields as unknown) === null ||
+    Array.isArray(fields)
+  )
+    throw new SluiceError('INVALID_ARGUMENT', `${owner} takes an object with ${known.join(', ')}`)
+  const [name] =
+    Object.entries(fields).find(([key, value]) => value !== undefined && !known.includes(key)) ?? []
+  if (name === undefined) return
+  // The hints for options of other Kafka clients are about producers and consumers.
+  const near = nearestWord(name, known)
+  const hint = near === undefined ? `it has ${known.join(', ')}` : `did you mean ${near}?`
+  throw new SluiceError('INVALID_ARGUMENT', `${owner} has no option ${name}, ${hint}`)
+}
+
 /** The sentence that `owner` has no such option, with what to write instead. */
 export function unknownName(
   owner: string,

@@ -5,6 +5,7 @@ import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { throwItem } from './lost-answer.ts'
+import { checkFields, checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
 
@@ -62,6 +63,9 @@ export class QuotaAdmin {
     quotas: Readonly<Partial<Record<QuotaKey, number | undefined>>>,
     options: CallOptions = {},
   ): Promise<void> {
+    // `quotas` is allowed, so that an item of `list` can be passed as the owner.
+    checkFields('the owner of quotas.set', owner, ['user', 'clientId', 'ip', 'quotas'])
+    checkSelector('quotas.set', options)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const changes = Object.entries(quotas).map(([key, value]) => ({
       key,

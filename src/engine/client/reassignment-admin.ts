@@ -5,6 +5,7 @@ import { type AlterReassignmentsRequest } from '../../core/api/reassignments.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
+import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { type NamedPlace, placeOf } from './topic-handle.ts'
 import { deadlineOf } from './waiting.ts'
@@ -59,6 +60,7 @@ export class ReassignmentAdmin {
     moves: readonly (NamedPlace & Pick<PartitionMove, 'replicas'>)[],
     options: CallOptions = {},
   ): Promise<readonly MovedPartition[]> {
+    checkSelector('reassignments.start', options)
     const partitions = moves.map((move) => ({
       ...placeOf(move),
       replicas: move.replicas.map(checkedNodeId),
@@ -71,6 +73,7 @@ export class ReassignmentAdmin {
     partitions: readonly NamedPlace[],
     options: CallOptions = {},
   ): Promise<readonly MovedPartition[]> {
+    checkSelector('reassignments.cancel', options)
     return this.#alter(partitions.map(placeOf), options)
   }
 

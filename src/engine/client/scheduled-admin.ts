@@ -16,6 +16,7 @@ import { existingTopic } from './ask-any-broker.ts'
 import { askLeaders, untilAnswered } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRefusal, SluiceError, sluiceErrorOf } from './errors.ts'
+import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { nameOf, type NamedTopic } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
@@ -92,6 +93,7 @@ export class ScheduledAdmin {
     of: NamedTopic,
     options: CallOptions & { readonly countMax?: number } = {},
   ): Promise<readonly ScheduledRecord[]> {
+    checkSelector('scheduled.list', options, ['countMax'])
     const topic = nameOf(of)
     const { countMax = listedCountDefault } = options
     if (!Number.isInteger(countMax) || countMax < 0 || countMax > scheduledCountMax) {
@@ -125,6 +127,7 @@ export class ScheduledAdmin {
    * and for a dead letter that may have arrived, which stays.
    */
   async cancel(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
+    checkSelector('scheduled.cancel', options, ['topic'])
     const { doneCount, isSure } = await this.#calls.change(
       { action: 'cancel', sparesDoubtful: true },
       [scheduleId],
@@ -137,6 +140,7 @@ export class ScheduledAdmin {
 
   /** Makes a record due now, with the caller's rights; false when it waits no more, or is a dead letter that may have arrived. */
   async deliverNow(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
+    checkSelector('scheduled.deliverNow', options, ['topic'])
     const { doneCount } = await this.#calls.change(
       { action: 'retry', sparesDoubtful: true },
       [scheduleId],

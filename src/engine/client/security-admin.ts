@@ -13,6 +13,7 @@ import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
+import { checkFields, checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
 
@@ -34,6 +35,7 @@ export class AclAdmin {
 
   /** The entries that a filter selects; without one, all. */
   async list(filter: AclFilter = {}, options: CallOptions = {}): Promise<readonly Acl[]> {
+    checkFilter('acls.list', filter)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     return (await askAnyBroker(this.#cluster, 'describe-acls', { filter }, { deadline })).acls
   }
@@ -67,11 +69,39 @@ export class AclAdmin {
 
   /** Removes the entries that a filter selects, and returns them. They count on each broker for a moment longer. */
   async remove(filter: AclFilter, options: CallOptions = {}): Promise<readonly Acl[]> {
+    checkFilter('acls.remove', filter)
+    checkSelector('acls.remove', options)
+    const values = Object.values(filter)
+    if (values.length > 0 && values.every((value) => value === undefined)) {
+      const message = `every field of the filter is undefined (${Object.keys(filter).join(', ')}), so it would remove all ACLs: pass {} to do that`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { filters: [filter] }
     const { results } = await askAnyBroker(this.#cluster, 'delete-acls', request, { deadline })
     return results.flatMap(({ deleted }) => deleted)
   }
+}
+
+const filterFields = [
+  'resourceType',
+  'name',
+  'patternType',
+  'principal',
+  'host',
+  'operation',
+  'permission',
+]
+
+/** A field that the request cannot carry would be dropped, and the filter would match more. */
+function checkFilter(method: string, filter: AclFilter): void {
+  checkFields(`the filter of ${method}`, filter, filterFields)
+  const [name] =
+    Object.entries<unknown>({ ...filter }).find(
+      ([, value]) => value !== undefined && typeof value !== 'string',
+    ) ?? []
+  if (name !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', `${name} in the filter of ${method} must be a string`)
 }
 
 const saltBytes = 16
@@ -118,6 +148,7 @@ export class UserAdmin {
 
   /** Takes a user away: nobody can log in by this name any more. `RESOURCE_NOT_FOUND` when there is none. */
   async remove(name: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('users.remove', options)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const names = [name]
     const { users } = await askAnyBroker(this.#cluster, 'describe-users', { names }, { deadline })

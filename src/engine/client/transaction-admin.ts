@@ -8,6 +8,7 @@ import { askEveryBroker, type ListOptions } from './ask-every-broker.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRefusal } from './errors.ts'
+import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf, type Deadline } from './waiting.ts'
 
@@ -61,6 +62,7 @@ export class TransactionAdmin {
 
   /** Aborts an open transaction and shuts its producer out; false when none was open. */
   async abort(transactionalId: string, options: CallOptions = {}): Promise<boolean> {
+    checkSelector('transactions.abort', options)
     const { wasOpen } = await this.#ask(
       transactionalId,
       'abort-transaction',

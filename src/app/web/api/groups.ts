@@ -1,9 +1,10 @@
 /** The endpoints of groups, of applications that process streams, and of transactions. */
 import { counted } from '../../../base/counted.ts'
+import { offset } from '../../../base/id.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
-import { type ChangeView, type GroupView, type TransactionView } from '../../../core/web/views.ts'
+import { type GroupView, type TransactionView } from '../../../core/web/views.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
-import { type GroupDetail } from '../../../engine/client/group/group-admin.ts'
+import { type GroupDetail, type ResetOffset } from '../../../engine/client/group/group-admin.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { targetOf } from '../../cli/group.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
@@ -40,15 +41,13 @@ export const groupHandlers = {
     await requireRight(reach, 'read', 'group', [name])
     await emptyGroupOf(reach, name)
     const { groups } = reach.client().admin
-    const reset = async (dryRun: boolean): Promise<NonNullable<ChangeView['offsets']>> => {
-      const which = {
-        ...(topic !== undefined && { topic }),
-        ...(partition !== undefined && { partitions: [partition] }),
-      }
-      const resets = await groups.resetOffsets(name, target, { ...which, dryRun })
-      return resets.map(({ from = null, ...one }) => ({ ...one, from }))
+    const which = {
+      ...(topic !== undefined && { topic }),
+      ...(partition !== undefined && { partitions: [partition] }),
     }
-    const offsets = await reset(true)
+    const planned = await groups.resetOffsets(name, target, { ...which, dryRun: true })
+    const resets = asked.snapshot === undefined ? planned : asShown(planned, asked.snapshot)
+    const offsets = resets.map(({ from = null, ...one }) => ({ ...one, from }))
     if (offsets.length === 0)
       throw new SluiceError(
         'INVALID_ARGUMENT',
@@ -60,7 +59,8 @@ export const groupHandlers = {
       summary: `${name} will read ${counted(sumOf(-1), 'record')} again, and skip ${sumOf(1).toLocaleString('en')}.`,
       command: commandLine('group reset-offsets', [name], { topic, partition, to, shift }),
       offsets,
-      run: async () => ({ offsets: await reset(false) }),
+      snapshot: resets.map((one) => `${partitionName(one)}:${one.to}`).join(),
+      run: doing(async () => groups.applyReset(name, resets)),
     }
   },
 
@@ -113,6 +113,24 @@ export const groupHandlers = {
     }
   },
 } satisfies Partial<Handlers>
+
+function partitionName({ topic, partition }: ResetOffset): string {
+  return `${topic}-${partition}`
+}
+
+/** Replaces the targets of a reset with those in the snapshot of its dry run. */
+function asShown(planned: readonly ResetOffset[], snapshot: string): readonly ResetOffset[] {
+  const byName = new Map(planned.map((one) => [partitionName(one), one]))
+  return snapshot.split(',').map((entry) => {
+    const [, name = '', to] = /^(.+):(\d{1,15})$/.exec(entry) ?? []
+    const reset = byName.get(name)
+    if (reset !== undefined) return { ...reset, to: offset(Number(to)) }
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      'The snapshot is not from a dry run of this reset. Repeat the dry run.',
+    )
+  })
+}
 
 /** Throws `SluiceError` for a group that does not exist, or that the caller may not know of. */
 async function groupOf(reach: Reach, name: string): Promise<GroupView> {

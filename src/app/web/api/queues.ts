@@ -41,7 +41,11 @@ export const queueHandlers = {
       return { ...letter, group, key: jsonBytes(key), value: jsonBytes(value) }
     })
     const count = counts.find(({ topic }) => topic === name)?.waitingCount ?? 0
-    return { topic: name, waiting: { count, records }, dead: { ...dead, letters } }
+    return {
+      topic: name,
+      waiting: { count, records },
+      dead: { count: dead.count, reasons: dead.reasons, letters },
+    }
   },
 
   'POST /topics/{topic}/queue/retry': async (call) => planLetters('retry', call),
@@ -52,13 +56,21 @@ async function planLetters(
   verb: 'retry' | 'delete',
   { reach, name, asked }: Omit<Call<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
-  const { id, reason, all = false } = asked
-  if ([id !== undefined, reason !== undefined, all].filter(Boolean).length !== 1 || reason === '')
-    throw new SluiceError('INVALID_ARGUMENT', 'Say which, in one way: by id, by reason, or all.')
+  const { id, reason, exactReason, all = false } = asked
+  const given = [id, reason, exactReason].filter((each) => each !== undefined)
+  if (given.length + Number(all) !== 1 || reason === '') {
+    const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
   const { deadLetters, scheduled } = reach.client().admin
-  const choice = { reason, ids: id === undefined ? undefined : [id] }
-  const { count, letters } = await lettersOf(reach, name, choice)
-  const command = commandLine(`queue ${verb}`, [name, ...(choice.ids ?? [])], { reason, all })
+  const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
+  const { count, letters, snapshot } = await lettersOf(reach, name, {
+    ...selection,
+    snapshot: asked.snapshot,
+  })
+  const choice = { ...selection, snapshot }
+  const flags = { reason, 'exact-reason': exactReason, all }
+  const command = commandLine(`queue ${verb}`, [name, ...(choice.ids ?? [])], flags)
   if (count === 0 && id?.includes('-') === true) {
     const run = async (): Promise<undefined> => {
       if (await scheduled[verb === 'retry' ? 'deliverNow' : 'cancel'](id, { topic: name }))
@@ -84,6 +96,7 @@ async function planLetters(
         ? `Puts ${which} back, into ${origins}${count > letters.length ? ' or wherever they came from' : ''}. Every group that reads there gets them.`
         : `Gives ${which} up.`,
     command,
+    snapshot,
     run: async () => {
       if (verb === 'delete')
         return {

@@ -18,6 +18,7 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
 import { throwItem } from '../lost-answer.ts'
+import { checkSelector } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
@@ -212,8 +213,34 @@ export class GroupAdmin {
     return resets
   }
 
+  /**
+   * Commits exactly the offsets that a dry run of `resetOffsets` returned. Repeating a reset to `'latest'` instead
+   * would also skip the records that have arrived since. Rejects with `NON_EMPTY_GROUP` while the group has members.
+   */
+  async applyReset(
+    group: string,
+    resets: readonly ResetOffset[],
+    options: CallOptions = {},
+  ): Promise<void> {
+    checkSelector('groups.applyReset', options)
+    const deadline = this.#deadline(options)
+    const topics = await this.#topics(deadline)
+    for (const [topic, partitions] of byTopic(resets))
+      this.#placesOf([...topics.values()], [], { topic, partitions }) // throws for an unknown one
+    const wrong = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
+    if (wrong !== undefined) throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${wrong.to}`)
+    if (resets.length === 0) return
+    await this.#commit(
+      { group, isShare: await this.#isShare(group, deadline) },
+      topics,
+      resets,
+      deadline,
+    )
+  }
+
   /** Forgets a group without members, with its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('groups.delete', options)
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
     const outcome = await calls.ask('delete-groups', { groupIds: [group] }, this.#deadline(options))
     const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
@@ -223,6 +250,7 @@ export class GroupAdmin {
 
   /** Forgets the offsets of a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member reads it. */
   async deleteOffsets(group: string, given: NamedTopic, options: CallOptions = {}): Promise<void> {
+    checkSelector('groups.deleteOffsets', options)
     const topic = nameOf(given)
     const deadline = this.#deadline(options)
     const found = [...(await this.#topics(deadline)).values()].find(({ name }) => name === topic)

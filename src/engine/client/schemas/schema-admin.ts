@@ -17,6 +17,7 @@ import {
 import { askAnyBroker } from '../ask-any-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
+import { checkSelector } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { deadlineOf } from '../waiting.ts'
 
@@ -161,6 +162,7 @@ export class SchemaAdmin {
     subject: string,
     options: CallOptions & { readonly version?: number; readonly permanent?: boolean } = {},
   ): Promise<readonly number[]> {
+    checkSelector('schemas.delete', options, ['version', 'permanent'])
     const { version, permanent = false } = options
     const which = version === undefined ? {} : { version: checkedNumber('a version', version) }
     return (

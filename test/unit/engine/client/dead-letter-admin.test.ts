@@ -66,7 +66,7 @@ test('letters go back by reason or id, each once, as the records that they were'
     [1, 3, 4].map((number) => ({ key: utf8('k'), value: utf8(`timeout ${number}`), headers })),
   )
   expect((await deadLetters.list('jobs.dead')).letters.map(({ id }) => id)).toEqual(['0@4'])
-  expect(await deadLetters.list('jobs')).toEqual({ count: 0, reasons: [], letters: [] })
+  expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], letters: [] })
 })
 
 test('a letter without the bytes of its record is not put back as an empty one, and a misspelt choice takes none', async () => {
@@ -75,7 +75,7 @@ test('a letter without the bytes of its record is not put back as an empty one, 
   const { deadLetters } = client.admin
   await giveUp(cluster, client, [`large ${'x'.repeat(3000)}`, 'small'])
   const misspelt: object = { id: '0@0' }
-  await expect(deadLetters.delete('jobs.dead', misspelt)).rejects.toThrow('not by id')
+  await expect(deadLetters.delete('jobs.dead', misspelt)).rejects.toThrow('no option id')
   expect(await deadLetters.retry('jobs.dead')).toEqual({ count: 1, incompleteCount: 1 })
   expect(await jobsFrom(client, 2)).toMatchObject([{ value: utf8('small') }])
   await client.admin.deleteTopic('jobs')
