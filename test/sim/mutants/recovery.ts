@@ -20,8 +20,7 @@ export const recoveryMutants: readonly Mutant[] = [
     file: 'src/core/controller/election/unclean.ts',
     find: 'isBestWiped: best !== undefined && isWiped(best),',
     replacement: 'isBestWiped: false,',
-    scenario: 'recovery',
-    seedCountMax: 12,
+    ...inOutage,
   },
   {
     name: 'recovery: an unclean election picks the first replica, not the longest log',

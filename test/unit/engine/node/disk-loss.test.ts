@@ -33,14 +33,14 @@ class Outage {
     await this.client.admin.createTopic('t', { assignments: [[3, 2, 1]], config })
     for (const id of ids) {
       await this.client.producer().send('t', { value: `before ${id} stops` })
-      this.stage.cluster.stop(this.node(id), 'power-loss')
+      this.stage.cluster.stop(this.node(id), 'kill')
       await this.stage.until(() => this.partition()?.isr.some((one) => one === id) === false)
     }
   }
 
   async replace(...ids: readonly number[]) {
     for (const id of ids) {
-      this.stage.cluster.stop(this.node(id), 'power-loss')
+      this.stage.cluster.stop(this.node(id), 'kill')
       for (const path of ['/data', '/metadata']) this.node(id).machine.disk.wipe(path)
       await formatLost(this.stage.cluster, this.node(id))
     }
@@ -56,7 +56,7 @@ class Outage {
   /** Loses controllers 5 and 6, and recovers the quorum on 4. */
   async recover(lostBrokers?: readonly number[]) {
     await this.stage.sleep(500)
-    for (const node of this.stage.cluster.nodes) this.stage.cluster.stop(node, 'power-loss')
+    for (const node of this.stage.cluster.nodes) this.stage.cluster.stop(node, 'kill')
     const copy = await recoverOnBest([this.node(4)], lostBrokers)
     await this.start(4)
     return copy
@@ -196,9 +196,9 @@ test('a recovery from stale metadata elects the longest log, and reuses no leade
       config: { 'min.insync.replicas': '1' },
     })
     await stage.sleep(500)
-    stage.cluster.stop(outage.node(4), 'power-loss')
+    stage.cluster.stop(outage.node(4), 'kill')
     for (const id of [3, 2]) {
-      stage.cluster.stop(outage.node(id), 'power-loss')
+      stage.cluster.stop(outage.node(id), 'kill')
       await stage.until(() => outage.partition()?.leader === id - 1)
       await client.producer().send('t', { value: 'unknown to controller 4' })
     }
