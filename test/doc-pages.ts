@@ -15,7 +15,7 @@ export const programPages = [
 ]
 
 /** Each block is a Vitest file, run by `unit/app/testkit/readme.test.ts`. */
-export const vitestPages = ['docs/guides/testing.md', 'src/app/streams/GUIDE.md']
+export const vitestPages = ['docs/guides/testing.md', 'docs/guides/stream-processing.md']
 
 /** Each block is a complete program. Some of these pages are also run, by a test in `e2e/`. */
 export const typeCheckedPages = [
