@@ -29,12 +29,15 @@ const metricsMsMax = 2000
 export class FurtherBrokers {
   readonly #planned: readonly Settings[]
   readonly #telemetry: Telemetry
+  /** The heap limit of each process. */
+  readonly #heapMib: number
   readonly #lifecycle: Lifecycle
   /** The newest process of each broker, by id. */
   readonly #processes = new Map<number, BrokerProcess>()
 
   /** Throws `StartFailure` for settings that make no sense. */
-  constructor(settings: Settings, telemetry: Telemetry) {
+  constructor(settings: Settings, telemetry: Telemetry, heapMib: number) {
+    this.#heapMib = heapMib
     this.#planned = planFurtherBrokers(settings)
     this.#telemetry = telemetry
     this.#lifecycle = new Lifecycle(telemetry)
@@ -102,7 +105,7 @@ export class FurtherBrokers {
   /** Runs one broker until the node stops. Resolves when its first process is ready, and rejects when that ends before. */
   async #keep(settings: Settings, formatFor: ClusterId): Promise<void> {
     const id = settings['node.id']
-    let broker = new BrokerProcess({ type: 'start', settings, formatFor })
+    let broker = new BrokerProcess({ type: 'start', settings, formatFor }, this.#heapMib)
     this.#processes.set(id, broker)
     const { ready } = broker
     this.#lifecycle.spawn(`broker-${id}`, async (signal) => {
@@ -116,7 +119,7 @@ export class FurtherBrokers {
         this.#telemetry.log('error', 'further-broker-ended', { broker: id, reason, pauseMs })
         await pause(pauseMs, undefined, { signal }).catch(() => undefined)
         if (isStopping()) return
-        broker = new BrokerProcess({ type: 'start', settings })
+        broker = new BrokerProcess({ type: 'start', settings }, this.#heapMib)
         this.#processes.set(id, broker)
       }
     })
@@ -137,10 +140,13 @@ class BrokerProcess {
   readonly #child: ChildProcess
   readonly #scrapes = new Set<(metrics: readonly Metric[]) => void>()
 
-  constructor(start: Order) {
+  constructor(start: Order, heapMib: number) {
     // Settings may have passwords, so they go over the channel. The node alone prints a READY line.
     this.#child = fork(program, ['--further-broker'], {
-      execArgv: [],
+      // An operator's own limit in NODE_OPTIONS is inherited, and a flag here would override it.
+      execArgv: /--max.old.space.size/.test(process.env['NODE_OPTIONS'] ?? '')
+        ? []
+        : [`--max-old-space-size=${heapMib}`],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })

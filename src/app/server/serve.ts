@@ -3,6 +3,8 @@
  * second signal at once. A defect is logged with the node's state and ends the process.
  */
 import { parseArgs } from 'node:util'
+import { bufferSettings, planMemory } from '../../core/config/memory-plan.ts'
+import { memoryLimits } from '../../edge/system/memory-limits.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Node, type NodeStatus } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
@@ -46,12 +48,18 @@ export async function serveFromArguments(argv: readonly string[]): Promise<void>
  * when the node is not ready after `readyMsMax` (default: it waits for its quorum for ever).
  */
 export async function serve(
-  { settings, remarks }: Pick<ReadConfig, 'settings' | 'remarks'>,
+  { settings: given, sourced, remarks }: ReadConfig,
   readyMsMax = Infinity,
 ): Promise<void> {
+  const limits = memoryLimits()
+  const isGiven = (key: string): boolean =>
+    sourced.some((one) => one.key === key && one.source !== 'default')
+  const { settings, processBytes, brokerHeapMib } = planMemory(given, isGiven, limits)
   const telemetry = await nodeTelemetry(settings)
+  const buffers = Object.fromEntries(bufferSettings.map((key) => [key, settings[key]]))
+  telemetry.log('info', 'memory-sized', { ...limits, processBytes, ...buffers })
   for (const remark of remarks) telemetry.log('warn', 'settings-remark', { remark })
-  const further = new FurtherBrokers(settings, telemetry)
+  const further = new FurtherBrokers(settings, telemetry, brokerHeapMib)
   const running: RunningNode = { telemetry, further, isStopping: false }
   watchProcess(running)
   // First, since a start that reads large disks again takes longer than orchestrators wait for a sign of life.

@@ -1,6 +1,9 @@
 /** Makes the engine's ports on this host. This is the one place where they are chosen. */
 import { settings, type Settings } from '../../core/config/settings.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
+import { limitedCompressor } from '../../edge/compression/limited-compressor.ts'
+import { itemBudgetOf } from '../../core/config/memory-plan.ts'
+import { memoryLimits } from '../../edge/system/memory-limits.ts'
 import { nodeCallerLogin } from '../../edge/grpc/login/node-caller.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
@@ -52,7 +55,7 @@ export function systemPorts(
     callerTls: tls.caller,
     callerLogin: nodeCallerLogin(own),
   })
-  const compressor = nativeCompressor()
+  const compressor = limitedCompressor(nativeCompressor())
   const entropy = systemEntropy()
   const inner = { clock, telemetry, entropy, transport, compressor }
   const openLeaders = partitionLeaders(inner)
@@ -63,6 +66,7 @@ export function systemPorts(
     telemetry,
     messageBytesMax,
     heldBytesMax,
+    itemCountMax: itemBudgetOf(memoryLimits().heapBytes),
     plainDoor,
     entranceTls: tls.entrance,
   })

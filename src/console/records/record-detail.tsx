@@ -27,6 +27,13 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
   const source = all.findLast(([name]) => name === 'dead-letter-topic')?.[1]
   return (
     <div class="detail">
+      {record.truncated && (
+        <Note tone="plain">
+          This record is truncated: it has a key of {record.truncated.keyBytes} bytes, a value of{' '}
+          {record.truncated.valueBytes} bytes and {record.truncated.headerCount} headers. Read all
+          of it with sluice consume.
+        </Note>
+      )}
       {key !== null && <Bytes title="Key" field={key} readable={record.readableKey} />}
       {value === null ? (
         <Note tone="plain">It has no value: in a compacted topic it deletes its key.</Note>

@@ -21,6 +21,9 @@ import { type RecordHeader } from './batch-writer.ts'
 const headerBytesMin = 2
 const varintBytesMax = 10
 
+/** A broker builds at most this many headers of one record. A batch can claim one for every two of its bytes. */
+export const headerCountMax = 100_000
+
 /** Walks the records of one batch after another; the fields hold the current record's positions. */
 export class RecordCursor {
   /** The memory that the positions are in. */
@@ -188,9 +191,14 @@ export class RecordView {
     return this.#bytes.subarray(this.#valueAt, this.#valueAt + this.#valueBytes)
   }
 
-  /** The headers in order; `MalformedBytesError` when they are not headers. */
-  headers(): readonly RecordHeader[] {
-    return readHeaders(this.#bytes, this.#headersAt, this.#recordEnd)
+  /** The headers in order, or the first `countMax` of them; `MalformedBytesError` when they are not headers. */
+  headers(countMax = Infinity): readonly RecordHeader[] {
+    return readHeaders(this.#bytes, this.#headersAt, this.#recordEnd, countMax)
+  }
+
+  /** How many headers the record claims to have. */
+  headerCount(): number {
+    return varintAt(this.#bytes, this.#headersAt)
   }
 }
 
@@ -203,12 +211,18 @@ export function readRecords(bytes: Uint8Array, at: number): readonly RecordView[
 }
 
 /** The headers between a cursor's `headersAt` and `recordEnd`; `MalformedBytesError` when they are none. */
-export function readHeaders(bytes: Uint8Array, from: number, to: number): readonly RecordHeader[] {
+export function readHeaders(
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+  countMax: number,
+): readonly RecordHeader[] {
   if (bytes[from] === 0 && from + 1 === to) return [] // a new one: whoever gets it may add to it
   const reader = new ByteReader(bytes.subarray(from, to))
   const headers: RecordHeader[] = []
   const count = reader.count(headerBytesMin)
   for (let index = 0; index < count; index++) {
+    if (index === countMax) return headers
     const name = textOf(reader.bytes(reader.varint()))
     const length = reader.varint()
     if (length < -1) throw new MalformedBytesError('a header of negative length')

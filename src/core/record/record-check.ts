@@ -5,7 +5,7 @@
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { baseOffset, maxTimestampMs, recordCount } from './batch-header.ts'
-import { readHeaders, RecordCursor } from './batch-reader.ts'
+import { headerCountMax, readHeaders, RecordCursor } from './batch-reader.ts'
 import { refuseClaim, tooOldAdvice, type ClaimRefusal } from './validate.ts'
 
 /** The rules of a topic for each single record. */
@@ -21,6 +21,9 @@ const anyRecord: RecordRules = { needsKeys: false, timestampMinMs: 0 }
 /** A producer is told the first 1000 records that are wrong, and no more. */
 const toldCountMax = 1000
 
+/** This many headers take about as long to check as one more record. */
+const headersPerRecord = 10
+
 /** A check under way. */
 export class RecordCheck {
   readonly #cursor: RecordCursor
@@ -31,6 +34,8 @@ export class RecordCheck {
   /** The records without a key, the first ones of them, where the topic needs keys. */
   readonly #withoutKey: number[] = []
   #seen = 0
+  /** Records that were checked; one with many headers counts as several. */
+  #workCount = 0
   #maxMs = -1
 
   /** Checks the verified batch at `at`, whose records were inflated to `plain`. */
@@ -45,7 +50,7 @@ export class RecordCheck {
   /** Looks at up to `countMax` further records: `more` are left, all are `sound`, or the refusal. */
   step(countMax: number): 'more' | 'sound' | ClaimRefusal {
     try {
-      for (let left = countMax; left > 0; left--) {
+      for (const end = this.#workCount + countMax; this.#workCount < end;) {
         if (!this.#cursor.next()) return this.#end()
         const refused = this.#record()
         if (refused !== undefined) return refused
@@ -73,7 +78,12 @@ export class RecordCheck {
       const found = `has time ${timestampMs} in record ${this.#seen}, too far in the past`
       return refuseClaim('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
     }
-    readHeaders(bytes, headersAt, recordEnd)
+    const headerCount = readHeaders(bytes, headersAt, recordEnd, headerCountMax + 1).length
+    if (headerCount > headerCountMax) {
+      const found = `has more than ${headerCountMax} headers in record ${this.#seen}`
+      return refuseClaim('INVALID_RECORD', `${found}: send fewer`)
+    }
+    this.#workCount += 1 + Math.floor(headerCount / headersPerRecord)
     if (timestampMs > this.#maxMs) this.#maxMs = timestampMs
     this.#seen += 1
     return undefined

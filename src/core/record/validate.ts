@@ -51,6 +51,9 @@ export interface ClaimLimits {
   readonly timestampMaxMs: number
 }
 
+/** Batches for one partition in one request. Kafka's clients send one, the SDK those of 1 MiB. */
+export const batchCountMax = 100_000
+
 /** Length, attributes, timestamp, offset, key, value and headers: a byte each at least. */
 const recordBytesMin = 7
 
@@ -69,6 +72,10 @@ export function validateClaim(
   let batches = 0
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     batches += 1
+    if (batches > batchCountMax) {
+      const message = `more than ${batchCountMax} batches were sent for one partition: send fewer in one request`
+      return refuseClaim('INVALID_RECORD', message)
+    }
     const refused = validateOne(bytes, at, limits)
     if (refused !== undefined) {
       return refuseClaim(refused.code, `${batchName(batches, at)} ${refused.message}`)

@@ -14,10 +14,12 @@ import {
   isTransactional,
   producerEpoch,
   producerId,
+  recordCount,
 } from '../record/batch-header.ts'
 import { readRecords, type RecordView } from '../record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
+import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../api/request-limits.ts'
 import { type Judge } from './judge.ts'
 import { entryKey, type Stamp } from './records.ts'
 
@@ -36,6 +38,10 @@ export function admit(batches: Uint8Array, admission: Admission): Outcome<Uint8A
   try {
     return entryBatches(batches, admission)
   } catch (cause) {
+    if (cause instanceof TooManyItemsError) {
+      const message = `more than ${requestItemCountMax} scheduled records and headers were sent for one partition: send fewer in one request`
+      return refuse('INVALID_RECORD', message)
+    }
     if (!(cause instanceof MalformedBytesError)) throw cause
     return refuse('INVALID_RECORD', `a record cannot be read (${cause.message}): encode it anew`)
   }
@@ -45,10 +51,13 @@ function entryBatches(bytes: Uint8Array, admission: Admission): Outcome<Uint8Arr
   const batches: Uint8Array[] = []
   const timestampMs = admission.now.timeOfDayMs
   let id: number = admission.endOffset
+  const items = new ItemCounter(requestItemCountMax)
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     const records: RecordToEncode[] = []
     const writer = new ByteWriter(2 * batchBytes(bytes, at))
+    items.add(recordCount(bytes, at))
     for (const record of readRecords(bytes, at)) {
+      items.add(record.headerCount())
       const entry = entryOf(record, admission)
       if (!entry.ok) return entry
       records.push({ key: entryKey(id++), value: encodeEntry(entry.value, writer), timestampMs })

@@ -152,6 +152,10 @@ export const recordView = object(
     readableKey: readableView,
     readableValue: readableView,
     headerOrder: said('Only where the object would lose the order.', list(text)),
+    truncated: said(
+      'Only on a record that is too large to show whole: its full sizes. Key, value and headers are then only the first part. Read the whole record with a consumer.',
+      object({ keyBytes: whole, valueBytes: whole, headerCount: whole }),
+    ),
   },
 )
 export type RecordView = Json<typeof recordView>

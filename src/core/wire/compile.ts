@@ -41,11 +41,13 @@ export function compile(fields: Fields, edition: Edition): Codec<Struct> {
   const blank: Struct = {}
   const plain: Member[] = []
   const tagged: TaggedMember[] = []
+  const strings: string[] = []
   for (const [name, field] of Object.entries(fields)) {
     const row = rowOf(field)
     const codec = codecOf(field, edition)
     blank[name] = row.default === undefined ? codec.blank : row.default
     if (!hasVersion(row.versions, edition.version)) continue
+    if (!('versions' in field) && field[0] === 'string') strings.push(name)
     const member = { name, codec: { ...codec, blank: blank[name] } }
     if (row.tag === undefined) plain.push(member)
     else tagged.push({ ...member, tag: row.tag, isStruct: 'fields' in field })
@@ -58,8 +60,13 @@ export function compile(fields: Fields, edition: Edition): Codec<Struct> {
     bytesMin,
     read(from) {
       const struct = { ...blank }
+      const { items } = from
+      const elementCount = items?.elementCount ?? 0
       for (const { name, codec } of plain) struct[name] = codec.read(from)
       if (edition.isFlexible) readTagged(from, tagged, struct)
+      if (items !== undefined && items.elementCount > elementCount)
+        for (const name of strings)
+          items.addRepeatedName((struct[name] as string | null)?.length ?? 0, elementCount)
       return struct
     },
     write(to, struct) {
@@ -144,6 +151,7 @@ export function skipTagged(from: WireReader): void {
 function readTagged(from: WireReader, members: readonly TaggedMember[], struct: Struct): void {
   const count = from.uvarint()
   if (count > tagCountMax) throw new MalformedBytesError(`${count} tagged fields`)
+  from.items?.add(count)
   for (let index = 0; index < count; index++) {
     const tag = from.uvarint()
     const length = from.uvarint()
@@ -165,7 +173,7 @@ function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: S
   const absent = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
     if (tag === absent?.tag) continue
-    const value = new WireWriter(64)
+    const value = new WireWriter(64, to.longStrings)
     codec.write(value, struct[name])
     to.uvarint(tag)
     to.uvarint(value.length)

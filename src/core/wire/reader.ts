@@ -4,18 +4,22 @@
  * is wrong.
  */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
+import { type ItemCounter } from '../api/request-limits.ts'
 import { int16At, int32At, uint32At } from '../../base/fields.ts'
 
 const two32 = 4_294_967_296
-/** Texts up to this length are put together letter by letter: starting the decoder takes longer. */
-const shortTextBytes = 24
+/** Strings up to this length are built character by character, which is fastest. V8 would keep a longer one as a chain of parts. */
+const shortTextBytes = 12
 
 export class WireReader {
+  /** Counts the items of a request. Absent for stored data and responses, which have no such limit. */
+  readonly items: ItemCounter | undefined
   readonly #bytes: Uint8Array
   /** Index of the next byte. */
   #at: number
 
-  constructor(bytes: Uint8Array, at = 0) {
+  constructor(bytes: Uint8Array, at = 0, items?: ItemCounter) {
+    this.items = items
     this.#bytes = bytes
     this.#at = at
   }
@@ -43,6 +47,7 @@ export class WireReader {
   /** `count` integers of 32 bits, checked together. */
   int32s(count: number): number[] {
     const from = this.#take(4 * count)
+    this.items?.addElements(count)
     const list: number[] = []
     for (let index = 0; index < count; index++) list.push(int32At(this.#bytes, from + 4 * index))
     return list
@@ -81,9 +86,16 @@ export class WireReader {
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + from, length)
   }
 
+  /** As `bytes`, for a field that counts as items by its length. */
+  opaque(length: number): Uint8Array {
+    const bytes = this.bytes(length)
+    this.items?.addBytes(length)
+    return bytes
+  }
+
   /** `length` bytes of UTF-8. */
   text(length: number): string {
-    if (length > shortTextBytes) return textOf(this.bytes(length))
+    if (length > shortTextBytes) return textOf(this.opaque(length))
     const from = this.#take(length)
     let text = ''
     for (let at = from; at < from + length; at++) {
@@ -94,11 +106,12 @@ export class WireReader {
     return text
   }
 
-  /** Throws when the remaining bytes cannot hold `count` items of at least `bytesMin` bytes each. */
+  /** Throws when the remaining bytes cannot hold `count` items of at least `bytesMin` bytes each, or they exceed the item limit. */
   checkCount(count: number, bytesMin: number): void {
     if (count < 0 || count * bytesMin > this.remaining) {
       throw new MalformedBytesError(`a count of ${count} with ${this.remaining} bytes left`)
     }
+    this.items?.addElements(count)
   }
 
   #take(length: number): number {

@@ -7,7 +7,8 @@ import { concatBytes } from '../../base/bytes.ts'
 import { codecOf } from './codecs.ts'
 import { WireReader } from './reader.ts'
 import { type Read, type RecordSchemas, type Written } from './schema.ts'
-import { decodeVersioned, encodeVersioned } from './versioned.ts'
+import { encodeVersioned, versionOf } from './versioned.ts'
+import { readStored } from './wrapped-lengths.ts'
 import { WireWriter } from './writer.ts'
 
 /** A record that was read. Without a value it is a tombstone. */
@@ -36,7 +37,7 @@ export function encodeRecord<S extends RecordSchemas>(
 ): { readonly key: Uint8Array; readonly value?: Uint8Array } {
   const schema = schemas[record.type]
   assert(schema !== undefined, 'a record of a type that the table lacks')
-  const to = new WireWriter(128)
+  const to = new WireWriter(128, 'keep')
   to.int16(schema.type)
   codecOf(schema.key, schema.key.fields, 0).write(to, record.key)
   const key = concatBytes(to.finish())
@@ -52,14 +53,15 @@ export function decodeRecord<S extends RecordSchemas>(
   schemas: S,
   { key, value }: { readonly key: Uint8Array; readonly value?: Uint8Array },
 ): CoordinatorRecord<S> | undefined {
-  const from = new WireReader(key)
-  const type = from.int16()
+  const type = new WireReader(key).int16()
   const found = Object.entries(schemas).find(([, schema]) => schema.type === type)
   if (found === undefined) return undefined
   const [name, schema] = found
   return {
     type: name,
-    key: codecOf(schema.key, schema.key.fields, 0).read(from),
-    ...(value !== undefined && { value: decodeVersioned(schema.value, value) }),
+    key: readStored(schema.key, 0, key),
+    ...(value !== undefined && {
+      value: readStored(schema.value, versionOf(schema.value, value), value),
+    }),
   }
 }

@@ -73,7 +73,7 @@ function bytesCodec({ isCompact, isNullable }: LengthForm): Codec<Uint8Array | n
     bytesMin: isCompact ? 1 : 4,
     read(from) {
       const length = readLength(from, isCompact)
-      return length < 0 ? nullOr(isNullable) : from.bytes(length)
+      return length < 0 ? nullOr(isNullable) : from.opaque(length)
     },
     write(to, bytes) {
       const length = bytes === null && isNullable ? -1 : (bytes?.length ?? 0)
@@ -86,6 +86,10 @@ function bytesCodec({ isCompact, isNullable }: LengthForm): Codec<Uint8Array | n
 function recordsCodec(form: LengthForm): Codec<Uint8Array | readonly Uint8Array[] | null> {
   return {
     ...bytesCodec(form),
+    read(from) {
+      const length = readLength(from, form.isCompact)
+      return length < 0 ? nullOr(form.isNullable) : from.bytes(length)
+    },
     write(to, records) {
       const slices = records instanceof Uint8Array ? [records] : (records ?? [])
       let length = records === null && form.isNullable ? -1 : 0

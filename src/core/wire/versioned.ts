@@ -18,7 +18,7 @@ export function encodeVersioned<F extends Fields>(
   version: number,
   value: Written<F>,
 ): Uint8Array {
-  const to = new WireWriter(128)
+  const to = new WireWriter(128, 'keep')
   to.int16(version)
   codecOf(schema, schema.fields, version).write(to, value)
   return concatBytes(to.finish())
@@ -29,10 +29,12 @@ export function encodeVersioned<F extends Fields>(
  * the schema lacks.
  */
 export function decodeVersioned<F extends Fields>(schema: SchemaOf<F>, bytes: Uint8Array): Read<F> {
-  const from = new WireReader(bytes)
-  const version = from.int16()
-  if (!hasVersion(schema.versions, version)) {
-    throw new MalformedBytesError(`version ${version} where ${schema.versions} are known`)
-  }
-  return codecOf(schema, schema.fields, version).read(from)
+  return codecOf(schema, schema.fields, versionOf(schema, bytes)).read(new WireReader(bytes, 2))
+}
+
+/** The version in the first two bytes. Throws `MalformedBytesError` for one that the schema lacks. */
+export function versionOf(schema: Schema, bytes: Uint8Array): number {
+  const version = new WireReader(bytes).int16()
+  if (hasVersion(schema.versions, version)) return version
+  throw new MalformedBytesError(`version ${version} where ${schema.versions} are known`)
 }

@@ -3,19 +3,28 @@
  * filling, puts the batches after it as they are, and begins another part.
  */
 import { utf8 } from '../../base/bytes.ts'
+import { fitsKafkaString, stringBytesMax, truncateUtf8 } from '../api/request-limits.ts'
 import { setInt16, setInt32, setInt64 } from '../../base/fields.ts'
 
 /** Slices up to this size are copied: one more part costs the socket more than copying these bytes. */
 const copiedBytesMax = 1024
 
+/**
+ * What becomes of a string longer than Kafka's protocol allows. In a message it is truncated: clients could not read the rest of
+ * the message otherwise. A stored record keeps it whole, as versions without a limit on names wrote it (`wrapped-lengths.ts`).
+ */
+type LongStrings = 'truncate' | 'keep'
+
 export class WireWriter {
+  readonly longStrings: LongStrings
   #bytes: Uint8Array
   #length = 0
   #partStart = 0
   readonly #earlier: Uint8Array[] = []
   #earlierBytes = 0
 
-  constructor(capacityBytes = 512) {
+  constructor(capacityBytes = 512, longStrings: LongStrings = 'truncate') {
+    this.longStrings = longStrings
     this.#bytes = new Uint8Array(capacityBytes)
   }
 
@@ -79,7 +88,9 @@ export class WireWriter {
    * Writes a text after its length in bytes: in the compact form a varint that is one more than the length,
    * else 16 bits.
    */
-  text(text: string, isCompact: boolean): void {
+  text(whole: string, isCompact: boolean): void {
+    const isKept = fitsKafkaString(whole) || this.longStrings === 'keep'
+    const text = isKept ? whole : `${truncateUtf8(whole, stringBytesMax - 3)}...`
     const from = this.#length
     this.#textLength(text.length, isCompact)
     const at = this.#grow(text.length)

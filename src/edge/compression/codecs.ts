@@ -19,15 +19,26 @@ import type * as Snappy from 'snappy'
 import { type CompressionName } from '../../core/record/compression.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
+import { mapBounded } from '../../engine/runtime/gate.ts'
 import { optionalModule } from '../system/optional-module.ts'
 import { lz4FrameLength } from './lz4-length.ts'
 import { plainBytesBound } from './plain-bound.ts'
-import { isXerial, joinXerial, rawSnappyLength, splitXerial, xerialBlockBytes } from './xerial.ts'
+import {
+  isXerial,
+  joinXerial,
+  rawSnappyLength,
+  splitXerial,
+  xerialBlockBytes,
+  xerialBlockCountMax,
+} from './xerial.ts'
 
 interface Codec {
   readonly compress: (plain: Uint8Array) => Promise<Uint8Array>
   readonly decompress: (packed: Uint8Array, plainBytesMax: number) => Promise<Uint8Array>
 }
+
+/** More would only fill the queue of the thread pool, which also serves the disks. */
+const snappyBlocksAtOnce = 32
 
 const gzipAsync = promisify<InputType, ZlibOptions, Buffer>(gzip)
 const gunzipAsync = promisify<InputType, ZlibOptions, Buffer>(gunzip)
@@ -123,7 +134,11 @@ async function compressSnappy(plain: Uint8Array): Promise<Uint8Array> {
 
 async function decompressSnappy(packed: Uint8Array, plainBytesMax: number): Promise<Uint8Array> {
   const blocks = isXerial(packed) ? splitXerial(packed) : [packed]
-  if (blocks === undefined) throw new StorageFault('corrupt', 'a cut xerial stream')
+  if (blocks === undefined)
+    throw new StorageFault(
+      'corrupt',
+      `a truncated xerial stream, or one of more than ${xerialBlockCountMax} blocks`,
+    )
   let length: number | undefined = 0
   for (const block of blocks) {
     const added = rawSnappyLength(block)
@@ -131,8 +146,10 @@ async function decompressSnappy(packed: Uint8Array, plainBytesMax: number): Prom
   }
   checkLength(length, plainBytesMax)
   const { uncompress } = await snappyPackage()
-  const plain = blocks.map(async (block) => uncompress(Buffer.from(block), { asBuffer: true }))
-  return Buffer.concat((await Promise.all(plain)).map((part) => Buffer.from(part)))
+  const plain = await mapBounded(snappyBlocksAtOnce, blocks, async (block) =>
+    uncompress(Buffer.from(block), { asBuffer: true }),
+  )
+  return Buffer.concat(plain.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)))
 }
 
 function checkLength(length: number | undefined, plainBytesMax: number): void {

@@ -8,6 +8,8 @@ const headerBytes = 16
 const version = 1
 /** Plain bytes of one block, as in snappy-java. */
 export const xerialBlockBytes = 32_768
+/** Enough for the largest batch in blocks of 1 KiB, the smallest that snappy-java writes. An empty block takes only 5 bytes. */
+export const xerialBlockCountMax = 131_072
 
 /** Whether the bytes begin with the xerial header. */
 export function isXerial(packed: Uint8Array): boolean {
@@ -31,12 +33,12 @@ export function joinXerial(blocks: readonly Uint8Array[]): Uint8Array {
   return whole
 }
 
-/** The raw blocks of a xerial stream; undefined when it is cut. */
+/** The raw blocks of a xerial stream; undefined when it is truncated or has too many. */
 export function splitXerial(packed: Uint8Array): readonly Uint8Array[] | undefined {
   const view = new DataView(packed.buffer, packed.byteOffset, packed.byteLength)
   const blocks: Uint8Array[] = []
   for (let at = headerBytes; at < packed.length;) {
-    if (at + 4 > packed.length) return undefined
+    if (at + 4 > packed.length || blocks.length === xerialBlockCountMax) return undefined
     const length = view.getInt32(at)
     if (length < 0 || at + 4 + length > packed.length) return undefined
     blocks.push(packed.subarray(at + 4, at + 4 + length))

@@ -14,8 +14,10 @@ import { type ApiName } from '../../core/api/apis.ts'
 import { apiNames } from '../../core/api/operations.ts'
 import { type Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
+import { undecoded } from './admission.ts'
 import { type CallFrame, readCall } from './codec/frame.ts'
 import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
+import { limitDecompression } from './compressed-calls.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
 import {
   connectionIdleMsMax,
@@ -33,7 +35,7 @@ import { reflectionServices, registerReflection } from './reflection.ts'
 import { ServerStream } from './server-stream.ts'
 import type { GrpcService } from './service.ts'
 import { Sessions, type SessionsOptions } from './sessions.ts'
-import { readUnaryRequest, unaryHandler } from './unary.ts'
+import { unaryHandler } from './unary.ts'
 import { announceBounds, http2ServersOf } from './window.ts'
 
 export interface GrpcDoorOptions extends Pick<SessionsOptions, 'holdings' | 'flowControl'> {
@@ -68,7 +70,10 @@ export class GrpcDoor {
       ? options.messageBytesMax
       : otherBytesMax
     const frameBytesMax = receiveBytesMax(messageBytesMax)
+    const { strangers } = options.service
+    const sessions = new Sessions({ clock, holdings, flowControl, frameBytesMax, strangers })
     const server = new Server({
+      interceptors: [limitDecompression((peer) => sessions.shareOf(peer))],
       'grpc.max_receive_message_length': frameBytesMax,
       'grpc.max_send_message_length': -1,
       'grpc.enable_channelz': 0,
@@ -77,8 +82,6 @@ export class GrpcDoor {
       'grpc.keepalive_timeout_ms': connectionPingMs,
     })
     announceBounds(server)
-    const { strangers } = options.service
-    const sessions = new Sessions({ clock, holdings, flowControl, frameBytesMax, strangers })
     const service = serviceOf(options.service, sessions)
     const streams = this.#streams
     const services = namesOf(listen.apis)
@@ -162,18 +165,10 @@ function register<A extends ApiName>(parts: GrpcDoorParts, api: A): void {
   const path = `/${mapping.service}/${mapping.method}`
   if (mapping.kind === 'unary') {
     const handler = unaryHandler(api, mapping, service)
-    server.register(
-      path,
-      handler,
-      asBuffer,
-      (bytes: Buffer) => readUnaryRequest(mapping, bytes),
-      'unary',
-    )
+    server.register(path, handler, asBuffer, undecoded, 'unary')
     if (mapping.streamMethod === undefined) return
   }
-  const handler: UntypedHandleCall = (
-    call: ServerDuplexStream<CallFrame<A>, WireMessage>,
-  ): void => {
+  const handler: UntypedHandleCall = (call: ServerDuplexStream<CallFrame, WireMessage>): void => {
     const ended = (): void => {
       streams.delete(stream)
     }
@@ -185,7 +180,7 @@ function register<A extends ApiName>(parts: GrpcDoorParts, api: A): void {
     streamPath,
     handler,
     asBuffer,
-    (bytes: Buffer) => readCall(mapping, bytes),
+    (bytes: Buffer) => readCall(mapping.file, bytes),
     'bidi',
   )
 }

@@ -7,6 +7,7 @@ import {
   status,
 } from '@grpc/grpc-js'
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
+import { smallRequest } from './codec/frame.ts'
 import type * as wire from './messages.ts'
 import type { Written } from './messages.ts'
 import { codecOf } from './proto.ts'
@@ -112,6 +113,6 @@ function serialize(answer: Written<wire.HealthCheckResponse>): Buffer {
 
 function deserialize(bytes: Buffer): HealthRequest {
   return codecOf<object, HealthRequest>(path, 'grpc.health.v1.HealthCheckRequest').deserialize(
-    bytes,
+    smallRequest(bytes),
   )
 }

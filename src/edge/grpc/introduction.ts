@@ -1,6 +1,7 @@
 /** Whether a Hello is taken: the cluster must be the same, and there must be a version that both speak. */
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type Hello, type HelloAnswer, protocolVersions } from '../../core/api/hello.ts'
+import { fitsKafkaString, stringBytesMax } from '../../core/api/request-limits.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 
 export interface AnsweringNode {
@@ -15,6 +16,10 @@ export function greet(hello: Hello, { clusterId, nodeId }: AnsweringNode): Outco
       `Node ${nodeId} belongs to cluster ${clusterId}, the caller to ${hello.clusterId}: ` +
       'check the address, or the directory that the caller was formatted with.'
     return refuse('INCONSISTENT_CLUSTER_ID', sentence)
+  }
+  if (!fitsKafkaString(hello.clientId)) {
+    const sentence = `The client ID is longer than ${stringBytesMax} bytes: use a shorter one.`
+    return refuse('INVALID_REQUEST', sentence)
   }
   const protocol = Math.min(hello.protocolMax, protocolVersions.max)
   if (protocol < Math.max(hello.protocolMin, protocolVersions.min)) {

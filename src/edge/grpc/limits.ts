@@ -13,6 +13,18 @@ export function receiveBytesMax(messageBytesMax: number): number {
 /** A broker registers with about 40 bytes for each unclean log, and after a power loss that may be every one of 400 000. */
 export const registrationBytesMax = 16 * mib
 
+/** A request may have this many fields, known or not, for each item of its limit. */
+export const fieldsPerItemMax = 16
+
+/** A key or value that Publish sends as text counts as one item for each this many bytes, so the largest batch fits. */
+export const payloadBytesPerItem = 512
+
+/** Longest Hello, and longest request of the services Login, Health and ServerReflection. */
+export const smallRequestBytesMax = 128 * kib
+
+/** Decompressed batches of more than 1 MiB that the Subscribe calls of a listener hold together; further ones wait. */
+export const subscribedBytesMax = 64 * mib
+
 /** Requests in the hands of the handler, per stream; over it the stream is not read. */
 export const streamRequestCountMax = 256
 

@@ -3,11 +3,13 @@
  * from the server.
  */
 import { type Server, type ServerDuplexStream, status } from '@grpc/grpc-js'
+import { smallRequest } from './codec/frame.ts'
 import { type DescribedFile, describedFiles } from './descriptors.ts'
 import type { Drainable } from './health.ts'
 import type * as wire from './messages.ts'
 import type { Written } from './messages.ts'
 import { codecOf } from './proto.ts'
+import { boundReadAhead } from './window.ts'
 
 /** Full names of the service. */
 export const reflectionServices = [
@@ -36,12 +38,16 @@ export function registerReflection(
     options.streams.add(stream)
     call.on('data', (question: ReflectionRequest) => {
       files ??= describedFiles()
-      call.write({
+      const hasCapacity = call.write({
         validHost: question.host,
         originalRequest: question,
         ...answerTo(question, files, options.services),
       })
+      // A short request has a long response: a client that reads none must not make them pile up.
+      if (!hasCapacity) call.pause()
     })
+    call.on('drain', () => call.resume())
+    boundReadAhead(call)
     call.on('end', stream.drain)
     call.on('cancelled', () => {
       options.streams.delete(stream)
@@ -91,5 +97,5 @@ function deserialize(bytes: Buffer): ReflectionRequest {
   return codecOf<object, ReflectionRequest>(
     path,
     'grpc.reflection.v1.ServerReflectionRequest',
-  ).deserialize(bytes)
+  ).deserialize(smallRequest(bytes))
 }

@@ -12,6 +12,7 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
+import { admitRequest } from './admission.ts'
 import { answerFrame, type CallFrame, helloAnswerFrame } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { Deadlines } from './deadlines.ts'
@@ -47,7 +48,7 @@ interface RunningRequest {
 export interface ServerStreamOptions<A extends ApiName> {
   readonly api: A
   readonly mapping: Mapping<A>
-  readonly call: ServerDuplexStream<CallFrame<A>, WireMessage>
+  readonly call: ServerDuplexStream<CallFrame, WireMessage>
   readonly service: GrpcService
   /** Told once, when the stream is over. */
   readonly ended: () => void
@@ -82,7 +83,7 @@ export class ServerStream<A extends ApiName> {
       this.#holdOrRead()
     })
     boundReadAhead(call)
-    call.on('data', (frame: CallFrame<A>) => {
+    call.on('data', (frame: CallFrame) => {
       this.#receive(frame)
     })
     call.on('end', () => {
@@ -105,7 +106,7 @@ export class ServerStream<A extends ApiName> {
     this.#endWhenIdle()
   }
 
-  #receive({ correlationId, timeoutMs, body, frameBytes }: CallFrame<A>): void {
+  #receive({ correlationId, timeoutMs, body, frameBytes }: CallFrame): void {
     if (this.#isDraining || this.#isOver) return
     if (body.type === 'hello') {
       this.#greet(body.hello)
@@ -118,7 +119,7 @@ export class ServerStream<A extends ApiName> {
     } else if (body.type === 'malformed') {
       this.#answer(correlationId, refuse('INVALID_REQUEST', `Not a request: ${body.message}.`))
     } else {
-      const call = { correlationId, timeoutMs, request: body.request, frameBytes }
+      const call = { correlationId, timeoutMs, bytes: body.bytes, frameBytes }
       this.#run(this.#hello, call)
     }
   }
@@ -145,12 +146,12 @@ export class ServerStream<A extends ApiName> {
     call: {
       readonly correlationId: number
       readonly timeoutMs: number
-      readonly request: Apis[A]['request']
+      readonly bytes: Buffer
       readonly frameBytes: number
     },
   ): void {
-    const { service, api, call: stream } = this.#options
-    const { correlationId, request, frameBytes } = call
+    const { service, api, mapping, call: stream } = this.#options
+    const { correlationId, bytes, frameBytes } = call
     const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
     const deadlineAtMs = service.clock.nowMs() + timeoutMs
     const peer = stream.getPeer()
@@ -160,6 +161,13 @@ export class ServerStream<A extends ApiName> {
       this.#turnAway(identity)
       return
     }
+    const admitted = admitRequest(service.itemBudget, this.#share, mapping, bytes)
+    if (!admitted.ok) {
+      this.#answer(correlationId, admitted)
+      this.#holdOrRead()
+      return
+    }
+    const { request, release } = admitted.value
     const { listener } = service.listen.endpoint
     const facts = { listener, peer, principal: identity.principal, hello, share: this.#share }
     const life = new RequestLife(facts, deadlineAtMs)
@@ -172,6 +180,7 @@ export class ServerStream<A extends ApiName> {
     const letGo = this.#share.hand(frameBytes)
     dispatch(service, { api, request, life }, (outcome) => {
       letGo()
+      release()
       const running = this.#running.take(correlationId)
       if (running === undefined) return
       this.#answer(correlationId, outcome)

@@ -8,6 +8,7 @@ import {
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
+import { admitRequest } from './admission.ts'
 import { helloAnswerBytes, malformedMessage, outcomeMessage, readHello } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
@@ -19,26 +20,6 @@ import { helloAnswerKey, helloKey, helloRefusalKey } from './metadata-keys.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { overStatus } from './status.ts'
 
-/** A unary request read, or why it cannot be. */
-export interface UnaryRequest<A extends ApiName> {
-  readonly outcome: Outcome<Apis[A]['request']>
-  readonly frameBytes: number
-}
-
-/** Reads a unary request; what cannot be read becomes the refusal that answers it. */
-export function readUnaryRequest<A extends ApiName>(
-  mapping: Mapping<A>,
-  bytes: Buffer,
-): UnaryRequest<A> {
-  const frameBytes = bytes.length
-  try {
-    return { outcome: { ok: true, value: mapping.readRequest(bytes) }, frameBytes }
-  } catch (cause) {
-    const outcome = refuse('INVALID_REQUEST', `Not a request: ${malformedMessage(cause)}.`)
-    return { outcome, frameBytes }
-  }
-}
-
 /** Serves one operation. */
 export function unaryHandler<A extends ApiName>(
   api: A,
@@ -46,7 +27,7 @@ export function unaryHandler<A extends ApiName>(
   service: GrpcService,
 ): UntypedHandleCall {
   return (
-    call: ServerUnaryCall<UnaryRequest<A>, WireMessage>,
+    call: ServerUnaryCall<Buffer, WireMessage>,
     callback: sendUnaryData<WireMessage>,
   ): void => {
     const answer = (outcome: Outcome<Apis[A]['response']>): void => {
@@ -59,11 +40,7 @@ export function unaryHandler<A extends ApiName>(
       answer(refusal)
       return
     }
-    const { outcome, frameBytes } = call.request
-    if (!outcome.ok) {
-      answer(outcome)
-      return
-    }
+    const frameBytes = call.request.length
     const peer = call.getPeer()
     const share = service.shareOf(peer)
     if (!share.hasRoomFor(frameBytes)) {
@@ -81,6 +58,13 @@ export function unaryHandler<A extends ApiName>(
         else answer(identity)
         return
       }
+      const admitted = admitRequest(service.itemBudget, share, mapping, call.request)
+      if (!admitted.ok) {
+        letGo()
+        answer(admitted)
+        return
+      }
+      const { request, release } = admitted.value
       const { principal } = identity
       const { listener } = listen.endpoint
       const facts = { listener, peer, principal, hello: introduction.hello, share }
@@ -88,7 +72,8 @@ export function unaryHandler<A extends ApiName>(
       call.on('cancelled', () => {
         life.abort()
       })
-      dispatch(service, { api, request: outcome.value, life }, (done) => {
+      dispatch(service, { api, request, life }, (done) => {
+        release()
         letGo()
         answer(done)
       })

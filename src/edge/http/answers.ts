@@ -1,12 +1,12 @@
-/** Reads the body of a request within bounds, and writes answers: JSON, bytes, or server-sent events as fast as the caller takes them. */
+/** Writes HTTP responses: JSON, bytes, or server-sent events as fast as the caller takes them. */
 import { once } from 'node:events'
-import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { HttpRefusal, type WebAnswer, type WebEvent } from './routes.ts'
+import { type WebAnswer, type WebEvent } from './routes.ts'
 
-/** A caller has so long to send its body, and to take a part of an answer. */
+/** A client has this long to read the next part of a response. */
 const stallMsMax = 30_000
 /** Larger answers are compressed for callers that take it. */
 const plainBytesMax = 16 * 1024
@@ -20,37 +20,6 @@ const guardHeaders = {
   'cross-origin-resource-policy': 'same-origin',
   'referrer-policy': 'no-referrer',
   'cache-control': 'no-store',
-}
-
-/** Throws `HttpRefusal` for a body beyond the bound, before it is read if it says its length. */
-export async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array> {
-  const message = `The body is larger than ${bytesMax} bytes: send less at once.`
-  if (Number(request.headers['content-length'] ?? 0) > bytesMax)
-    throw new HttpRefusal(413, 'BODY_TOO_LARGE', message)
-  const chunks: Buffer[] = []
-  let bytes = 0
-  const late = setTimeout(() => request.destroy(), stallMsMax)
-  try {
-    for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-      chunks.push(chunk as Buffer)
-      bytes += (chunk as Buffer).length
-      if (bytes > bytesMax) throw new HttpRefusal(413, 'BODY_TOO_LARGE', message)
-    }
-  } finally {
-    clearTimeout(late)
-  }
-  return Buffer.concat(chunks)
-}
-
-/** Undefined for an empty body. A byte order mark is skipped. */
-export function jsonOf(body: Uint8Array): unknown {
-  if (body.length === 0) return undefined
-  try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body))
-  } catch {
-    // The parser's message would repeat a part of the body, which may be a password.
-    throw new HttpRefusal(400, 'INVALID_JSON', 'The body is not JSON in UTF-8.')
-  }
 }
 
 /** Writes an answer that has an end. */

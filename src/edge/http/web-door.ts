@@ -18,8 +18,10 @@ import { isLocalCaller } from '../../core/web/local-caller.ts'
 import { matchPath } from '../../core/web/path-pattern.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
+import { type ItemBudget } from '../listener/item-budget.ts'
 import { peerOf, principalOf } from '../tls/entrance.ts'
-import { beginEvents, jsonOf, readBody, writeStream, writeWhole } from './answers.ts'
+import { beginEvents, writeStream, writeWhole } from './answers.ts'
+import { jsonOf, withBody } from './request-body.ts'
 import {
   HttpRefusal,
   type Route,
@@ -34,6 +36,8 @@ export interface WebDoorOptions<Reach> {
   readonly rules: DoorRules
   readonly logins: WebLogins
   readonly telemetry: Telemetry
+  /** Limits the large bodies that are in memory together. */
+  readonly bodyBudget: ItemBudget
   /** The family that serves a path. */
   readonly familyOf: (path: string) => Promise<RouteFamily<Reach>>
   /** Makes what a route works with; it ends with the request's signal. */
@@ -96,22 +100,27 @@ export class WebDoor<Reach> {
   async #call(passage: Passage<Reach>, path: string, principal: string): Promise<WebAnswer> {
     const { request, response, family, abort } = passage
     const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
-    // Pages ask for no login, so anybody could hold places with a body that never comes.
-    const body =
-      family.audience === 'page'
-        ? new Uint8Array(0)
-        : await readBody(request, route.bodyBytesMax ?? bodyBytesMax)
-    abort.signal.throwIfAborted()
-    const asked: WebRequest = {
-      params,
-      query: new URLSearchParams((request.url ?? '').slice(path.length)),
-      header: (name) => headerOf(request, name),
-      body,
-      json: () => jsonOf(body),
-      caller: callerOf(request, principal),
-      signal: abort.signal,
+    const call = async (body: Uint8Array): Promise<WebAnswer> => {
+      abort.signal.throwIfAborted()
+      const asked: WebRequest = {
+        params,
+        query: new URLSearchParams((request.url ?? '').slice(path.length)),
+        header: (name) => headerOf(request, name),
+        body,
+        json: () => jsonOf(body),
+        caller: callerOf(request, principal),
+        signal: abort.signal,
+      }
+      return route.answer(asked, this.#options.reachOf(asked))
     }
-    return route.answer(asked, this.#options.reachOf(asked))
+    // Pages need no authentication, so any client could hold request slots with a body that never comes.
+    if (family.audience === 'page') return call(new Uint8Array(0))
+    const bytesMax = route.bodyBytesMax ?? bodyBytesMax
+    return withBody(
+      request,
+      { bytesMax, budget: this.#options.bodyBudget, signal: abort.signal },
+      call,
+    )
   }
 
   /** The caller's principal. Throws `HttpRefusal`. */

@@ -13,19 +13,16 @@ import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
 import { type Asks, type Step } from '../../core/wire/apis/step.ts'
-import {
-  type RequestHeader,
-  readRequestHeader,
-  writeResponseHeader,
-} from '../../core/wire/header.ts'
-import { WireReader } from '../../core/wire/reader.ts'
+import { type RequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 import { systemPasswords } from '../system/system-passwords.ts'
 import { dispatch, failureOf, type Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
 import { strangerFrameBytesMax } from '../listener/limits.ts'
 import { RequestLife } from '../listener/request-life.ts'
+import { AdmissionQueue } from './admission-queue.ts'
 import { Answers } from './answers.ts'
+import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
 import { Frames } from './frames.ts'
 import {
   answerBytesMax,
@@ -39,7 +36,7 @@ import {
 } from './limits.ts'
 import { KafkaLogin, type LoginAnswer } from './login.ts'
 import type { Refusals } from '../listener/refusals.ts'
-import { isFlexibleRequest, type ServedApi, type ServedApis } from './served-apis.ts'
+import { type ServedApi, type ServedApis } from './served-apis.ts'
 
 export interface KafkaConnectionOptions {
   readonly service: Service
@@ -64,6 +61,7 @@ export class KafkaConnection {
   readonly #socket: Socket
   readonly #options: KafkaConnectionOptions
   readonly #frames: Frames
+  readonly #admission: AdmissionQueue
   readonly #answers: Answers
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
@@ -98,6 +96,11 @@ export class KafkaConnection {
     this.#frames = new Frames(() =>
       login === undefined || login.principal !== undefined ? frameBytesMax : strangerFrameBytesMax,
     )
+    this.#admission = new AdmissionQueue({
+      budget: service.itemBudget,
+      share,
+      admit: (frame) => this.#admit(frame),
+    })
     this.#answers = new Answers((parts) => {
       this.#send(parts)
     })
@@ -137,7 +140,7 @@ export class KafkaConnection {
     try {
       this.#frames.push(piece, (frame) => {
         this.#letGoOfArriving?.()
-        if (!this.#isEnding) this.#begin(frame)
+        if (!this.#isEnding) this.#admission.push(frame)
       })
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
@@ -188,21 +191,33 @@ export class KafkaConnection {
     this.#socket.destroy()
   }
 
-  #begin(frame: Uint8Array): void {
+  /** Starts the request in a frame. False when it has to wait for the node's item budget. */
+  #admit(frame: Uint8Array): boolean {
+    const { served, share, service } = this.#options
+    if (this.#isEnding) return true
+    if (this.#login?.isBare === true) {
+      this.#answerBare(this.#login, frame)
+      return true
+    }
+    const decoded = decodeRequest(frame, served, service.itemBudget.available(share))
+    if (decoded.type === 'request') this.#begin(decoded, frame.length)
+    else if (decoded.type === 'invalid') this.#reject(decoded)
+    return decoded.type !== 'wait'
+  }
+
+  /** Responds with an error where the API has a field for one, and closes the connection otherwise. */
+  #reject({ reason, error }: InvalidRequest): void {
+    if (error === undefined || (this.#login !== undefined && this.#principal() === undefined)) {
+      this.#refuse(reason)
+      return
+    }
+    this.#options.refusals.add(this.peer, reason)
+    this.#respond({ ...error, answer: this.#answers.expect() }, error.response)
+  }
+
+  #begin({ header, api, request, itemCount }: DecodedRequest, frameBytes: number): void {
     const { served, share, service } = this.#options
     const login = this.#login
-    if (login?.isBare === true) {
-      this.#answerBare(login, frame)
-      return
-    }
-    const from = new WireReader(frame)
-    const header = readRequestHeader(from, isFlexibleRequest)
-    const api = served.find(header)
-    if (typeof api === 'string') {
-      this.#refuse(api)
-      return
-    }
-    const request = codecOf(api.schema, api.schema.request, api.version).read(from)
     const { nodeId, endpoint } = service.listen
     const hello = { clientId: header.clientId ?? '' }
     const facts = {
@@ -214,13 +229,15 @@ export class KafkaConnection {
       pause: this.#askForPause,
     }
     const life = new RequestLife(facts, service.clock.nowMs() + defaultTimeoutMs)
-    const letGo = share.hand(frame.length)
+    const letGo = share.hand(frameBytes)
+    const releaseItems = service.itemBudget.take(share, itemCount)
     const expect = this.#answers.expect()
     this.#lives.add(life)
     const answer = (parts: readonly Uint8Array[]): void => {
       this.#lives.delete(life)
       letGo()
       expect(parts)
+      releaseItems()
     }
     const exchange = { header, api, life, answer }
     if (login !== undefined) {
@@ -231,6 +248,7 @@ export class KafkaConnection {
       }
       if (!login.isOpen(api.schema.key)) {
         this.#refuse(`it asked for ${api.schema.name} before it logged in`)
+        answer([])
         return
       }
       if (login.isOver) {
@@ -275,6 +293,7 @@ export class KafkaConnection {
       (cause: unknown) => {
         failureOf(service, cause, { api: 'SaslAuthenticate', peer: this.peer })
         this.#socket.destroy()
+        exchange.answer([])
       },
     )
   }
@@ -340,7 +359,7 @@ export class KafkaConnection {
     return pauseMs
   }
 
-  #respond({ header, api, answer }: RequestInHand, response: object): void {
+  #respond({ header, api, answer }: Omit<RequestInHand, 'life'>, response: object): void {
     const to = new WireWriter()
     to.int32(0) // the length, which is set below
     writeResponseHeader(to, header.correlationId, api.hasTagsInHeader)
@@ -382,6 +401,7 @@ export class KafkaConnection {
     const hasReserved = this.#letGoOfArriving !== undefined && !this.#isOutOfRoom
     return (
       this.#isOutOfRoom ||
+      this.#admission.isWaiting ||
       this.#answers.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
       this.#mutedUntilMs > this.#options.service.clock.nowMs() ||
@@ -416,6 +436,7 @@ export class KafkaConnection {
   #close(): void {
     this.#isEnding = true
     this.#stopWatching()
+    this.#admission.close()
     this.#letGoOfArriving?.()
     for (const life of this.#lives) life.abort()
     this.#options.share.close()

@@ -5,6 +5,7 @@ import { Defect } from '../../base/assert.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
+import type { ItemBudget } from './item-budget.ts'
 import type { RequestLife } from './request-life.ts'
 import type { Strangers } from './strangers.ts'
 
@@ -14,6 +15,7 @@ export interface Service {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly strangers: Strangers
+  readonly itemBudget: ItemBudget
 }
 
 /** The refusal of an operation that this listener does not serve, or undefined. */

@@ -150,6 +150,8 @@ interface Whole {
 
 /** The bytes that one connection holds. */
 export class ConnectionShare {
+  /** Items of the connection's requests in flight; `ItemBudget` counts them. */
+  itemCount = 0
   readonly #bytesMax: number
   readonly #whole: Whole
   readonly #watchers = new Set<() => void>()

@@ -33,3 +33,6 @@ export const strangerMsMax = 30_000
 
 /** Longest frame of a caller that has not logged in; Kafka's `sasl.server.max.receive.size`. */
 export const strangerFrameBytesMax = 512 * 1024
+
+/** Items that a connection may have in flight when the node's item budget is used up (`item-budget.ts`). */
+export const connectionItemCount = 1000

@@ -17,6 +17,8 @@ import { bind, type BoundPort } from './bind.ts'
 import { Holdings } from './holdings.ts'
 import { connectionBytesMax, frameStallMsMax, strangerCountMax } from './limits.ts'
 import { Refusals } from './refusals.ts'
+import { ItemBudget } from './item-budget.ts'
+import { requestItemCountMax } from '../../core/api/request-limits.ts'
 import { Strangers } from './strangers.ts'
 
 export interface SocketListenersOptions extends Pick<
@@ -27,11 +29,15 @@ export interface SocketListenersOptions extends Pick<
   readonly telemetry: Telemetry
   /** Most bytes that the connections of all listeners make this process hold, beyond a fair share of each. */
   readonly heldBytesMax: number
+  /** Items that the requests of all listeners may have in flight (`item-budget.ts`). Default: those of one request. */
+  readonly itemCountMax?: number
   /** How to take connections on an encrypted listener of this name. */
   readonly entranceTls?: (listener: string) => EntranceTls | undefined
 }
 
-type Shared = Pick<GrpcDoorOptions, 'holdings' | 'flowControl'>
+type Shared = Pick<GrpcDoorOptions, 'holdings' | 'flowControl'> & {
+  readonly itemBudget: ItemBudget
+}
 
 export class SocketListeners implements Listeners {
   readonly #options: SocketListenersOptions & Shared
@@ -46,7 +52,8 @@ export class SocketListeners implements Listeners {
       stallMsMax: frameStallMsMax,
     })
     const flowControl = new FlowControl({ bytesMax: unreadBytesMax, connectionBytesMax })
-    this.#options = { ...options, holdings, flowControl }
+    const itemBudget = new ItemBudget(clock, options.itemCountMax ?? requestItemCountMax)
+    this.#options = { ...options, holdings, flowControl, itemBudget }
   }
 
   async listen(options: ListenOptions): Promise<Listener> {
@@ -76,14 +83,14 @@ class SocketListener implements Listener {
     listen: ListenOptions,
     options: SocketListenersOptions & Shared,
   ): Promise<SocketListener> {
-    const { clock, telemetry, holdings } = options
+    const { clock, telemetry, holdings, itemBudget } = options
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
     const refusals = new Refusals(options)
     const strangers = new Strangers(clock, (peer) => {
       const why = `more than ${strangerCountMax} connections have yet to log in or to say anything, and its address has the most of them`
       refusals.add(peer, why)
     })
-    const service = { listen, clock, telemetry, strangers }
+    const service = { listen, clock, telemetry, strangers, itemBudget }
     // Where nobody logs in, a caller is known as soon as it speaks.
     const begin = (socket: Socket): void => {
       if (listen.logins === undefined) strangers.remove(peerOf(socket))

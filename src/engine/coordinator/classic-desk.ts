@@ -14,6 +14,7 @@ import {
   type SyncGroupResponse,
 } from '../../core/api/classic-groups.ts'
 import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { stringBytesMax, truncateUtf8 } from '../../core/api/request-limits.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { ClassicGroup, type ClassicStore } from '../../core/coordinator/group/classic-group.ts'
 import { topicsNamedIn } from '../../core/coordinator/group/consumer-protocol.ts'
@@ -24,6 +25,9 @@ import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 import { Parking } from './parking.ts'
+
+/** A member ID is the client ID, a dash and a UUID, and has to fit in a string of Kafka's protocol. */
+const memberIdPrefixBytesMax = stringBytesMax - 64
 
 export interface ClassicDeskParts {
   readonly ports: Pick<Ports, 'clock' | 'entropy'>
@@ -82,7 +86,7 @@ export class ClassicDesk {
     request: JoinGroupRequest,
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
-    const newMemberId = `${context.clientId}-${this.#parts.ports.entropy.uuid()}`
+    const newMemberId = `${truncateUtf8(context.clientId, memberIdPrefixBytesMax)}-${this.#parts.ports.entropy.uuid()}`
     const { clientId, peer: host, principal } = context
     const lack = this.#parts.topics().refuseNames({ principal, host }, topicsNamedIn(request))
     return this.#joins.park(context, (ticket) => {

@@ -14,6 +14,7 @@ import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { authorized, topicNamesOf, topicsSeenBy } from './authorized-handler.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { type NodeIdentity } from './directories.ts'
+import { withRequestLimits } from './limited-handler.ts'
 import { advertise, firstAdvertised, type PlannedListener, type Role } from './listener-plan.ts'
 import { type NodeAudit } from './node-audit.ts'
 import { type NodeCounters } from './node-counters.ts'
@@ -63,7 +64,7 @@ export class NodeListeners {
     const service = isOfBroker ? brokerService(answering) : controllerService(answering)
     const { endpoint, protocol } = planned
     const { authority, logins } = security
-    const allowed = audit.watching(authorized(service.handler, authority))
+    const allowed = withRequestLimits(audit.watching(authorized(service.handler, authority)))
     const counted = counters.countingRequests(allowed)
     const limited = (handler: RequestHandler): RequestHandler =>
       isOfBroker ? this.#quotas.limiting(handler) : handler

@@ -107,9 +107,10 @@ export class Repacker {
     place: (records: Uint8Array | SchemaRefusal) => T,
   ): Promise<T | undefined> {
     const { key } = partition
-    const turn = this.#takeTurn(this.#turns.get(key), partition, async () =>
-      place(await this.#repack(partition, records)),
-    )
+    const turn = this.#takeTurn(this.#turns.get(key), partition, async () => {
+      const repacked = await this.#repack(partition, records)
+      return repacked === undefined ? undefined : place(repacked)
+    })
     this.#turns.set(key, turn)
     try {
       return await turn
@@ -128,7 +129,11 @@ export class Repacker {
     return this.#clock.nowMs() < partition.deadlineAtMs ? work() : undefined
   }
 
-  async #repack(partition: RepackFor, records: Uint8Array): Promise<Uint8Array | SchemaRefusal> {
+  /** Undefined when the deadline passes: each of thousands of small batches may take a long time to decompress. */
+  async #repack(
+    partition: RepackFor,
+    records: Uint8Array,
+  ): Promise<Uint8Array | SchemaRefusal | undefined> {
     const config = partition.config()
     const codec = codecOf(config)
     const batchBytesMax = config['max.message.bytes']
@@ -140,6 +145,7 @@ export class Repacker {
     const packed: Uint8Array[] = []
     let leftBytes = openedBytesMax
     for (const batch of batchesOf(records)) {
+      if (this.#clock.nowMs() >= partition.deadlineAtMs) return undefined
       const whole = batch.bytes.subarray(batch.at, batch.at + batch.length)
       const came = compression(batch.bytes, batch.at)
       const wanted = codec === 'producer' ? came : codec

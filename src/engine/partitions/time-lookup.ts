@@ -93,7 +93,9 @@ export class TimeLookup {
     for (let from = log.startOffset(); ;) {
       const batch = await log.batchAtTime({ timestampMs, from, upTo })
       if (batch === undefined) return greatestMs
-      const found = await this.#gate.run(async () => this.#firstIn(batch, timestampMs, log))
+      const found = await this.#gate.run(async () =>
+        this.#clock.nowMs() > deadlineAtMs ? 'late' : this.#firstIn(batch, timestampMs, log),
+      )
       if (typeof found !== 'number') return found
       if (this.#clock.nowMs() >= deadlineAtMs) return 'late'
       greatestMs = Math.max(greatestMs, found)

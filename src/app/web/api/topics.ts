@@ -19,6 +19,7 @@ type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
 
 /** The command of a produce has its records in it up to this length; more are read from a file. */
 const inlineLengthMax = 2000
+const recordsPerTurn = 2000
 
 export const topicHandlers = {
   'GET /topics': async ({ reach, asked }) => {
@@ -147,11 +148,8 @@ export const topicHandlers = {
         wrong === undefined ? 'There is no record.' : message,
       )
     }
-    const lines = records.map((record) =>
-      JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined }),
-    )
-    const plain = lines.map(plainRecordOf)
-    const isInline = lines.reduce((sum, line) => sum + line.length, 0) <= inlineLengthMax
+    const { plain, lines } = await parseRecords(reach, records)
+    const isInline = lines.length === records.length
     const produce = commandLine('produce', isInline ? [name] : [name, 'records.jsonl'], {
       format: 'json',
     })
@@ -190,6 +188,24 @@ function pairsOf(values: Readonly<Record<string, string | number | null>>): read
   return Object.entries(values).flatMap(([key, value]) => (value === null ? [] : `${key}=${value}`))
 }
 
+/** The records to publish, and the lines of those that fit in a command. The event loop gets a turn between slices. */
+async function parseRecords(
+  { shared }: Reach,
+  records: NewRecords,
+): Promise<{ readonly plain: readonly PlainRecord[]; readonly lines: readonly string[] }> {
+  const plain: PlainRecord[] = []
+  const lines: string[] = []
+  let length = 0
+  for (const [index, record] of records.entries()) {
+    if (index % recordsPerTurn === recordsPerTurn - 1) await sleep(shared.started.ports.clock, 0)
+    const line = JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined })
+    plain.push(plainRecordOf(line, index))
+    length += line.length
+    if (length <= inlineLengthMax) lines.push(line)
+  }
+  return { plain, lines }
+}
+
 function plainRecordOf(line: string, index: number): PlainRecord {
   const bufferOf = (bytes: Uint8Array): Buffer =>
     Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -218,8 +234,13 @@ async function write(
   plain: readonly PlainRecord[],
 ): Promise<readonly { readonly partition: number; readonly offset: number }[]> {
   const places: { readonly partition: number; readonly offset: number }[] = []
-  for (const partition of new Set(asked.map((record) => record.partition))) {
-    const indexes = asked.flatMap((record, index) => (record.partition === partition ? index : []))
+  const byPartition = new Map<number | undefined, number[]>()
+  for (const [index, { partition }] of asked.entries()) {
+    const indexes = byPartition.get(partition) ?? []
+    indexes.push(index)
+    byPartition.set(partition, indexes)
+  }
+  for (const [partition, indexes] of byPartition) {
     const records = indexes.flatMap((index) => plain[index] ?? [])
     const request = {
       topic,

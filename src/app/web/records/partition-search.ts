@@ -11,7 +11,8 @@ import { errorOfRefusal } from '../../../engine/client/errors.ts'
 import { brokerMsMax, type LedPartition, noLeader } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { Scanner } from '../scanner.ts'
-import { type FoundRecord, type Scanned, type ScanOrder } from './scan.ts'
+import { type Scanned, type ScanOrder } from './scan.ts'
+import { type FoundRecord } from './shown-record.ts'
 
 /** The same for all partitions of a step. */
 export interface Search extends Pick<ScanOrder, 'topic' | 'terms' | 'countMax' | 'order'> {
@@ -41,7 +42,8 @@ export class PartitionSearch {
   /** The offsets that were not looked at yet. */
   #left: OffsetRange
   #windowCount: number
-  #hasFailed = false
+  /** The partition has failed, or has more records than the page can take. */
+  #isDone = false
 
   constructor(search: Search, place: LedPartition, range: OffsetRange) {
     this.#search = search
@@ -53,19 +55,19 @@ export class PartitionSearch {
 
   wantsMore(): boolean {
     return (
-      !this.#hasFailed &&
-      this.#left.from < this.#left.to &&
-      this.found.length < this.#search.countMax
+      !this.#isDone && this.#left.from < this.#left.to && this.found.length < this.#search.countMax
     )
   }
 
-  /** Reads one more piece. */
-  async advance(): Promise<void> {
+  /** Reads one more piece, and returns the records that it added to `found`. */
+  async advance(): Promise<readonly FoundRecord[]> {
     if (this.#search.order === 'newest') return this.#readWindow()
     const scanned = await this.#read(this.#left)
-    if (scanned === undefined) return
+    // `keepOnly` may have ended the search meanwhile.
+    if (scanned === undefined || this.#isDone) return []
     this.found.push(...scanned.found)
     this.#left = { ...this.#left, from: scanned.reached }
+    return scanned.found
   }
 
   /** The range that is left once the caller has so many of the records found. */
@@ -77,7 +79,15 @@ export class PartitionSearch {
       : { ...this.#range, from: next }
   }
 
-  async #readWindow(): Promise<void> {
+  /** Drops the records after the first `count`, which leaves them to the next step. */
+  keepOnly(count: number): void {
+    if (count >= this.found.length) return
+    this.#left = this.leftAfter(count)
+    this.found.length = count
+    this.#isDone = true
+  }
+
+  async #readWindow(): Promise<readonly FoundRecord[]> {
     const { countMax, terms } = this.#search
     const { partition, to } = this.#left
     const start = Math.max(this.#left.from, to - this.#windowCount)
@@ -88,20 +98,24 @@ export class PartitionSearch {
         return this.#readWindow()
       }
       const scanned = await this.#read({ partition, from, to })
-      if (scanned === undefined) return
+      if (scanned === undefined || this.#isDone) return []
       pieces.push(scanned)
     }
+    const lastPartial = pieces.findLastIndex(({ hasOlder }) => hasOlder)
     const found = pieces
+      .slice(Math.max(0, lastPartial))
       .flatMap((piece) => piece.found)
       .slice(-countMax)
       .toReversed()
     this.found.push(...found)
     // Where as many fit as are wanted, there may be more before them in the window.
-    const end = found.length < countMax ? start : (found.at(-1)?.record.offset ?? start)
+    const isAll = found.length < countMax && lastPartial < 0
+    const end = isAll ? start : (found.at(-1)?.record.offset ?? start)
     this.#left = { ...this.#left, to: end }
     const plainBytes = pieces.reduce((sum, piece) => sum + piece.plainBytes, 1)
     const growth = Math.min(terms.length === 0 ? 4 : 16, (0.9 * fetchBytes) / plainBytes)
     this.#windowCount = Math.ceil((to - start) * growth)
+    return found
   }
 
   /** Undefined when the partition cannot be read now. Throws `SluiceError` for what waiting does not mend. */
@@ -129,7 +143,7 @@ export class PartitionSearch {
     this.problems.push(...(scanned?.damages ?? []))
     if (scanned !== undefined && scanned.reached > range.from) return scanned
     this.problems.push(passingProblem(error === undefined ? nothingCame : { ok: false, ...error }))
-    this.#hasFailed = true
+    this.#isDone = true
     return undefined
   }
 }

@@ -30,7 +30,8 @@ export async function readableBy(
     const shown: RecordView[] = []
     let turnAtMs = clock.nowMs() + turnMs
     for (const record of records) {
-      const [readableKey, readableValue] = [await read(record.key), await read(record.value)]
+      const [readableKey, readableValue] =
+        record.truncated === undefined ? [await read(record.key), await read(record.value)] : []
       shown.push({
         ...record,
         ...(readableKey && { readableKey }),

@@ -13,10 +13,9 @@ import { RecordCursor, type RecordView as Read } from '../../../core/record/batc
 import { inflatedBytesMax } from '../../../core/record/compression.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { matches, type Term } from '../../../core/web/record-filter.ts'
-import { type RecordView } from '../../../core/web/views.ts'
 import { type Compressor } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
-import { jsonOf } from '../../cli/json-record.ts'
+import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
 
 export interface ScanOrder {
   readonly topic: string
@@ -29,15 +28,11 @@ export interface ScanOrder {
   readonly order: 'oldest' | 'newest'
 }
 
-/** A record with the size of its key, value and headers. */
-export interface FoundRecord {
-  readonly record: RecordView
-  readonly bytes: number
-}
-
 export interface Scanned {
   /** By offset. */
   readonly found: readonly FoundRecord[]
+  /** Older records fit the search too, but not in the page. */
+  readonly hasOlder: boolean
   /** Everything before this offset was looked at. */
   readonly reached: number
   /** The bytes that were looked at, after inflating. */
@@ -55,12 +50,20 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
   let kept: Read[] = []
   let reached = range.from
   let plainBytes = 0
-  const isEnough = (): boolean => order.order === 'oldest' && kept.length >= countMax
+  const oldest: FoundRecord[] = []
+  let oldestBytes = 0
+  const isEnough = (): boolean => oldest.length >= countMax || oldestBytes >= pageBytesMax
   const keepFrom = (cursor: RecordCursor): void => {
     while (!isEnough() && cursor.next() && cursor.offset < range.to) {
       const record = cursor.offset >= range.from ? cursor.view() : undefined
-      if (record === undefined || !matches(order.terms, record)) continue
-      record.headers() // throws here, where it is known which batch is at fault
+      if (record === undefined || !matches(order.terms, searched(record))) continue
+      if (order.order === 'oldest') {
+        const shown = shownRecord(order.topic, range.partition, record)
+        oldest.push(shown)
+        oldestBytes += shown.bytes
+        continue
+      }
+      record.headers(shownHeaderCountMax) // throws here, where it is known which batch is at fault
       kept.push(record)
       if (kept.length > 2 * countMax) kept = kept.slice(-countMax)
     }
@@ -78,11 +81,11 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
       const offsets = `${baseOffset(bytes, at)} to ${nextOffset(bytes, at) - 1}`
       damages.push(`The records at offsets ${offsets} cannot be read: ${cause.message}.`)
     }
-    const next = isEnough() ? (kept.at(-1)?.offset ?? 0) + 1 : nextOffset(bytes, at)
+    const next = isEnough() ? (oldest.at(-1)?.record.offset ?? 0) + 1 : nextOffset(bytes, at)
     reached = Math.min(range.to, Math.max(reached, next))
   }
-  const found = kept.slice(-countMax).map((record) => foundOf(order, record))
-  return { found, reached, plainBytes, damages }
+  const found = order.order === 'oldest' ? oldest : newestOf(order, kept)
+  return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages }
 }
 
 /** Undefined for the marker of a transaction. */
@@ -99,12 +102,27 @@ async function cursorAt(
   return new RecordCursor().openInflated(bytes, at, plain)
 }
 
-function foundOf({ topic, range: { partition } }: ScanOrder, read: Read): FoundRecord {
-  const { offset, timestampMs } = read
-  const [key, value, headers] = [read.key(), read.value(), read.headers()]
-  const parts = [key, value, ...headers.flatMap((header) => [header.name, header.value])]
+/** The newest records of a list that fit in a page. Only those become JSON. */
+function newestOf(
+  { topic, range, countMax }: ScanOrder,
+  kept: readonly Read[],
+): readonly FoundRecord[] {
+  const found: FoundRecord[] = []
+  let bytes = 0
+  for (const read of kept.slice(-countMax).toReversed()) {
+    if (bytes >= pageBytesMax) break
+    const shown = shownRecord(topic, range.partition, read)
+    found.push(shown)
+    bytes += shown.bytes
+  }
+  return found.toReversed()
+}
+
+/** A search looks at the headers that a record's view can show. */
+function searched(read: Read): Parameters<typeof matches>[1] {
   return {
-    record: jsonOf({ topic, partition, offset, timestampMs, key, value, headers }) as RecordView,
-    bytes: parts.reduce((sum, part) => sum + (part?.length ?? 0), 0),
+    key: () => read.key(),
+    value: () => read.value(),
+    headers: () => read.headers(shownHeaderCountMax),
   }
 }

@@ -9,7 +9,7 @@ import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { placesOf, type SeenTopic } from '../known-topics.ts'
 import { Scanner } from '../scanner.ts'
 import { PartitionSearch, type Search } from './partition-search.ts'
-import { type FoundRecord } from './scan.ts'
+import { type FoundRecord, pageBytesMax } from './shown-record.ts'
 
 export interface StepBounds {
   readonly msMax: number
@@ -27,8 +27,6 @@ export interface Step {
 const atOnceMax = 8
 /** Records that a step holds before it chooses among them. */
 const heldCountMax = 50_000
-/** An answer ends with the record that takes it beyond so many bytes of keys, values and headers. */
-const answerBytesMax = 4 * 1024 * 1024
 
 export async function takeStep(
   search: Search,
@@ -53,14 +51,16 @@ export async function takeStep(
 }
 
 async function readAll(
-  { reach, terms, countMax }: Search,
+  search: Search,
   searches: readonly PartitionSearch[],
   { msMax, bytesMax }: StepBounds,
 ): Promise<void> {
+  const { reach, terms, countMax } = search
   const { clock } = reach.shared.started.ports
   const { deadlineAtMs, signal } = reach.context(msMax)
   let readBytes = 0
   let heldCount = 0
+  let addedBytes = 0
   // Without a search every partition is asked, so that the records are the newest or oldest of all.
   const enoughCount = terms.length === 0 ? heldCountMax : countMax
   const isOver = (): boolean =>
@@ -71,11 +71,17 @@ async function readAll(
   for (let open = searches; open.length > 0 && !isOver();) {
     open = open.filter((each) => each.wantsMore())
     await mapBounded(atOnceMax, open, async (each) => {
-      if (isOver()) return
-      const [bytesBefore, countBefore] = [each.readBytes, each.found.length]
-      await each.advance()
+      if (isOver() || !each.wantsMore()) return
+      const bytesBefore = each.readBytes
+      const added = await each.advance()
       readBytes += each.readBytes - bytesBefore
-      heldCount += each.found.length - countBefore
+      heldCount += added.length
+      for (const { bytes } of added) addedBytes += bytes
+      if (addedBytes < pageBytesMax) return
+      addedBytes = 0
+      // Frees the records that cannot be in the page any more.
+      const { takenCounts } = merged(search, searches)
+      for (const one of searches) one.keepOnly(takenCounts.get(one) ?? 0)
     })
   }
 }
@@ -98,7 +104,7 @@ function merged(
   let bytes = 0
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const next = nextOf(head)
-    if (next === undefined || records.length >= countMax || bytes >= answerBytesMax) break
+    if (next === undefined || records.length >= countMax || bytes >= pageBytesMax) break
     records.push(next.record)
     bytes += next.bytes
     takenCounts.set(head, (takenCounts.get(head) ?? 0) + 1)

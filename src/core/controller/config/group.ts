@@ -5,12 +5,9 @@ import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 
-const nameLengthMax = 32_767
-
 /** Refuses a name that no group can have, and any group while older nodes may run. */
 export function refuseGroup(image: MetadataImage, name: string): Refusal | undefined {
-  if (name === '' || name.length > nameLengthMax)
-    return refuse('INVALID_REQUEST', `The name of a group has 1 to ${nameLengthMax} letters.`)
+  if (name === '') return refuse('INVALID_REQUEST', 'A group needs a name.')
   return refuseExtension(image, 'A setting of a group')
 }
 

@@ -11,11 +11,9 @@ import {
   type ResourceType,
   wildcard,
 } from '../../security/acl.ts'
+import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { plainAddress } from '../../security/address.ts'
 import { refuseName } from '../topics/limits.ts'
-
-/** The limit of texts in Kafka's protocol. */
-const lengthMax = 32_767
 
 /** The operations that somebody can ask for, as in Kafka's AclEntry. */
 const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
@@ -33,8 +31,8 @@ const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
 
 /** Why an entry cannot be made; undefined for one that can match. */
 export function refuseEntry(acl: Acl): Refusal | undefined {
-  const wrong = [acl.name, acl.principal, acl.host].some(({ length }) => length > lengthMax)
-    ? `Names in an entry have at most ${lengthMax} letters.`
+  const wrong = [acl.name, acl.principal, acl.host].some((text) => !fitsKafkaString(text))
+    ? `Names in an ACL have at most ${stringBytesMax} bytes.`
     : (wrongPrincipal(acl.principal) ?? wrongHost(acl) ?? wrongName(acl) ?? wrongOperation(acl))
   return wrong === undefined ? undefined : refuse('INVALID_REQUEST', wrong)
 }

@@ -9,11 +9,10 @@ import {
 } from '../../api/security.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { iterationsMax, iterationsMin, scramMechanisms } from '../../security/scram.ts'
+import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { refuseOld } from './acls.ts'
-
-const nameLengthMax = 32_767
 
 type AskedUserChange = AlterUsersRequest['changes'][number]
 
@@ -22,10 +21,11 @@ export function decideDescribeUsers(
   { names }: DescribeUsersRequest,
 ): Decision<DescribeUsersResponse> {
   const asked = names ?? [...image.users.keys()].toSorted()
-  const users = asked.map((name, index): UserDescription => {
+  const seen = new Set<string>()
+  const users = asked.map((name): UserDescription => {
     const credentials = image.users.get(name)
-    if (asked.indexOf(name) !== index)
-      return failed(name, 'DUPLICATE_RESOURCE', `the request names ${name} twice`)
+    if (seen.has(name)) return failed(name, 'DUPLICATE_RESOURCE', `the request names ${name} twice`)
+    seen.add(name)
     if (credentials === undefined)
       return failed(name, 'RESOURCE_NOT_FOUND', `there is no user ${name}`)
     const mechanisms = scramMechanisms.flatMap((mechanism) => {
@@ -44,11 +44,16 @@ export function decideAlterUsers(
 ): Decision<AlterUsersResponse> {
   const old = refuseOld(view)
   if (old !== undefined) return old
-  const names = [...new Set(changes.map(({ name }) => name))]
   const records: MetadataRecord[] = []
-  const users = names.map((name) => {
-    const own = changes.filter((change) => change.name === name)
-    const wrong = own.map((change) => wrongIn(view, change, own)).find((one) => one !== undefined)
+  const byName = new Map<string, AskedUserChange[]>()
+  for (const change of changes) {
+    const own = byName.get(change.name) ?? []
+    own.push(change)
+    byName.set(change.name, own)
+  }
+  const users = Array.from(byName, ([name, own]) => {
+    let wrong: UserDescription['error']
+    for (const change of own) wrong ??= wrongIn(view, change, own)
     if (wrong !== undefined) return { name, error: wrong }
     for (const { mechanism, credential } of own) {
       records.push(
@@ -67,10 +72,12 @@ function wrongIn(
   { name, mechanism, credential }: AskedUserChange,
   own: readonly AskedUserChange[],
 ): UserDescription['error'] {
-  if (name === '' || name.length > nameLengthMax)
+  // Earlier versions stored longer names, which can still be deleted.
+  const isStorable = fitsKafkaString(name) && name.isWellFormed()
+  if (name === '' || (credential !== undefined && !isStorable))
     return {
       code: 'UNACCEPTABLE_CREDENTIAL',
-      message: `a user has a name of 1 to ${nameLengthMax} letters`,
+      message: `a user has a name of 1 to ${stringBytesMax} bytes of UTF-8`,
     }
   if (own.filter((change) => change.mechanism === mechanism).length > 1)
     return {

@@ -2,6 +2,7 @@
  * Commits, reads and forgets the offsets at which a group goes on. A commit counts for the topic id that it
  * names: a topic that was made again under the same name starts without offsets.
  */
+import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { type AgeOf } from '../../../base/ages.ts'
 import { type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ItemError, type Refusal, refuse } from '../../api/error-code.ts'
@@ -125,6 +126,10 @@ function refuseItem(
   if (partition >= partitionCount) {
     const message = `The topic has ${partitionCount} partitions, and no partition ${partition}.`
     return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
+  }
+  if (!fitsKafkaString(metadata)) {
+    const message = `The metadata of an offset may have at most ${stringBytesMax} bytes.`
+    return { code: 'OFFSET_METADATA_TOO_LARGE', message }
   }
   if (metadata.length <= settings.offsetMetadataBytesMax) return undefined
   const message = `The text with an offset may have ${settings.offsetMetadataBytesMax} characters, not ${metadata.length}.`

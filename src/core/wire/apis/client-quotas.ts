@@ -120,7 +120,8 @@ export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
     const asked = byItem(entries, ({ entity, ops }) => {
       const resource = resourceOf(entity)
       if ('code' in resource) return resource
-      const twice = ops.find(({ key }, index) => ops.findIndex((op) => op.key === key) !== index)
+      const seen = new Set<string>()
+      const twice = ops.find(({ key }) => seen.size === seen.add(key).size)
       if (twice !== undefined) return invalid(`the request changes ${twice.key} twice`)
       const changes = ops.map(({ key, value, remove }) => ({
         key,

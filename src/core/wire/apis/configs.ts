@@ -1,7 +1,8 @@
 /** DescribeConfigs, AlterConfigs, IncrementalAlterConfigs and ListConfigResources. */
-import { type ItemError } from '../../api/error-code.ts'
+import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import {
   type AlterConfigsRequest,
+  type AlterConfigsResponse,
   type ConfigEntry,
   type ConfigResource,
   type DescribeConfigsResponse,
@@ -159,6 +160,19 @@ function alter(
     if (whole === undefined) return { resource, changes: altered.changes }
     return { code: 'INVALID_CONFIG', message: `${whole} is no list: it can only be set or removed` }
   })
+  const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterAnswer> => ({
+    response: {
+      responses: asked.spread(
+        outcome,
+        ({ resources: altered }) => altered,
+        ({ resourceType, resourceName }, error) => ({
+          ...errorFields(error),
+          resourceType,
+          resourceName,
+        }),
+      ),
+    },
+  })
   const apply = (present: DescribeConfigsResponse['resources']): Step<AlterAnswer> => ({
     operation: 'alter-configs',
     request: {
@@ -168,25 +182,13 @@ function alter(
       })),
       validateOnly: options.validateOnly,
     },
-    next: (outcome) => ({
-      response: {
-        responses: asked.spread(
-          outcome,
-          ({ resources: altered }) => altered,
-          ({ resourceType, resourceName }, error) => ({
-            ...errorFields(error),
-            resourceType,
-            resourceName,
-          }),
-        ),
-      },
-    }),
+    next: respond,
   })
   if (!options.dependsOnPresent) return apply([])
   return {
     operation: 'describe-configs',
     request: { resources: asked.entries.map(({ resource }) => resource) },
-    next: (outcome) => apply(outcome.ok ? outcome.value.resources : []),
+    next: (outcome) => (outcome.ok ? apply(outcome.value.resources) : respond(outcome)),
   }
 }
 
@@ -232,10 +234,10 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
             if (configOperation === removes || value === null) return { key }
             if (configOperation < appends) return { key, value }
             const items = itemsOf(now.find((entry) => entry.key === key)?.value ?? '')
-            const named = itemsOf(value)
+            const named = new Set(itemsOf(value))
             const after =
               configOperation === subtracts
-                ? items.filter((item) => !named.includes(item))
+                ? items.filter((item) => !named.has(item))
                 : new Set([...items, ...named])
             return { key, value: [...after].join(',') }
           }),

@@ -9,6 +9,7 @@ import {
   type GroupType,
   type TopicPartitionList,
 } from '../../api/consumer-groups.ts'
+import { fitsKafkaString } from '../../api/request-limits.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type Written } from '../schema.ts'
 import {
@@ -36,14 +37,15 @@ export const listGroups = kafkaApi(listGroupsApi, {
     next: (outcome) => ({
       response: {
         errorCode: coordinatorErrorOf(outcome),
-        groups: (outcome.ok ? outcome.value.groups : []).map(
-          ({ groupId, protocolType, state, type }) => ({
+        // Earlier versions stored longer IDs. Truncated, such an ID would name another group.
+        groups: (outcome.ok ? outcome.value.groups : [])
+          .filter(({ groupId }) => fitsKafkaString(groupId))
+          .map(({ groupId, protocolType, state, type }) => ({
             groupId,
             protocolType,
             groupState: state,
             groupType: type,
-          }),
-        ),
+          })),
       },
     }),
   }),

@@ -3,6 +3,7 @@
  * by topic id; clients name topics, and ids in the latest versions.
  */
 import { epoch, offset } from '../../../base/id.ts'
+import { rejectIds } from '../../api/entry-check.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import {
   type FetchedOffset,
@@ -15,7 +16,7 @@ import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from '../schemas/off
 import { type ByPartition, byPartition } from './by-partition.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { kafkaApi, noTopicId, refusalOf, type Step } from './step.ts'
+import { errorNumber, kafkaApi, noTopicId, refusalOf, type Step } from './step.ts'
 
 /** Kafka's number for the first offset of a log, wherever that is. */
 const startOfLog = -2
@@ -85,6 +86,11 @@ export const offsetFetch = kafkaApi(offsetFetchApi, {
   needs: ['fetch-offsets'],
   plan: ({ groupId, topics: named, groups, requireStable }, { version, topics }) => {
     if (version >= fetchByGroupFrom) {
+      if (rejectIds(groups.map((group) => group.groupId)) !== undefined) {
+        const errorCode = errorNumber('INVALID_REQUEST')
+        const rejected = groups.map((group) => ({ groupId: group.groupId, errorCode, topics: [] }))
+        return { response: { topics: [], groups: rejected } }
+      }
       return fetchEach(groups, { isStableRequired: requireStable, topics }, (answers) => ({
         response: { topics: [], groups: answers },
       }))
@@ -107,7 +113,7 @@ function fetchEach(
   groups: readonly FetchQuestion[],
   facts: FetchFacts,
   respond: (answers: readonly GroupAnswer[]) => Step<FetchAnswer>,
-  answers: readonly GroupAnswer[] = [],
+  answers: GroupAnswer[] = [],
 ): Step<FetchAnswer> {
   const group = groups[answers.length]
   if (group === undefined) return respond(answers)
@@ -125,7 +131,8 @@ function fetchEach(
     next: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)
       const topics = asked === undefined ? allOf(facts.topics, outcome) : spread(asked, outcome)
-      return fetchEach(groups, facts, respond, [...answers, { groupId, errorCode, topics }])
+      answers.push({ groupId, errorCode, topics })
+      return fetchEach(groups, facts, respond, answers)
     },
   }
 }

@@ -12,9 +12,11 @@ export const describeLogDirs = kafkaApi(describeLogDirsApi, {
     request: topics === null ? {} : { topics: topics.map(({ topic }) => topic) },
     next: (outcome) => {
       if (!outcome.ok) return { response: { errorCode: errorNumber(outcome.code), results: [] } }
+      const asked = new Set(
+        topics?.flatMap(({ topic, partitions }) => partitions.map((index) => `${topic}-${index}`)),
+      )
       const isAsked = (topic: string, partition: number): boolean =>
-        topics?.some((named) => named.topic === topic && named.partitions.includes(partition)) ??
-        true
+        topics === null || asked.has(`${topic}-${partition}`)
       const results = outcome.value.directories.map(({ path, state, disk, logs }) => ({
         errorCode: state === 'offline' ? errorNumber('KAFKA_STORAGE_ERROR') : 0,
         logDir: path,

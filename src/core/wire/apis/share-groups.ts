@@ -1,4 +1,5 @@
 /** ShareGroupHeartbeat, ShareGroupDescribe, and the three APIs for the offsets of share groups (KIP-932, KIP-1226). */
+import { rejectIds } from '../../api/entry-check.ts'
 import { offset, partitionIndex as partitionOf } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type DescribeShareOffsetsResponse, type ShareProgress } from '../../api/share-groups.ts'
@@ -74,6 +75,9 @@ type GroupAnswer = OffsetsAnswer['groups'][number]
 export const describeShareGroupOffsets = kafkaApi(describeShareGroupOffsetsApi, {
   needs: ['describe-share-offsets'],
   plan: ({ groups: asked }, { topics }) => {
+    const rejection = rejectIds(asked.map(({ groupId }) => groupId))
+    if (rejection !== undefined)
+      return { response: { groups: asked.map((group) => offsetsOf(group, rejection, topics)) } }
     const groups: GroupAnswer[] = []
     const askNext = (): Step<OffsetsAnswer> => {
       const group = asked[groups.length]

@@ -42,6 +42,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
   plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self }) => {
     const asked = byItem(topics, newTopicOf)
+    const byName = new Map(asked.entries.toReversed().map((entry) => [entry.name, entry]))
     const respond = (
       outcome: Outcome<CreateTopicsResponse>,
       ofBroker?: Outcome<DescribeConfigsResponse>,
@@ -51,7 +52,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
           outcome,
           ({ topics: created }) => created,
           ({ name }, error, created) => {
-            const entry = asked.entries.find((one) => one.name === name)
+            const entry = byName.get(name)
             const isMade = error === undefined && created !== undefined && entry !== undefined
             return {
               name,

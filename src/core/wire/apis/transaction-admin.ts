@@ -2,6 +2,7 @@
  * ListTransactions, DescribeTransactions, DescribeProducers and WriteTxnMarkers, which `kafka-transactions.sh` asks of every
  * broker, of a coordinator, of the replicas of partitions, and of their leaders.
  */
+import { fitsKafkaString } from '../../api/request-limits.ts'
 import { type TransactionState, transactionStates } from '../../api/transactions.ts'
 import { type Read } from '../schema.ts'
 import {
@@ -37,13 +38,13 @@ export const listTransactions = kafkaApi(listTransactionsApi, {
       response: {
         errorCode: coordinatorErrorOf(outcome),
         unknownStateFilters: stateFilters.filter((name) => !statesByName.has(name)),
-        transactionStates: (outcome.ok ? outcome.value.transactions : []).map(
-          ({ transactionalId, producerId, state }) => ({
+        transactionStates: (outcome.ok ? outcome.value.transactions : [])
+          .filter(({ transactionalId }) => fitsKafkaString(transactionalId))
+          .map(({ transactionalId, producerId, state }) => ({
             transactionalId,
             producerId,
             transactionState: nameOf(state),
-          }),
-        ),
+          })),
       },
     }),
   }),

@@ -6,6 +6,7 @@ import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type Hello, hello, type HelloAnswer, helloAnswer } from '../../../core/api/hello.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
+import { smallRequestBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { shapeCodec } from '../mapping/shape-codec.ts'
 import { type ServiceFile } from '../proto.ts'
@@ -18,18 +19,18 @@ import {
   ProtobufReader,
 } from './wire-bytes.ts'
 
-/** The content of a caller's frame. `malformed`: a request that cannot be read, with the reason. */
-export type CallBody<A extends ApiName> =
+/** The content of a caller's frame. A request is decoded later, when it is admitted. `malformed` has the reason. */
+type CallBody =
   | { readonly type: 'hello'; readonly hello: Hello }
-  | { readonly type: 'request'; readonly request: Apis[A]['request'] }
+  | { readonly type: 'request'; readonly bytes: Buffer }
   | { readonly type: 'cancel' }
   | { readonly type: 'malformed'; readonly message: string }
 
 /** A frame of the caller, read. */
-export interface CallFrame<A extends ApiName> {
+export interface CallFrame {
   readonly correlationId: number
   readonly timeoutMs: number
-  readonly body: CallBody<A>
+  readonly body: CallBody
   /** Length of the frame, which its views keep in memory. */
   readonly frameBytes: number
 }
@@ -46,6 +47,8 @@ export interface AnswerFrame<A extends ApiName> {
 }
 
 const field = { correlationId: 1, timeoutMs: 2, hello: 3, content: 4, ending: 5 } as const
+/** A frame has three fields; the rest is for those of newer versions. */
+const frameFieldCountMax = 64
 const nothing: WireMessage = Buffer.alloc(0)
 
 /** A frame that opens a stream. */
@@ -73,13 +76,16 @@ export function cancelFrame(correlationId: number): WireMessage {
 }
 
 /** Reads a frame of the caller; throws `MalformedBytesError` only when the frame itself is broken. */
-export function readCall<A extends ApiName>(mapping: Mapping<A>, bytes: Buffer): CallFrame<A> {
+export function readCall(file: ServiceFile, bytes: Buffer): CallFrame {
   const reader = new ProtobufReader(bytes)
   let correlationId = 0
   let timeoutMs = 0
   let bodyField = 0
   let body: Buffer | undefined
+  let fieldCount = 0
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    fieldCount += 1
+    if (fieldCount > frameFieldCountMax) throw new MalformedBytesError('a frame of too many fields')
     if (tag === 8) correlationId = reader.int()
     else if (tag === 16) timeoutMs = reader.int()
     else if (tag === 26 || tag === 34 || tag === 42) {
@@ -88,7 +94,7 @@ export function readCall<A extends ApiName>(mapping: Mapping<A>, bytes: Buffer):
     } else reader.skip(tag)
   }
   const frameBytes = bytes.length
-  return { correlationId, timeoutMs, body: readBody(mapping, bodyField, body), frameBytes }
+  return { correlationId, timeoutMs, body: readBody(file, bodyField, body), frameBytes }
 }
 
 /** A frame that accepts a Hello. */
@@ -160,7 +166,7 @@ export function helloBytes(file: ServiceFile, value: Hello): Buffer {
 }
 
 export function readHello(file: ServiceFile, bytes: Buffer): Hello {
-  return shapeCodec(hello, file, 'Hello').read(bytes)
+  return shapeCodec(hello, file, 'Hello').read(smallRequest(bytes))
 }
 
 /** The answer to a Hello alone, for the metadata of a unary call. */
@@ -187,21 +193,23 @@ function frame(parts: {
   })
 }
 
-function readBody<A extends ApiName>(
-  mapping: Mapping<A>,
-  bodyField: number,
-  body: Buffer | undefined,
-): CallBody<A> {
+function readBody(file: ServiceFile, bodyField: number, body: Buffer | undefined): CallBody {
   if (body === undefined) return { type: 'malformed', message: 'the frame has no content' }
   try {
     if (bodyField === field.hello) {
-      return { type: 'hello', hello: readHello(mapping.file, body) }
+      return { type: 'hello', hello: readHello(file, body) }
     }
     if (bodyField === field.ending) return { type: 'cancel' }
-    return { type: 'request', request: mapping.readRequest(body) }
+    return { type: 'request', bytes: body }
   } catch (cause) {
     return { type: 'malformed', message: malformedMessage(cause) }
   }
+}
+
+/** The bytes of a message that is too short to need a count of its items. Throws `MalformedBytesError` for a longer one. */
+export function smallRequest(bytes: Buffer): Buffer {
+  if (bytes.length <= smallRequestBytesMax) return bytes
+  throw new MalformedBytesError(`${bytes.length} bytes, and the limit is ${smallRequestBytesMax}`)
 }
 
 /** The message of a decoder's error about bytes from outside; any other error is thrown on. */

@@ -1,5 +1,6 @@
 /** The messages of the service Login, as bytes. */
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { smallRequest } from '../codec/frame.ts'
 import { errorIn, errorOut } from '../mapping/errors.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
@@ -42,7 +43,7 @@ export function writeLogin({ authBytes, ...message }: LoginMessage): Buffer {
 }
 
 export function readLogin(bytes: Buffer): LoginMessage {
-  return requestCodec().deserialize(bytes)
+  return requestCodec().deserialize(smallRequest(bytes))
 }
 
 export function writeLoginAnswer(outcome: LoginAnswer): Buffer {

@@ -4,6 +4,7 @@ import { operationOf } from '../../../core/api/operations.ts'
 import { type Kind } from '../../../core/api/shape.ts'
 import { type WireMessage } from '../codec/wire-bytes.ts'
 import { fileOf, type ServiceFile } from '../proto.ts'
+import { type CountItems, itemCounterOf } from '../request-items.ts'
 import { shapeCodec } from './shape-codec.ts'
 
 /** Request and response of an operation as bytes; readers throw `MalformedBytesError`. */
@@ -19,6 +20,10 @@ export interface ServiceMethod extends Method {
   readonly file: ServiceFile
   /** Full name of the service. */
   readonly service: string
+  /** Checks an encoded request against the item limit. */
+  readonly countItems: CountItems
+  /** Only nodes call the method. */
+  readonly isInternal: boolean
 }
 
 interface Method {
@@ -42,6 +47,8 @@ export function serviceMethod(api: ApiName, differs: Partial<Method> = {}): Serv
     service: `sluice.v1.${service}`,
     method: wireNameOf(api),
     kind: 'unary',
+    countItems: itemCounterOf(file, `${wireNameOf(api)}Request`),
+    isInternal: service === 'Replication' || service === 'Quorum' || service === 'Controller',
     ...differs,
   }
 }

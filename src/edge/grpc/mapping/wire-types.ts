@@ -4,6 +4,7 @@ import { pathOf, type ServiceFile } from '../proto.ts'
 import { protos } from '../protos.ts'
 
 export interface WireField {
+  readonly id: number
   readonly type: string
   readonly rule?: 'repeated'
   /** Only a map has one. */
@@ -20,13 +21,19 @@ export interface WireType {
 /** By name; those of the files that it imports are among them. */
 export type WireTypes = Readonly<Record<string, WireType>>
 
+const parsed = new Map<string, WireTypes>()
+
 /** The types that a service uses. */
 export function wireTypesOf(file: ServiceFile): WireTypes {
+  const known = parsed.get(file)
+  if (known !== undefined) return known
   const path = pathOf(file)
   const root = JSON.parse(present(protos[path], path)) as {
     readonly nested: {
       readonly sluice: { readonly nested: { readonly v1: { readonly nested: WireTypes } } }
     }
   }
-  return root.nested.sluice.nested.v1.nested
+  const types = root.nested.sluice.nested.v1.nested
+  parsed.set(file, types)
+  return types
 }

@@ -13,16 +13,22 @@ import { type Refusal, refuse } from '../../../core/api/error-code.ts'
 import { anonymous, type RequestContext } from '../../../core/api/request-context.ts'
 import type { Clock, Timer } from '../../../engine/ports/clock.ts'
 import type { Compressor } from '../../../engine/ports/compressor.ts'
-import type { OpenPartitionLeaders } from '../../../engine/ports/partition-leaders.ts'
+import type {
+  OpenPartitionLeaders,
+  PartitionLeaders,
+} from '../../../engine/ports/partition-leaders.ts'
+import { ByteBudget } from '../../../engine/runtime/byte-budget.ts'
 import { failureOf } from '../../listener/dispatch.ts'
+import { admitRequest, type RequestDecoder, undecoded } from '../admission.ts'
 import type { GrpcService } from '../service.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import type { Drainable } from '../health.ts'
-import { answerStallMsMax } from '../limits.ts'
+import { answerStallMsMax, subscribedBytesMax } from '../limits.ts'
 import type { Identity } from '../login/server-logins.ts'
 import { errorOut } from '../mapping/errors.ts'
 import { messageCodec } from '../proto.ts'
+import { itemCounterOf } from '../request-items.ts'
 import { timeoutOf } from '../unary.ts'
 import { breakOff } from '../window.ts'
 import { publish } from './publish.ts'
@@ -34,14 +40,12 @@ export interface PlainDoorOptions {
   readonly compressor: Compressor
 }
 
-/** A Publish as it came. */
-interface Published {
-  readonly request: wire.PublishRequest
-  readonly frameBytes: number
-}
+type PublishCall = ServerUnaryCall<Buffer, Written<wire.PublishAnswer>>
+type SubscribeCall = ServerWritableStream<Buffer, Written<wire.SubscribeAnswer>>
+type PublishCallback = sendUnaryData<Written<wire.PublishAnswer>>
 
-type PublishCall = ServerUnaryCall<Published, Written<wire.PublishAnswer>>
-type SubscribeCall = ServerWritableStream<wire.SubscribeRequest, Written<wire.SubscribeAnswer>>
+const publishDecoder = decoderOf<wire.PublishRequest>('PublishRequest')
+const subscribeDecoder = decoderOf<wire.SubscribeRequest>('SubscribeRequest')
 
 /** The open door of one listener. */
 export interface PlainDoor {
@@ -56,64 +60,86 @@ export function openPlainDoor(
   const { service, streams, openLeaders, compressor } = options
   const { listen, clock } = service
   const leaders = openLeaders(listen)
-  const publishHandler = (
-    call: PublishCall,
-    callback: sendUnaryData<Written<wire.PublishAnswer>>,
-  ): void => {
-    const abort = new AbortController()
-    call.on('cancelled', () => {
-      abort.abort()
-    })
-    const limits = { timeoutMs: timeoutOf(call.getDeadline()), signal: abort.signal }
-    const { request, frameBytes } = call.request
-    const share = service.shareOf(call.getPeer())
-    share.add(frameBytes)
-    const answer = (answered: Written<wire.PublishAnswer>): void => {
-      share.add(-frameBytes)
-      callback(null, answered)
-    }
-    service.callers.identifyOnce(call.getPeer(), call.metadata, (identity) => {
-      if (!identity.ok) {
-        answer(refusalOut(identity))
-        return
-      }
-      publish(leaders, request, contextOf(service, call.getPeer(), identity, limits)).then(
-        (outcome) => {
-          answer(outcome.ok ? { response: outcome.value } : refusalOut(outcome))
-        },
-        (cause: unknown) => {
-          answer(refusalOut(failureOf(service, cause, { api: 'publish', peer: call.getPeer() })))
-        },
-      )
-    })
+  const largeBatches = new ByteBudget(subscribedBytesMax)
+  const publishHandler = (call: PublishCall, callback: PublishCallback): void => {
+    servePublish({ service, leaders }, call, callback)
   }
   const subscribeHandler = (call: SubscribeCall): void => {
     const sink = new CallSink(call, streams, clock)
-    service.callers.identifyOnce(call.getPeer(), call.metadata, (identity) => {
+    const peer = call.getPeer()
+    service.callers.identifyOnce(peer, call.metadata, (identity) => {
       if (!identity.ok) {
         sink.end(identity)
         return
       }
+      const share = service.shareOf(peer)
+      const admitted = admitRequest(service.itemBudget, share, subscribeDecoder, call.request)
+      if (!admitted.ok) {
+        sink.end(admitted)
+        return
+      }
+      const { request, release } = admitted.value
       const loginMsMax = listen.loginMsMax?.('PLAIN') ?? 0
       if (loginMsMax > 0) sink.endAfter(loginMsMax)
       const contextIn = (timeoutMs: number): RequestContext =>
-        contextOf(service, call.getPeer(), identity, { timeoutMs, signal: sink.signal })
-      subscribe({ leaders, compressor, clock, contextOf: contextIn }, call.request, sink).then(
-        (refusal) => {
-          sink.end(refusal)
-        },
-        (cause: unknown) => {
-          sink.end(failureOf(service, cause, { api: 'subscribe', peer: call.getPeer() }))
-        },
-      )
+        contextOf(service, peer, identity, { timeoutMs, signal: sink.signal })
+      const end = (refusal: Refusal | undefined): void => {
+        release()
+        sink.end(refusal)
+      }
+      const parts = { leaders, compressor, largeBatches, clock, contextOf: contextIn }
+      subscribe(parts, request, sink).then(end, (cause: unknown) => {
+        end(failureOf(service, cause, { api: 'subscribe', peer }))
+      })
     })
   }
   const log = '/sluice.v1.Log'
-  server.register(`${log}/Publish`, publishHandler, publishOut, publishIn, 'unary')
-  server.register(`${log}/Subscribe`, subscribeHandler, subscribeOut, subscribeIn, 'serverStream')
+  server.register(`${log}/Publish`, publishHandler, publishOut, undecoded, 'unary')
+  server.register(`${log}/Subscribe`, subscribeHandler, subscribeOut, undecoded, 'serverStream')
   return {
     close: async () => leaders.close(),
   }
+}
+
+function servePublish(
+  { service, leaders }: { readonly service: GrpcService; readonly leaders: PartitionLeaders },
+  call: PublishCall,
+  callback: PublishCallback,
+): void {
+  const abort = new AbortController()
+  call.on('cancelled', () => {
+    abort.abort()
+  })
+  const limits = { timeoutMs: timeoutOf(call.getDeadline()), signal: abort.signal }
+  const peer = call.getPeer()
+  const share = service.shareOf(peer)
+  const releaseFrame = share.hand(call.request.length)
+  const answer = (answered: Written<wire.PublishAnswer>): void => {
+    releaseFrame()
+    callback(null, answered)
+  }
+  service.callers.identifyOnce(peer, call.metadata, (identity) => {
+    if (!identity.ok) {
+      answer(refusalOut(identity))
+      return
+    }
+    const admitted = admitRequest(service.itemBudget, share, publishDecoder, call.request)
+    if (!admitted.ok) {
+      answer(refusalOut(admitted))
+      return
+    }
+    const { request, release } = admitted.value
+    publish(leaders, request, contextOf(service, peer, identity, limits)).then(
+      (outcome) => {
+        release()
+        answer(outcome.ok ? { response: outcome.value } : refusalOut(outcome))
+      },
+      (cause: unknown) => {
+        release()
+        answer(refusalOut(failureOf(service, cause, { api: 'publish', peer })))
+      },
+    )
+  })
 }
 
 /** Writes to the caller as fast as it reads, and ends with the call, or when that takes nothing for a minute. */
@@ -201,19 +227,17 @@ function refusalOut(
   return { refusal: errorOut(refusal) }
 }
 
-function publishIn(bytes: Buffer): Published {
-  const codec = messageCodec<object, wire.PublishRequest>('log', 'PublishRequest')
-  return { request: codec.deserialize(bytes), frameBytes: bytes.length }
+function decoderOf<T>(name: string): RequestDecoder<T> {
+  return {
+    countItems: itemCounterOf('log', name),
+    readRequest: (bytes) => messageCodec<object, T>('log', name).deserialize(bytes),
+  }
 }
 
 function publishOut(answer: Written<wire.PublishAnswer>): Buffer {
   return messageCodec<Written<wire.PublishAnswer>, unknown>('log', 'PublishAnswer').serialize(
     answer,
   )
-}
-
-function subscribeIn(bytes: Buffer): wire.SubscribeRequest {
-  return messageCodec<object, wire.SubscribeRequest>('log', 'SubscribeRequest').deserialize(bytes)
 }
 
 function subscribeOut(answer: Written<wire.SubscribeAnswer>): Buffer {

@@ -7,7 +7,7 @@ import { type Outcome, type Refusal, refuse } from '../../../core/api/error-code
 import type { Isolation, PartitionFetched } from '../../../core/api/fetch.ts'
 import type { OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import type { RequestContext } from '../../../core/api/request-context.ts'
-import { RecordCursor } from '../../../core/record/batch-reader.ts'
+import { headerCountMax, RecordCursor, type RecordView } from '../../../core/record/batch-reader.ts'
 import {
   batchBytes,
   batchHeaderBytes,
@@ -22,6 +22,7 @@ import { offset, type Offset, partitionIndex } from '../../../base/id.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { Compressor } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
+import type { ByteBudget, HeldBytes } from '../../../engine/runtime/byte-budget.ts'
 import { Gate } from '../../../engine/runtime/gate.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
@@ -29,6 +30,7 @@ import type { PartitionLeaders, TopicPlace } from '../../../engine/ports/partiti
 import { recordOut } from './plain-records.ts'
 
 const fetchBytesMax = 256 * 1024
+const smallBatchBytesMax = 1024 * 1024
 const fetchWaitMs = 500
 /** How long a partition may be without a leader before the subscription ends. */
 const patienceMs = 30_000
@@ -43,6 +45,8 @@ export interface RecordSink {
 export interface SubscribeParts {
   readonly leaders: PartitionLeaders
   readonly compressor: Compressor
+  /** Shared by all subscriptions of a listener. */
+  readonly largeBatches: ByteBudget
   readonly clock: Clock
   /** A context whose deadline is `patienceMs` away or that given. */
   readonly contextOf: (timeoutMs: number) => RequestContext
@@ -62,7 +66,7 @@ export async function subscribe(
   const topic = found.value
   const all = Array.from({ length: topic.partitionCount }, (_, index) => index)
   const wanted = request.partitions.length === 0 ? all : [...new Set(request.partitions)]
-  const wrong = wanted.find((index) => !all.includes(index))
+  const wrong = wanted.find((index) => index < 0 || index >= topic.partitionCount)
   if (wrong !== undefined) {
     const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, no ${wrong}.`
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', sentence)
@@ -209,7 +213,11 @@ class SubscribedPartition {
       return
     }
     await this.#options.inflating.run(async () => {
-      if (!this.#isOver()) await this.#sendRecords(await this.#inflated(bytes, at), endOffset)
+      const plain = this.#isOver() ? undefined : await this.#inflated(bytes, at)
+      if (plain === undefined) return
+      // A separate cursor: the reader's own would keep the decompressed bytes in memory.
+      const cursor = new RecordCursor().openInflated(bytes, at, plain.bytes)
+      await this.#sendRecords(cursor, endOffset).finally(plain.release)
     })
   }
 
@@ -219,16 +227,31 @@ class SubscribedPartition {
       const isWanted = cursor.offset >= this.#position && cursor.offset < endOffset
       if (!isWanted) continue
       count.left -= 1
-      const record = recordOut(cursor.view(), request.asText)
+      const record = recordOut(this.#checked(cursor.view()), request.asText)
       await sink.send({ partition: place.partition, offset: cursor.offset, record })
     }
   }
 
-  /** Opens a cursor of its own: the kept one would keep the inflated bytes in memory. */
-  async #inflated(bytes: Uint8Array, at: number): Promise<RecordCursor> {
+  #checked(record: RecordView): RecordView {
+    if (record.headerCount() <= headerCountMax) return record
+    this.#position = record.offset
+    const message = `the record has more than ${headerCountMax} headers: read it with Fetch, or subscribe from the next offset`
+    throw new StorageFault('too-large', message)
+  }
+
+  /** A slow client holds the result for long, so a large one counts in the listener's budget. Undefined when the call has ended. */
+  async #inflated(bytes: Uint8Array, at: number): Promise<HeldBytes | undefined> {
+    const { compressor, largeBatches, signal } = this.#options
     const codec = compression(bytes, at)
     const packed = bytes.subarray(at + batchHeaderBytes, at + batchBytes(bytes, at))
-    const plain = await this.#options.compressor.decompress(codec, packed, inflatedBytesMax)
-    return new RecordCursor().openInflated(bytes, at, plain)
+    try {
+      const plain = await compressor.decompress(codec, packed, smallBatchBytesMax)
+      return { bytes: plain, release: () => undefined }
+    } catch (cause) {
+      if (!(cause instanceof StorageFault) || cause.code !== 'too-large') throw cause
+      const decompress = async (): Promise<Uint8Array> =>
+        compressor.decompress(codec, packed, inflatedBytesMax)
+      return await largeBatches.hold(decompress, signal)
+    }
   }
 }

@@ -4,6 +4,7 @@
  * use `__scheduled`, so that one is made in the same way, whatever the setting says.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
+import { adminEntryCountMax } from '../../../core/api/entry-check.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type MetadataRequest } from '../../../core/api/metadata.ts'
@@ -31,7 +32,7 @@ export function topicsToCreate(
   const own = isWanted ? [newScheduledTopic(parts)] : []
   if (missing.length === 0 || !isOn()) return own
   const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
-  return [...own, ...names.map((name) => ({ name, configs: {} }))]
+  return [...own, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
 }
 
 function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): NewTopic {

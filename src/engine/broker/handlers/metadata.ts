@@ -76,7 +76,8 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     const topics = [...image.topics.values()]
     return topics.sort((left, right) => (left.name < right.name ? -1 : 1)).map(describeTopic)
   }
-  return request.topics.map((name) => {
+  // As in Kafka, a topic is described once, however often the request names it.
+  return Array.from(new Set(request.topics), (name) => {
     const id = image.topicIds.get(name)
     const topic = id === undefined ? undefined : image.topics.get(id)
     if (topic !== undefined) return describeTopic(topic)

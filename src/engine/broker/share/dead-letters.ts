@@ -15,7 +15,7 @@ import {
   compression,
   lastOffset,
 } from '../../../core/record/batch-header.ts'
-import { RecordCursor } from '../../../core/record/batch-reader.ts'
+import { headerCountMax, RecordCursor, type RecordView } from '../../../core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
 import { inflatedBytesMax } from '../../../core/record/compression.ts'
 import { type SetAside } from '../../../core/replica/share/share-partition.ts'
@@ -78,8 +78,9 @@ async function writeSome(
   const topic = config()['errors.deadletterqueue.topic.name']
   // The operator has unset the topic while these letters waited.
   if (topic === '') share.tellGivenUp({ ...due, ...range })
-  const contents = topic === '' ? [] : await contentsOf(parts, batch, range)
-  for (const [at, content] of contents) {
+  const contents = topic === '' ? [] : await recordsOf(parts, batch, range)
+  for (const [at, record] of contents) {
+    const content = contentOf(record)
     const headers = headersOf(share, due, at)
     const whole = { ...content, headers: [...(content.headers ?? []), ...headers] }
     const isCopied = config()['errors.deadletterqueue.copy.record.enable']
@@ -95,12 +96,12 @@ async function writeSome(
 }
 
 /** The records of a batch within a range, by offset. Those of a batch that cannot be opened have no content. */
-async function contentsOf(
+async function recordsOf(
   { ports }: BrokerParts,
   batch: Uint8Array,
   { first, last }: { readonly first: number; readonly last: number },
-): Promise<ReadonlyMap<number, Content>> {
-  const contents = new Map<number, Content>()
+): Promise<ReadonlyMap<number, RecordView | undefined>> {
+  const contents = new Map<number, RecordView | undefined>()
   try {
     const codec = compression(batch, 0)
     const cursor = new RecordCursor()
@@ -113,17 +114,26 @@ async function contentsOf(
         await ports.compressor.decompress(codec, packed, inflatedBytesMax),
       )
     while (cursor.next() && cursor.offset <= last) {
-      if (cursor.offset < first) continue
-      const view = cursor.view()
-      const [key, value] = [view.key(), view.value()]
-      const content = { ...(key && { key }), ...(value && { value }), headers: view.headers() }
-      contents.set(cursor.offset, content)
+      if (cursor.offset >= first) contents.set(cursor.offset, cursor.view())
     }
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError || cause instanceof StorageFault)) throw cause
-    for (let at = Math.max(first, baseOffset(batch, 0)); at <= last; at++) contents.set(at, {})
+    for (let at = Math.max(first, baseOffset(batch, 0)); at <= last; at++)
+      contents.set(at, undefined)
   }
   return contents
+}
+
+/** A record with too many headers, or malformed ones, has no content. */
+function contentOf(record: RecordView | undefined): Content {
+  if (record === undefined || record.headerCount() > headerCountMax) return {}
+  const [key, value] = [record.key(), record.value()]
+  try {
+    return { ...(key && { key }), ...(value && { value }), headers: record.headers() }
+  } catch (cause) {
+    if (!(cause instanceof MalformedBytesError)) throw cause
+    return {}
+  }
 }
 
 function headersOf(

@@ -3,6 +3,7 @@ import { request } from 'node:http'
 import { afterAll, expect, test } from 'vitest'
 import { debugRoutes } from '../../../../src/edge/http/debug.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
+import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
 import { WebDoor } from '../../../../src/edge/http/web-door.ts'
 import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
@@ -19,6 +20,7 @@ const door = new WebDoor({
   },
   logins: new WebLogins({ clock: systemClock(), logins: undefined, takeKey: () => true }),
   telemetry: { log: () => undefined },
+  bodyBudget: new ItemBudget(systemClock(), 1_000_000),
   familyOf: async () => Promise.resolve(debugRoutes),
   reachOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
   refusalOf: () => undefined,

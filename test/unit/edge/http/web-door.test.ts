@@ -10,6 +10,7 @@ import { readPlain } from '../../../../src/core/security/plain.ts'
 import { type DoorRules } from '../../../../src/core/web/admission.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
 import { type RouteFamily } from '../../../../src/edge/http/routes.ts'
+import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
 import { WebDoor } from '../../../../src/edge/http/web-door.ts'
 import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
@@ -116,6 +117,7 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
     rules,
     logins,
     telemetry: surroundings.telemetry,
+    bodyBudget: new ItemBudget(surroundings.clock, 1_000_000),
     familyOf: async (path) =>
       Promise.resolve(family(path.startsWith('/all') ? 'all' : path === '/page' ? 'page' : 'near')),
     reachOf: () => undefined,

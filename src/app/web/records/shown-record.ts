@@ -1,0 +1,61 @@
+/**
+ * Turns a record into its JSON view, within a size limit. A small compressed batch can hold a record of 128 MiB, so a larger record
+ * is truncated, and its view says so.
+ */
+import { type RecordView as Read } from '../../../core/record/batch-reader.ts'
+import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { type RecordView } from '../../../core/web/views.ts'
+import { jsonOf } from '../../cli/json-record.ts'
+
+/** Bytes of key, value and headers that are shown of one record: twice the default `max.message.bytes`. */
+export const shownBytesMax = 2 * 1024 * 1024
+export const shownHeaderCountMax = 10_000
+
+/** A page ends with the record that takes its JSON beyond this size. */
+export const pageBytesMax = 4 * 1024 * 1024
+
+/** A record with the length of its JSON. */
+export interface FoundRecord {
+  readonly record: RecordView
+  readonly bytes: number
+}
+
+export function shownRecord(topic: string, partition: number, read: Read): FoundRecord {
+  const { offset, timestampMs } = read
+  const whole = { key: read.key(), value: read.value(), headers: read.headers(shownHeaderCountMax) }
+  const [keyBytes, valueBytes] = [whole.key?.length ?? 0, whole.value?.length ?? 0]
+  const headerCount = read.headerCount()
+  const isWhole =
+    headerCount <= shownHeaderCountMax &&
+    keyBytes + valueBytes + sizeOf(whole.headers) <= shownBytesMax
+  const fields = isWhole
+    ? whole
+    : {
+        key: prefixOf(whole.key, shownBytesMax / 4),
+        value: prefixOf(whole.value, shownBytesMax / 2),
+        headers: firstHeaders(whole.headers, shownBytesMax / 4),
+      }
+  const json = jsonOf({ topic, partition, offset, timestampMs, ...fields }) as RecordView
+  const record = isWhole ? json : { ...json, truncated: { keyBytes, valueBytes, headerCount } }
+  return { record, bytes: JSON.stringify(record).length }
+}
+
+function sizeOf(headers: readonly RecordHeader[]): number {
+  return headers.reduce((sum, { name, value }) => sum + name.length + (value?.length ?? 0), 0)
+}
+
+/** Ends between two characters, so that the prefix of a string is shown as a string. */
+function prefixOf(bytes: Uint8Array | undefined, bytesMax: number): Uint8Array | undefined {
+  if (bytes === undefined) return undefined
+  let end = bytesMax
+  while (end > bytesMax - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1
+  return bytes.subarray(0, end)
+}
+
+function firstHeaders(headers: readonly RecordHeader[], bytesMax: number): readonly RecordHeader[] {
+  let bytes = 0
+  return headers.filter((header) => {
+    bytes += sizeOf([header])
+    return bytes <= bytesMax
+  })
+}

@@ -1,0 +1,95 @@
+/**
+ * The limits that a request has in every protocol, besides its size in bytes. A few bytes on the wire can become an object of
+ * hundreds of bytes, so decoders count a request's items before they build them.
+ */
+import { MalformedBytesError } from '../../base/bytes.ts'
+
+/**
+ * Items of one request. An item is an element of a list or map at any depth. A request that names 100,000 partitions, each of
+ * another topic, has 200,000.
+ */
+export const requestItemCountMax = 250_000
+
+/** A broker lists every unclean log when it registers, and a Streams member lists each of its tasks up to three times. */
+const largeRequests = ['RegisterBroker', 'StreamsGroupHeartbeat']
+const largeRequestItemCountMax = 500_000
+
+/** The item limit of a request, by the name that it has in the .proto files and in Kafka's protocol. */
+export function itemCountMaxOf(name: string): number {
+  return largeRequests.includes(name) ? largeRequestItemCountMax : requestItemCountMax
+}
+
+/** A string or opaque byte field counts as one more item for each this many bytes. Record batches do not count. */
+export const bytesPerItem = 64
+
+const repeatedNameBytesPerItem = 256
+
+/** A name or other string in Kafka's protocol has a length of 15 bits, which counts bytes of UTF-8. */
+export const stringBytesMax = 32_767
+
+/** A request has more items than its limit. */
+export class TooManyItemsError extends MalformedBytesError {}
+
+/** Counts the items of one request. */
+export class ItemCounter {
+  readonly #countMax: number
+  #count = 0
+  #elementCount = 0
+
+  constructor(countMax: number) {
+    this.#countMax = countMax
+  }
+
+  get count(): number {
+    return this.#count
+  }
+
+  /** The list elements among the items. */
+  get elementCount(): number {
+    return this.#elementCount
+  }
+
+  addElements(count: number): void {
+    this.#elementCount += count
+    this.add(count)
+  }
+
+  /**
+   * Counts a name that applies to the list elements read since `elementCount` was `from`, such as the topic of partitions. Records
+   * and error messages repeat it for each of them. A valid topic name is too short to count.
+   */
+  addRepeatedName(length: number, from: number): void {
+    this.add(Math.floor(length / repeatedNameBytesPerItem) * (this.#elementCount - from))
+  }
+
+  /** Throws `TooManyItemsError` when the request exceeds its limit with these items. */
+  add(count: number): void {
+    this.#count += count
+    if (this.#count <= this.#countMax) return
+    throw new TooManyItemsError(
+      `the request has more than ${this.#countMax} items (list elements; long strings count as several): split it into smaller requests`,
+    )
+  }
+
+  /** Counts a string or an opaque byte field of this length. */
+  addBytes(length: number): void {
+    if (length >= bytesPerItem) this.add(Math.floor(length / bytesPerItem))
+  }
+}
+
+/** Whether Kafka's protocol can carry the string. */
+export function fitsKafkaString(text: string): boolean {
+  return text.length * 3 <= stringBytesMax || truncateUtf8(text, stringBytesMax) === text
+}
+
+/** The longest prefix of whole characters that takes at most `bytesMax` bytes of UTF-8. */
+export function truncateUtf8(text: string, bytesMax: number): string {
+  let bytes = 0
+  for (let at = 0; at < text.length;) {
+    const code = text.codePointAt(at) ?? 0
+    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4
+    if (bytes > bytesMax) return text.slice(0, at)
+    at += code < 0x10000 ? 1 : 2
+  }
+  return text
+}

@@ -1,0 +1,123 @@
+/**
+ * Rejects strings that Kafka's protocol cannot carry, whichever protocol brought them: those longer than 32,767 bytes of UTF-8, and
+ * those with a lone surrogate. The check follows the request's shape, so it covers every string of every operation.
+ *
+ * Reads and deletions accept any string, so that over-long names stored by earlier versions can be inspected and deleted.
+ */
+import { type ApiName, type Apis, apis } from './apis.ts'
+import { type AlterConfigsRequest } from './cluster-admin.ts'
+import { type Refusal, refuse } from './error-code.ts'
+import { operationOf } from './operations.ts'
+import { fitsKafkaString, stringBytesMax } from './request-limits.ts'
+import { type Kind } from './shape.ts'
+
+interface WrongString {
+  readonly field: string
+  readonly text: string
+}
+
+type FindWrongString = (value: unknown) => WrongString | undefined
+
+/** Operations that remove state, or that a broker needs to remove a share group. */
+const deletions: readonly ApiName[] = [
+  'delete-topics',
+  'delete-groups',
+  'delete-offsets',
+  'delete-acls',
+  'leave-group',
+  'abort-transaction',
+  'claim-share-state',
+  'reset-share-state',
+]
+
+/** Fields that their handler checks, because they have their own error code for each item. */
+const checkedByHandler: { readonly [A in ApiName]?: string } = {
+  'create-topics': 'name',
+  'commit-offsets': 'metadata',
+  'alter-users': 'name',
+}
+
+const finders = new Map<ApiName, FindWrongString>()
+
+/** The error for the first string of a request that Kafka's protocol cannot carry; undefined when there is none. */
+export function rejectStrings<A extends ApiName>(
+  api: A,
+  request: Apis[A]['request'],
+): Refusal | undefined {
+  const checked =
+    api === 'alter-configs' ? withoutRemovals(request as AlterConfigsRequest) : request
+  const wrong = finderOf(api)(checked)
+  if (wrong === undefined) return undefined
+  const { field, text } = wrong
+  const problem = text.isWellFormed()
+    ? `is longer than ${stringBytesMax} bytes, the limit of Kafka's protocol: use a shorter one`
+    : 'contains a lone surrogate, which UTF-8 cannot encode: use valid Unicode'
+  const code = field === 'groupId' ? 'INVALID_GROUP_ID' : 'INVALID_REQUEST'
+  // The value is not quoted: a configuration value may be a secret.
+  return refuse(code, `The ${field} in this ${api} request ${problem}.`)
+}
+
+function withoutRemovals(request: AlterConfigsRequest): AlterConfigsRequest {
+  const resources = request.resources.filter(({ changes }) =>
+    changes.some(({ value }) => value !== undefined),
+  )
+  return { ...request, resources }
+}
+
+function finderOf(api: ApiName): FindWrongString {
+  let finder = finders.get(api)
+  if (finder === undefined) {
+    const { service, isRead } = operationOf(api)
+    // Schemas and the certificates of a mirror are long, and no Kafka response contains them.
+    const isExempt =
+      isRead === true || deletions.includes(api) || service === 'Schemas' || service === 'Mirrors'
+    const compiled = isExempt ? undefined : compile(apis[api].request, '', checkedByHandler[api])
+    finder = compiled ?? (() => undefined)
+    finders.set(api, finder)
+  }
+  return finder
+}
+
+/** Undefined for a kind without strings, so that lists of partitions are never walked. */
+function compile(
+  kind: Kind,
+  field: string,
+  skipped: string | undefined,
+): FindWrongString | undefined {
+  if (kind.is === 'text') return field === skipped ? undefined : (value) => wrongIn(field, value)
+  if (kind.is === 'dictionary')
+    return (value) => firstOf(Object.entries(value as object).flat(), (one) => wrongIn(field, one))
+  if (kind.is === 'list') {
+    const find = compile(kind.of, field, skipped)
+    return find && ((value) => (Array.isArray(value) ? firstOf(value, find) : undefined))
+  }
+  const parts: FindWrongString[] = []
+  if (kind.is === 'either')
+    parts.push(...kind.kinds.flatMap((one) => compile(one, field, skipped) ?? []))
+  if (kind.is === 'shape')
+    for (const [name, part] of Object.entries(kind.fields)) {
+      const find = compile(part, name, skipped)
+      if (find === undefined) continue
+      parts.push((value) => {
+        const inner = (value as Readonly<Record<string, unknown>>)[name]
+        return inner === undefined ? undefined : find(inner)
+      })
+    }
+  return parts.length === 0 ? undefined : (value) => firstOf(parts, (find) => find(value))
+}
+
+function wrongIn(field: string, text: unknown): WrongString | undefined {
+  if (typeof text !== 'string' || (fitsKafkaString(text) && text.isWellFormed())) return undefined
+  return { field, text }
+}
+
+function firstOf<T>(
+  items: readonly T[],
+  find: (item: T) => WrongString | undefined,
+): WrongString | undefined {
+  for (const item of items) {
+    const wrong = find(item)
+    if (wrong !== undefined) return wrong
+  }
+  return undefined
+}

@@ -1,0 +1,32 @@
+/**
+ * Limits the memory of a node's concurrent decompressions. Each may produce 128 MiB from a few kilobytes, and produce validation,
+ * compaction, time lookups, dead-letter queues and Subscribe all start them independently.
+ */
+import { type Compressor } from '../../engine/ports/compressor.ts'
+import { StorageFault } from '../../engine/ports/fault.ts'
+import { Gate } from '../../engine/runtime/gate.ts'
+
+/** Batches that decompress to at most this size, as nearly all do, never wait for a larger one. */
+const ordinaryBytesMax = 8 * 1024 * 1024
+const ordinaryCountMax = 8
+
+/** A compressor that decompresses a few ordinary batches at a time, and one larger batch. */
+export function limitedCompressor(compressor: Compressor): Compressor {
+  // Each caller waits for one batch at a time, so the callers limit the queues.
+  const ordinary = new Gate({ widthMax: ordinaryCountMax, queueCountMax: Infinity })
+  const large = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  return {
+    ...compressor,
+    decompress: async (codec, packed, plainBytesMax) => {
+      if (codec === 'none') return compressor.decompress(codec, packed, plainBytesMax)
+      const firstBytesMax = Math.min(plainBytesMax, ordinaryBytesMax)
+      try {
+        return await ordinary.run(async () => compressor.decompress(codec, packed, firstBytesMax))
+      } catch (cause) {
+        const isLarge = cause instanceof StorageFault && cause.code === 'too-large'
+        if (!isLarge || firstBytesMax === plainBytesMax) throw cause
+        return await large.run(async () => compressor.decompress(codec, packed, plainBytesMax))
+      }
+    },
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Limits the memory for gRPC messages that a client has compressed (`grpc-encoding`). grpc-js limits the size of each, but
+ * decompresses all that have arrived at once, and 64 KiB can become 64 MiB. Here a listener decompresses one at a time, and the
+ * result counts in the connection's share of memory until it is delivered.
+ *
+ * grpc-js has no option for this, so the interceptor replaces a private method of the call. Uncompressed calls are untouched.
+ */
+import { type ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
+import { Gate } from '../../engine/runtime/gate.ts'
+import type { ConnectionShare } from '../listener/holdings.ts'
+
+interface DecompressingCall extends Pick<ServerInterceptingCall, 'getPeer'> {
+  readonly incomingEncoding: string
+  start: ServerInterceptingCall['start']
+  decompressMessage: (message: Buffer, encoding: string) => Buffer | Promise<Buffer>
+}
+
+/** grpc-js ends the call with the code and details of the error. */
+class ExhaustedError extends Error {
+  readonly code = status.RESOURCE_EXHAUSTED
+  readonly details =
+    'The node has no memory for this compressed message now: retry, or send it uncompressed.'
+}
+
+export function limitDecompression(shareOf: (peer: string) => ConnectionShare): ServerInterceptor {
+  // The receive windows limit how many messages can wait.
+  const gate = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  return (_method, call) => {
+    const base = call as unknown as DecompressingCall
+    if (base.incomingEncoding !== 'identity') limitCall(base, shareOf(base.getPeer()), gate)
+    return call as ServerInterceptingCall
+  }
+}
+
+function limitCall(call: DecompressingCall, share: ConnectionShare, gate: Gate): void {
+  const decompress = call.decompressMessage.bind(call)
+  const start = call.start.bind(call)
+  /** The sizes of the messages that are decompressed and not yet delivered, oldest first. */
+  const held: number[] = []
+  let isOver = false
+  call.decompressMessage = async (message, encoding) =>
+    gate.run(async () => {
+      const plain = isOver ? undefined : await decompress(message, encoding)
+      if (isOver || plain === undefined || !share.take(plain.length)) throw new ExhaustedError()
+      held.push(plain.length)
+      return plain
+    })
+  call.start = (listener) => {
+    start({
+      ...listener,
+      onReceiveMessage: (message) => {
+        share.add(-(held.shift() ?? 0))
+        listener.onReceiveMessage(message)
+      },
+      onCancel: () => {
+        isOver = true
+        for (const bytes of held.splice(0)) share.add(-bytes)
+        listener.onCancel()
+      },
+    })
+  }
+}

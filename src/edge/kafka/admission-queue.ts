@@ -1,0 +1,52 @@
+/**
+ * Holds the frames of one connection, in order and undecoded, while the first of them waits for the node's item budget. The
+ * connection is not read meanwhile, so the queue has at most the frames of one read from the socket.
+ */
+import type { ConnectionShare } from '../listener/holdings.ts'
+import type { ItemBudget } from '../listener/item-budget.ts'
+
+export interface AdmissionQueueOptions {
+  readonly budget: ItemBudget
+  readonly share: ConnectionShare
+  /** Starts the request in a frame, or returns false when it has to wait. */
+  readonly admit: (frame: Uint8Array) => boolean
+}
+
+export class AdmissionQueue {
+  readonly #options: AdmissionQueueOptions
+  readonly #frames: Uint8Array[] = []
+  #stopWaiting: (() => void) | undefined
+
+  constructor(options: AdmissionQueueOptions) {
+    this.#options = options
+  }
+
+  get isWaiting(): boolean {
+    return this.#frames.length > 0
+  }
+
+  push(frame: Uint8Array): void {
+    const { admit, share } = this.#options
+    if (!this.isWaiting && admit(frame)) return
+    share.add(frame.length)
+    if (this.#frames.push(frame) === 1) this.#wait()
+  }
+
+  close(): void {
+    this.#stopWaiting?.()
+  }
+
+  #wait(): void {
+    const { budget, admit, share } = this.#options
+    this.#stopWaiting = budget.wait(() => {
+      for (let frame = this.#frames[0]; frame !== undefined; frame = this.#frames[0]) {
+        if (!admit(frame)) {
+          this.#wait()
+          return
+        }
+        this.#frames.shift()
+        share.add(-frame.length) // this also notifies the connection, which reads on after the last frame
+      }
+    })
+  }
+}

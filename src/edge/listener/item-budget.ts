@@ -1,0 +1,74 @@
+/**
+ * Limits the heap that decoded requests take together, counted in items (`core/api/request-limits.ts`). `holdings.ts` does the same
+ * for their bytes on the wire.
+ *
+ * A request is admitted while the budget is not used up, so the total exceeds the budget by one request at most. Beyond that, each
+ * connection may have `connectionItemCount` items in flight, so that large requests never block small ones.
+ */
+import type { Clock } from '../../engine/ports/clock.ts'
+import { connectionItemCount } from './limits.ts'
+
+/** The items that one connection has in flight. */
+export interface ConnectionItems {
+  itemCount: number
+}
+
+export class ItemBudget {
+  readonly #clock: Clock
+  readonly #countMax: number
+  readonly #waiting = new Set<() => void>()
+  #count = 0
+
+  constructor(clock: Clock, countMax: number) {
+    this.#clock = clock
+    this.#countMax = countMax
+  }
+
+  /** The most items that the connection's next request may have to be admitted now. */
+  available(connection: ConnectionItems): number {
+    if (this.#count < this.#countMax) return Infinity
+    return Math.max(0, connectionItemCount - connection.itemCount)
+  }
+
+  /** Holds the items of an admitted request until the returned function is called. */
+  take(connection: ConnectionItems, count: number): () => void {
+    this.#count += count
+    connection.itemCount += count
+    const release = (): void => {
+      this.#count -= count
+      connection.itemCount -= count
+      if (this.#waiting.size > 0 && this.#count < this.#countMax) this.#notify()
+    }
+    if (count <= connectionItemCount) return release
+    // After a timer, so that the event loop serves heartbeats and health checks between large requests.
+    return () => {
+      this.#clock.after(1, release)
+    }
+  }
+
+  /** As `take`, for a request that waits its turn. Its caller limits how many wait. */
+  async takeWhenAvailable(count: number): Promise<() => void> {
+    const connection = { itemCount: 0 }
+    if (this.#count < this.#countMax) return this.take(connection, count)
+    return new Promise((resolve) => {
+      this.wait(() => {
+        resolve(this.take(connection, count))
+      })
+    })
+  }
+
+  /** Calls `retry` once when the budget has capacity again, unless the returned function was called. */
+  wait(retry: () => void): () => void {
+    this.#waiting.add(retry)
+    return () => this.#waiting.delete(retry)
+  }
+
+  /** In order of arrival, and only as many as fit. */
+  #notify(): void {
+    for (const retry of this.#waiting) {
+      if (this.#count >= this.#countMax) return
+      this.#waiting.delete(retry)
+      retry()
+    }
+  }
+}

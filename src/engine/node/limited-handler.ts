@@ -1,0 +1,41 @@
+/**
+ * Applies the limits that hold for a decoded request, whichever protocol brought it, before it is authorized or handled: the length
+ * of its strings, the number of its costly entries, and the items inside a classic group's opaque bytes.
+ */
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type JoinGroupRequest, type SyncGroupRequest } from '../../core/api/classic-groups.ts'
+import { rejectEntries } from '../../core/api/entry-check.ts'
+import { type Refusal } from '../../core/api/error-code.ts'
+import { rejectStrings } from '../../core/api/string-check.ts'
+import { rejectEmbeddedItems } from '../../core/coordinator/group/embedded-items.ts'
+import {
+  consumerAssignment,
+  consumerSubscription,
+} from '../../core/wire/schemas/consumer-protocol.ts'
+import { type RequestHandler } from '../ports/request-handler.ts'
+
+export function withRequestLimits(handler: RequestHandler): RequestHandler {
+  return {
+    // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
+    handle: (api, request, context) => {
+      const rejection =
+        rejectEntries(api, request) ?? rejectStrings(api, request) ?? rejectEmbedded(api, request)
+      return rejection === undefined
+        ? handler.handle(api, request, context)
+        : Promise.resolve(rejection)
+    },
+  }
+}
+
+function rejectEmbedded<A extends ApiName>(
+  api: A,
+  request: Apis[A]['request'],
+): Refusal | undefined {
+  if (api === 'join-group') {
+    const encoded = (request as JoinGroupRequest).protocols.map(({ metadata }) => metadata)
+    return rejectEmbeddedItems(consumerSubscription, encoded)
+  }
+  if (api !== 'sync-group') return undefined
+  const encoded = (request as SyncGroupRequest).assignments.map(({ assignment }) => assignment)
+  return rejectEmbeddedItems(consumerAssignment, encoded)
+}

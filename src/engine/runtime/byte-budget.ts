@@ -1,0 +1,38 @@
+/** Limits the memory that concurrent tasks hold when each learns its size only after it has started. */
+import { Bell } from './bell.ts'
+import { Gate } from './gate.ts'
+
+/** The result of a task, which counts in the budget until it is released. */
+export interface HeldBytes {
+  readonly bytes: Uint8Array
+  readonly release: () => void
+}
+
+/** Runs one task at a time, and none while `bytesMax` is used up. So the total exceeds `bytesMax` by one result at most. */
+export class ByteBudget {
+  readonly #bytesMax: number
+  /** Its callers each wait for one task at a time, and are limited themselves. */
+  readonly #gate = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #released = new Bell()
+  #bytes = 0
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  /** Undefined when the signal was aborted before the task could start. */
+  async hold(task: () => Promise<Uint8Array>, signal: AbortSignal): Promise<HeldBytes | undefined> {
+    return this.#gate.run(async () => {
+      await this.#released.until(() => this.#bytes < this.#bytesMax, { signal })
+      if (signal.aborted) return undefined
+      const bytes = await task()
+      const { length } = bytes
+      this.#bytes += length
+      const release = (): void => {
+        this.#bytes -= length
+        this.#released.ring()
+      }
+      return { bytes, release }
+    })
+  }
+}

@@ -1,0 +1,131 @@
+/** The item limit of Kafka requests, for every list of every served API. */
+import { once } from 'node:events'
+import { expect, test, vi } from 'vitest'
+import { refuse } from '../../../../src/core/api/error-code.ts'
+import { apiNames } from '../../../../src/core/api/operations.ts'
+import { itemCountMaxOf, requestItemCountMax } from '../../../../src/core/api/request-limits.ts'
+import { errorNumbers } from '../../../../src/core/wire/error-numbers.ts'
+import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
+import { listGroupsApi } from '../../../../src/core/wire/schemas/groups.ts'
+import { produceApi } from '../../../../src/core/wire/schemas/log.ts'
+import { decodeRequest } from '../../../../src/edge/kafka/decode-request.ts'
+import { ServedApis } from '../../../../src/edge/kafka/served-apis.ts'
+import { kafkaFrame, kafkaLists, kafkaRequest } from '../../../limits/large-requests.ts'
+import { deferred, patienceMs, serve } from '../grpc/fixture.ts'
+import { KafkaPeer } from './kafka-peer.ts'
+
+const topics = { idOf: () => undefined, nameOf: () => undefined }
+const served = new ServedApis(apiNames, topics)
+/** Long enough for any list to be plausible. Its zeros are no valid elements, so the count alone has to cause the rejection. */
+const padded = new Uint8Array(32 * 1024 * 1024)
+
+const lists = kafkaLists().map((list) => ({
+  ...list,
+  name: `${list.api.name} ${list.version} ${list.path.join('.')}`,
+}))
+
+test.each(lists)('$name is rejected by its count', (list) => {
+  const countMax = itemCountMaxOf(list.api.name)
+  const claimed = { length: countMax + 1, [Symbol.iterator]: () => [].values() }
+  const frame = kafkaFrame(
+    list,
+    kafkaRequest(list, () => claimed),
+  )
+  padded.set(frame)
+  const decoded = decodeRequest(padded, served, Infinity)
+  padded.fill(0, 0, frame.length)
+  expect(decoded).toMatchObject({ type: 'invalid' })
+  expect(decoded).toHaveProperty('reason', expect.stringContaining(`more than ${countMax} items`))
+})
+
+test('tagged fields and long strings count as items', () => {
+  const call = { api: apiVersionsApi, version: 3 }
+  const frame = kafkaFrame(call, { clientSoftwareName: 'a'.repeat(6400) })
+  const threeUnknownTags = [3, 7, 0, 8, 0, 9, 0]
+  const tagged = Uint8Array.of(...frame.subarray(0, -1), ...threeUnknownTags)
+  expect(decodeRequest(tagged, served, Infinity)).toMatchObject({ itemCount: 103 })
+})
+
+test('a long name counts once more for each partition that an error message would repeat it for', () => {
+  const partitionData = Array.from({ length: 10_000 }, () => ({}))
+  const decode = (name: string) =>
+    decodeRequest(
+      kafkaFrame({ api: produceApi, version: 9 }, { topicData: [{ name, partitionData }] }),
+      served,
+      Infinity,
+    )
+  expect(decode('t'.repeat(249))).toMatchObject({ type: 'request' })
+  expect(decode('t'.repeat(30_000))).toMatchObject({ type: 'invalid' })
+})
+
+test('a fetch of 100,000 partitions, each of another topic, is within the limit', () => {
+  const list = lists.find(({ name }) => name === 'Fetch 4 topics')
+  if (list === undefined) throw new Error('no such list')
+  const each = Array.from({ length: 100_000 }, (_, index) => ({
+    topic: `orders-${index}`,
+    partitions: [{}],
+  }))
+  expect(decodeRequest(kafkaFrame(list, { topics: each }), served, Infinity)).toMatchObject({
+    itemCount: 200_000,
+  })
+})
+
+function states(length: number) {
+  return { statesFilter: Array.from({ length }, () => ''), typesFilter: [] }
+}
+
+test('too many items get INVALID_REQUEST where the response has an error code; otherwise the connection is closed and logged', async () => {
+  const logged: unknown[] = []
+  const listener = await serve(
+    {},
+    { topics, telemetry: { log: (_, __, fields) => logged.push(fields?.['why']) } },
+  )
+  await using peer = await KafkaPeer.connect(listener.endpoint.port)
+  peer.send(listGroupsApi, 4, 1, states(requestItemCountMax + 1))
+  expect(await peer.read(listGroupsApi, 4)).toMatchObject({
+    errorCode: errorNumbers.INVALID_REQUEST,
+  })
+  expect(logged).toEqual([expect.stringMatching(/^ListGroups: .* more than 250000 items/)])
+  const topic = { name: '', topicId: 'A'.repeat(22) }
+  peer.send(metadataApi, 1, 2, {
+    topics: Array.from({ length: requestItemCountMax + 1 }, () => topic),
+  } as never)
+  await once(peer.socket, 'close')
+  await listener.close({ graceMs: 0 })
+})
+
+test('a large request waits for the item budget with those behind it, and other connections are served', async () => {
+  const done = deferred<undefined>()
+  let startedCount = 0
+  const listener = await serve(
+    {
+      'list-groups': async ({ states: filter }) => {
+        if (filter === undefined) return refuse('NOT_READY', 'small')
+        startedCount += 1
+        await done.promise
+        return { ok: true, value: { groups: [] } }
+      },
+    },
+    { topics },
+  )
+  const { port } = listener.endpoint
+  await using first = await KafkaPeer.connect(port)
+  await using second = await KafkaPeer.connect(port)
+  await using third = await KafkaPeer.connect(port)
+  first.send(listGroupsApi, 4, 1, states(requestItemCountMax))
+  await vi.waitFor(() => {
+    expect(startedCount).toBe(1)
+  }, patienceMs)
+  second.send(listGroupsApi, 4, 2, states(2000))
+  second.send(listGroupsApi, 4, 3, states(0))
+  for (const number of [4, 5]) {
+    third.send(listGroupsApi, 4, number, states(0))
+    expect((await third.next()).number).toBe(number)
+  }
+  expect(startedCount).toBe(1)
+  done.resolve(undefined)
+  expect([(await second.next()).number, (await second.next()).number]).toEqual([2, 3])
+  second.send(listGroupsApi, 4, 6, states(0))
+  expect((await second.next()).number).toBe(6)
+  await listener.close({ graceMs: 0 })
+})
