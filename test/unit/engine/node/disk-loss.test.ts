@@ -90,7 +90,7 @@ async function inOutage(work: (outage: Outage) => Promise<void>): Promise<void> 
       await work(outage)
       await outage.client.close()
     },
-    { isSplit: true },
+    { isSplit: true, settings: { 'auto.leader.rebalance.enable': 'false' } },
   )
 }
 
