@@ -16,7 +16,7 @@ import { groupsFolder } from '../../core/tiered/keys.ts'
 import { Backups, type TopicBackup } from '../../engine/backup/backups.ts'
 import { type NotRestored, topicDifferences } from '../../engine/backup/not-restored.ts'
 import { type RestoredTopic, restoreTopic } from '../../engine/backup/restore.ts'
-import { type ClusterClient } from '../../engine/client/client.ts'
+import { ClusterClient } from '../../engine/client/client.ts'
 import { CoordinatorCalls } from '../../engine/client/coordinator-calls.ts'
 import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
@@ -51,9 +51,11 @@ export class RestoreCheck {
   readonly #random: Random
   readonly #copy: SimObjectStore
 
-  constructor(place: WorkloadPlace, client: ClusterClient) {
+  constructor(place: WorkloadPlace) {
     this.#place = place
-    this.#client = client
+    // It first connects after the faults, as the command's new process would.
+    const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.#client = new ClusterClient(place.cluster.clientPorts(), { bootstrap })
     this.#random = place.cluster.scheduler.random.fork('restore')
     this.#copy = new SimObjectStore(place.cluster.scheduler)
   }
@@ -91,6 +93,7 @@ export class RestoreCheck {
       )
       this.#place.count('restores')
     }
+    await this.#client.close()
     return violations
   }
 

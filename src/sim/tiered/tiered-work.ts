@@ -71,7 +71,7 @@ export class TieredWork implements Guests {
       return outcome
     })
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, requestTimeoutMs: 3000 })
-    this.#restore = plan.isRestored ? new RestoreCheck(place, this.#client) : undefined
+    this.#restore = plan.isRestored ? new RestoreCheck(place) : undefined
   }
 
   start(): void {
