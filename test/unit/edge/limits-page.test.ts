@@ -1,0 +1,50 @@
+/** The values in `docs/reference/limits.md` equal the constants that enforce them. */
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { shownBytesMax } from '../../../src/app/web/records/shown-record.ts'
+import {
+  idCountMax,
+  adminEntryCountMax,
+  protocolCountMax,
+  repeatedEntryCountMax,
+} from '../../../src/core/api/entry-check.ts'
+import {
+  bytesPerItem,
+  itemCountMaxOf,
+  requestItemCountMax,
+  stringBytesMax,
+} from '../../../src/core/api/request-limits.ts'
+import { embeddedItemCountMax } from '../../../src/core/coordinator/group/embedded-items.ts'
+import { headerCountMax } from '../../../src/core/record/batch-reader.ts'
+import { inflatedBytesMax } from '../../../src/core/record/compression.ts'
+import { batchCountMax } from '../../../src/core/record/validate.ts'
+import { frameBytesMax } from '../../../src/edge/grpc/limits.ts'
+import { jsonDepthMax } from '../../../src/edge/http/request-body.ts'
+import { requestBytesMax } from '../../../src/edge/kafka/limits.ts'
+
+const page = readFileSync(new URL('../../../docs/reference/limits.md', import.meta.url), 'utf8')
+const mib = 1024 * 1024
+
+test.each([
+  ['gRPC message on a broker listener', Math.floor(frameBytesMax / mib)],
+  ['| Kafka request ', requestBytesMax.withRecords / mib],
+  ['one more item', bytesPerItem],
+  ['Items in a request', requestItemCountMax],
+  ['Items in a broker registration', itemCountMaxOf('RegisterBroker')],
+  ['Nesting of a JSON body', jsonDepthMax],
+  ['in an administrative request', adminEntryCountMax],
+  ['Group or transactional IDs', idCountMax],
+  ['Repeated entries', repeatedEntryCountMax],
+  ['Protocols that a classic', protocolCountMax],
+  ['inside JoinGroup', embeddedItemCountMax],
+  ['a name or configuration value', stringBytesMax],
+  ['Record batch after decompression', inflatedBytesMax / mib],
+  ['Batches for one partition', batchCountMax],
+  ['Headers of a record', headerCountMax],
+  ['A record with more than', shownBytesMax / mib],
+])('the first number after "%s" is %d', (label, value) => {
+  expect(page).toContain(label)
+  expect(/\d[\d,]*/.exec(page.slice(page.indexOf(label)))?.[0].replaceAll(',', '')).toBe(
+    String(value),
+  )
+})
