@@ -9,6 +9,7 @@ import { formatNode } from '../../engine/node/format-node.ts'
 import { type Node } from '../../engine/node/node.ts'
 import { StartFailure, type StartFailureCode } from '../../engine/node/start-failure.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
+import { heartbeatMs } from './hang-detector.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { storagePorts } from './storage-ports.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
@@ -27,6 +28,7 @@ export type Order =
 /** A message of a further broker to its node. */
 export type Report =
   | { readonly type: 'ready' }
+  | { readonly type: 'heartbeat' }
   | { readonly type: 'refused'; readonly code: StartFailureCode; readonly message: string }
   | { readonly type: 'serving'; readonly whyNot: string | undefined }
   | { readonly type: 'metrics'; readonly metrics: readonly Metric[] }
@@ -51,7 +53,11 @@ export function runFurtherBroker(): void {
     else if (order.type === 'metrics') tellMetrics().catch(() => undefined) // a broker that stops has none
     else start(order, (started) => (node = started)).catch(fail)
   })
+  setInterval(() => {
+    if (process.connected) report({ type: 'heartbeat' })
+  }, heartbeatMs)
   process.on('SIGTERM', stop)
+  process.on('SIGHUP', () => undefined) // as for SIGINT
   process.on('SIGINT', () => undefined) // a terminal sends Ctrl-C to the node too, which says when to stop
   process.on('disconnect', () => process.exit(failedStatus)) // the node was killed, and its next start needs the folders
   if (!process.connected) process.exit(failedStatus)

@@ -7,6 +7,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { assert } from '../../base/assert.ts'
 import { type ClusterId } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -16,6 +17,7 @@ import { type Metric, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
 import { type Order, type Report } from './further-broker.ts'
 import { planFurtherBrokers } from './further-plan.ts'
+import { HangDetector, heartbeatMs } from './hang-detector.ts'
 import { type SystemNode } from './system-node.ts'
 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
@@ -62,8 +64,10 @@ export class FurtherBrokers {
 
   /** Why one of them does not serve, in a sentence. */
   whyNotServing(): string | undefined {
-    for (const [id, { whyNot }] of this.#processes)
+    for (const [id, { isResponsive, whyNot }] of this.#processes) {
       if (whyNot !== undefined) return `Broker ${id} of this node: ${whyNot}`
+      if (!isResponsive) return `Broker ${id} of this node: Its process does not respond.`
+    }
     return undefined
   }
 
@@ -78,7 +82,14 @@ export class FurtherBrokers {
         })),
       })),
     )
-    return (await Promise.all(each)).flat()
+    const up: Metric = {
+      name: 'sluice_broker_process_up',
+      samples: Array.from(this.#processes, ([id, { isResponsive }]) => ({
+        labels: { process: String(id) },
+        value: Number(isResponsive),
+      })),
+    }
+    return [...(await Promise.all(each)).flat(), ...(up.samples.length > 0 ? [up] : [])]
   }
 
   /** Stops them in a controlled way. They need a controller for that, which may be this node: it stops afterwards. */
@@ -136,6 +147,8 @@ class BrokerProcess {
   /** Resolves when it is ready, or with the reason why it has ended before. */
   readonly ready: Promise<StartRefusal | undefined>
   readonly ended: Promise<void>
+  /** Whether its heartbeats arrive. */
+  isResponsive = false
   whyNot: string | undefined = 'It starts.'
   readonly #child: ChildProcess
   readonly #scrapes = new Set<(metrics: readonly Metric[]) => void>()
@@ -153,11 +166,24 @@ class BrokerProcess {
     let refusal: StartRefusal | undefined
     let settle: (refusal: StartRefusal | undefined) => void
     this.ready = new Promise((resolve) => (settle = resolve))
+    assert(start.type === 'start', 'the first order starts the broker')
+    const detector = new HangDetector(start.settings['broker.processes.hang.timeout.ms'])
+    const watch = setInterval(() => {
+      detector.tick()
+      if (detector.liveness() !== 'responsive') this.isResponsive = false
+      if (detector.liveness() !== 'hung') return
+      const message =
+        'Its process was killed because it was hung (broker.processes.hang.timeout.ms).'
+      refusal ??= { code: 'TIMED_OUT', message }
+      this.#child.kill('SIGKILL')
+    }, heartbeatMs)
     this.#child.on('message', (report: Report) => {
+      this.isResponsive = true
+      detector.heard(report.type === 'ready')
       if (report.type === 'ready') settle(undefined)
       else if (report.type === 'refused') refusal = report
       else if (report.type === 'serving') this.whyNot = report.whyNot
-      else for (const answer of this.#scrapes) answer(report.metrics)
+      else if (report.type === 'metrics') for (const answer of this.#scrapes) answer(report.metrics)
     })
     const how = once(this.#child, 'close').then(
       ([status, signal]: readonly unknown[]) =>
@@ -165,6 +191,8 @@ class BrokerProcess {
       (cause: unknown) => `Its process cannot be started: ${String(cause)}.`,
     )
     this.ended = how.then((message) => {
+      clearInterval(watch)
+      this.isResponsive = false
       refusal ??= { code: 'CLOSED', message }
       this.whyNot = refusal.message
       settle(refusal)

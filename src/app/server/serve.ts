@@ -67,6 +67,7 @@ export async function serve(
   try {
     const started = await startSystemNode(settings, {
       telemetry,
+      isOtherwiseReady: () => !running.isStopping && further.whyNotServing() === undefined,
       onFailure: (cause) => {
         leave(running, 'node-failed', cause)
       },
@@ -131,7 +132,10 @@ function readyLine(settings: Settings, node: Node, http: HttpPort | undefined): 
 }
 
 function watchProcess(running: RunningNode): void {
-  const onSignal = (): void => {
+  const onSignal = (signal: NodeJS.Signals): void => {
+    running.telemetry.log('info', 'signal-received', { signal })
+    // A terminal that closes can send SIGHUP twice.
+    if (running.isStopping && signal === 'SIGHUP') return
     if (running.isStopping) process.exit(130)
     running.isStopping = true
     stop(running).then(
@@ -143,6 +147,7 @@ function watchProcess(running: RunningNode): void {
   }
   process.on('SIGTERM', onSignal)
   process.on('SIGINT', onSignal)
+  process.on('SIGHUP', onSignal)
   process.on('uncaughtException', (cause) => {
     leave(running, 'defect', cause)
   })

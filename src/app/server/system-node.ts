@@ -34,9 +34,14 @@ async function prettyOutput(): Promise<DestinationStream> {
   return pretty({ destination: 2, sync: true, ignore: 'pid,hostname', translateTime: 'HH:MM:ss.l' })
 }
 
-function portsOf(settings: Settings, telemetry: Telemetry, listeners: OpenedListener[]): Ports {
+function portsOf(
+  settings: Settings,
+  telemetry: Telemetry,
+  listeners: OpenedListener[],
+  isServing: () => boolean,
+): Ports {
   try {
-    return systemPorts(settings, telemetry, (listener) => listeners.push(listener))
+    return systemPorts(settings, telemetry, (listener) => listeners.push(listener), isServing)
   } catch (cause) {
     if (!(cause instanceof CertificateProblem)) throw cause
     throw new StartFailure('INVALID_CONFIG', cause.message, { cause })
@@ -58,13 +63,16 @@ export async function startSystemNode(
     readonly telemetry?: Telemetry
     /** Ends a start that waits for room on a full disk. */
     readonly signal?: AbortSignal
+    /** What gRPC health requires besides this node's own readiness. */
+    readonly isOtherwiseReady?: () => boolean
     readonly onFailure: (cause: unknown) => void
   },
 ): Promise<SystemNode> {
   const { signal, onFailure } = options
   const telemetry = options.telemetry ?? (await nodeTelemetry(settings))
   const listeners: OpenedListener[] = []
-  const ports = portsOf(settings, telemetry, listeners)
+  let isServing = (): boolean => false
+  const ports = portsOf(settings, telemetry, listeners, () => isServing())
   const node = await Node.start({
     ports,
     settings,
@@ -72,5 +80,6 @@ export async function startSystemNode(
     ...(signal && { signal }),
     onFailure,
   })
+  isServing = () => node.whyNotServing() === undefined && options.isOtherwiseReady?.() !== false
   return { node, settings, ports, listeners }
 }

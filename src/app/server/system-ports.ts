@@ -41,6 +41,7 @@ export function systemPorts(
   own: Settings,
   telemetry: Telemetry,
   opened: (listener: OpenedListener) => void,
+  isServing: () => boolean,
 ): Ports {
   useNativeCrc32c()
   const heldBytesMax = own['socket.memory.max.bytes']
@@ -69,6 +70,7 @@ export function systemPorts(
     itemCountMax: itemBudgetOf(memoryLimits().heapBytes),
     plainDoor,
     entranceTls: tls.entrance,
+    isServing,
   })
   return {
     clock,

@@ -14,6 +14,12 @@ export const machineSettings = {
     'Port offset from one broker process to the next. 0 gives additional brokers free ports.',
     { min: 0, max: 10_000 },
   ),
+  'broker.processes.hang.timeout.ms': int(
+    'static',
+    30_000,
+    'Silence after which the node kills and restarts an additional broker process, in ms; ten times as long while that process starts. The node reports not ready after half of it, at most 10 s.',
+    { min: 2000 },
+  ),
   'broker.machine': int(
     'static',
     -1,

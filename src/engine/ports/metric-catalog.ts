@@ -174,6 +174,10 @@ export const metricCatalog = {
     'partition',
   ),
 
+  sluice_broker_process_up: gauge(
+    '1 while an additional broker process of this node is running and responding.',
+    'process',
+  ),
   process_cpu_seconds_total: counter('User and system CPU time of the process, in seconds.'),
   process_resident_memory_bytes: gauge('Resident memory of the process, in bytes.'),
   nodejs_heap_size_used_bytes: gauge('JavaScript heap in use, including garbage, in bytes.'),

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest'
+import { HangDetector, heartbeatMs } from '../../../../src/app/server/hang-detector.ts'
+
+function after(silentMs: number, detector: HangDetector): string {
+  for (let ms = 0; ms < silentMs; ms += heartbeatMs) detector.tick()
+  return detector.liveness()
+}
+
+test.each([
+  [true, 9500, 'responsive'],
+  [true, 10_000, 'unresponsive'],
+  [true, 29_500, 'unresponsive'],
+  [true, 30_000, 'hung'],
+  [false, 299_500, 'responsive'],
+  [false, 300_000, 'hung'],
+])('a broker (started: %s) that is silent for %d ms is %s', (hasStarted, silentMs, liveness) => {
+  const detector = new HangDetector(30_000)
+  detector.heard(hasStarted)
+  expect(after(silentMs, detector)).toBe(liveness)
+})
+
+test('a busy broker that gets a turn every few seconds raises no alarm, and a late one recovers', () => {
+  const detector = new HangDetector(30_000)
+  detector.heard(true)
+  for (let turn = 0; turn < 100; turn++) {
+    expect(after(8000, detector)).toBe('responsive')
+    detector.heard(false)
+  }
+  expect(after(20_000, detector)).toBe('unresponsive')
+  detector.heard(false)
+  expect(detector.liveness()).toBe('responsive')
+})
