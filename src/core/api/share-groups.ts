@@ -217,9 +217,11 @@ export const resetShareState = {
     forgetsAll: optional(mark),
     /** The same in each try of one change. A try that arrives after another was committed only reads. */
     changeId: optional(text),
+    /** From an earlier read. The change applies only if no state of the group was written since, and the token has not expired. */
+    token: optional(text),
   }),
   /** All states that the group had before. */
-  response: shape({ partitions: list(shareState) }),
+  response: shape({ partitions: list(shareState), token: optional(text), isStale: optional(mark) }),
 }
 export type ResetShareStateRequest = Value<typeof resetShareState.request>
 export type ResetShareStateResponse = Value<typeof resetShareState.response>

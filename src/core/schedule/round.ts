@@ -8,6 +8,7 @@
  * - An entry that may be in its topic stays marked so until it is deleted, through retries and further deaths.
  * - A target has one shipment at most, so the epochs that it sees of a producer only grow.
  */
+import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { type ItemError, type Refusal } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
@@ -97,6 +98,7 @@ export class Round {
     }
     const retried = this.#judge.retried(caller, entry, this.#now.timeOfDayMs)
     if (!retried.ok) return { isDone: false, error: itemErrorOf(retried) }
+    assert(!isInDoubt(entry) || isInDoubt(retried.value), 'a retry hid a possible delivery')
     this.#write(id, retried.value)
     return { isDone: true }
   }
@@ -151,6 +153,8 @@ export class Round {
       else this.#bury(kept, reason)
     }
     if (ids.length === 0) return
+    const isBusy = this.#schedule.shipments.has(lane.targetKey) || this.#loaded.has(lane.targetKey)
+    assert(!isBusy, 'a target got a second delivery batch')
     for (const id of ids) this.#changed.add(id)
     this.#loaded.add(lane.targetKey)
     const { topicId, partition } = lane

@@ -53,6 +53,8 @@ interface ShareOffsetsParts {
   ) => Promise<Outcome<T>>
 }
 
+const resetAttemptCountMax = 3
+
 export class ShareOffsets {
   readonly #parts: ShareOffsetsParts
   /** Groups whose offsets are being changed. */
@@ -104,7 +106,7 @@ export class ShareOffsets {
     { groupId, partitions: asked }: AlterShareOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<AlterShareOffsetsResponse>> {
-    const { storage, history, decide } = this.#parts
+    const { storage, history } = this.#parts
     const partitions = asked.map(({ topicId, partition }) => {
       const error = this.#refusePlace({ topicId, partition })
       return { topicId, partition, ...(error && { error }) }
@@ -114,12 +116,7 @@ export class ShareOffsets {
     const refusal = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
     if (refusal !== undefined) return refusal
     return this.#whileBusy([groupId], async () => {
-      const empty = await decide(groupId, context, (view) =>
-        decideShareGroupIsEmpty(view, groupId, { makesIt }),
-      )
-      const reset = empty.ok
-        ? await storage.reset({ groupId, partitions: changes }, context)
-        : empty
+      const reset = await this.#reset({ groupId, partitions: changes }, { makesIt }, context)
       if (!reset.ok) return reset
       history.note(groupId, `offsets were ${makesIt ? 'set' : 'forgotten'} by ${context.clientId}`)
       return { ok: true, value: { partitions } }
@@ -160,13 +157,37 @@ export class ShareOffsets {
   }
 
   async #forget(groupId: string, context: RequestContext): Promise<Refusal | undefined> {
-    const { storage, decide } = this.#parts
-    const empty = await decide(groupId, context, (view) =>
-      decideShareGroupIsEmpty(view, groupId, { makesIt: false }),
-    )
     const request = { groupId, partitions: [], forgetsAll: true } as const
-    const outcome = empty.ok ? await storage.reset(request, context) : empty
+    const outcome = await this.#reset(request, { makesIt: false }, context)
     return outcome.ok ? undefined : outcome
+  }
+
+  /** The token is read before the group is found empty, so a late request cannot undo what happened after that. */
+  async #reset(
+    request: ResetShareStateRequest,
+    how: { readonly makesIt: boolean },
+    context: RequestContext,
+  ): Promise<Outcome<ResetShareStateResponse>> {
+    const { storage, decide } = this.#parts
+    const { groupId } = request
+    for (let attempt = 0; attempt < resetAttemptCountMax; attempt++) {
+      const read = await storage.reset({ groupId, partitions: [] }, context)
+      if (!read.ok) return read
+      const empty = await decide(groupId, context, (view) =>
+        decideShareGroupIsEmpty(view, groupId, how),
+      )
+      if (!empty.ok) return empty
+      const { token } = read.value // absent from an older broker
+      const outcome = await storage.reset(
+        { ...request, ...(token !== undefined && { token }) },
+        context,
+      )
+      if (!outcome.ok || outcome.value.isStale !== true) return outcome
+    }
+    return refuse(
+      'COORDINATOR_LOAD_IN_PROGRESS',
+      `The offsets of group ${groupId} are still changing: try again shortly.`,
+    )
   }
 
   async #isShareGroup(groupId: string, context: RequestContext): Promise<Outcome<boolean>> {

@@ -6,6 +6,7 @@
  *
  * Invariant: a round begins only when the index has replayed all earlier rounds, of this leader and of others.
  */
+import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
 import {
@@ -111,7 +112,8 @@ export class Dispatcher {
 
   /** Does what can be done now; resolves with the ms after which there may be more. Rejects with `StorageFault`. */
   async step(): Promise<number> {
-    if (this.index.position().end < this.#roundEnd) return Infinity
+    const replayedEnd = this.index.position().end
+    if (replayedEnd < this.#roundEnd) return Infinity
     // Until a round of this leader is committed, the last one may come back with an end of the shipments in its log.
     if (this.#stamp !== undefined) await this.#send()
     const refusal = this.#refusal(this.#log())
@@ -133,6 +135,7 @@ export class Dispatcher {
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
     if (round.records.length === 0) return Math.max(mayShip ? 0 : pauseMs, round.nextDueInMs())
+    assert(this.index.position().end === replayedEnd, 'the index changed during a round')
     if (!this.#append(round)) return pauseMs
     if (isStamped) this.#stamp = stamp
     return Infinity

@@ -76,7 +76,7 @@ export const laterMutants: readonly Mutant[] = [
     ...later,
     name: 'a round begins before the last one is replayed',
     file: 'src/engine/schedule/dispatcher.ts',
-    find: 'if (this.index.position().end < this.#roundEnd) return Infinity',
+    find: 'if (replayedEnd < this.#roundEnd) return Infinity',
     replacement: 'if (this.#options.log.highWatermark() < this.#roundEnd) return Infinity',
   },
   {

@@ -56,6 +56,15 @@ const fenced: ItemError = {
 
 export class ShareStates implements Machine<ShareStateRecord> {
   readonly #groups = new Map<string, Map<string, Stored>>()
+  readonly #revisions = new Map<string, number>()
+  #replayedCount = 0
+  /** The revision of all groups without a state. */
+  #emptyRevision = 0
+
+  /** A number that changes with every write of a group's states. */
+  revisionOf(groupId: string): number {
+    return this.#revisions.get(groupId) ?? this.#emptyRevision
+  }
 
   replay({ value, ...key }: ShareStateRecord): void {
     const states = this.#groups.get(key.groupId) ?? new Map<string, Stored>()
@@ -63,6 +72,9 @@ export class ShareStates implements Machine<ShareStateRecord> {
     else states.set(partitionKey(key), { ...key, value })
     if (states.size === 0) this.#groups.delete(key.groupId)
     else this.#groups.set(key.groupId, states)
+    this.#replayedCount += 1
+    if (states.size > 0) this.#revisions.set(key.groupId, this.#replayedCount)
+    else if (this.#revisions.delete(key.groupId)) this.#emptyRevision = this.#replayedCount
   }
 
   decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {

@@ -9,6 +9,7 @@
  * - An offset has one holder at most. Each hand-out adds 1 to its count; only a `return` takes that back.
  * - `version` grows with each change that has to be saved. A renewed lock is none.
  */
+import { assert } from '../../../base/assert.ts'
 import { offset } from '../../../base/id.ts'
 import {
   type Acknowledgement,
@@ -212,6 +213,7 @@ export class SharePartition {
 
   /** The state to store. */
   saved(nowMs: number, wallMs: number): SavedShare {
+    this.#assertInvariants()
     const open = this.#open.map(
       ({ first, last, deliveryCount, phase, holder, untilMs }): SavedStretch => {
         const isWorker = holder?.isWorker === true
@@ -222,6 +224,21 @@ export class SharePartition {
     )
     const savedAtMs = Math.floor(wallMs)
     return { endOffset: this.#cursor, deadCount: this.#deadCount, savedAtMs, open }
+  }
+
+  /** Runs once per save, which visits every stretch anyway. `decodeShare` rejects a stored state that would fail here. */
+  #assertInvariants(): void {
+    let [next, count] = [0, 0]
+    for (const stretch of this.#open) {
+      assert(
+        next <= stretch.first && stretch.first <= stretch.last,
+        'open offsets overlap or are out of order',
+      )
+      next = stretch.last + 1
+      count += sizeOf(stretch)
+    }
+    assert(next <= this.#cursor, 'an open offset was never delivered')
+    assert(count === this.#openCount, 'the count of open offsets is wrong')
   }
 
   /** Does to a stretch what its holder says. Like the next three, it returns whether the stretch stays open. */

@@ -31,12 +31,15 @@ export const shareStatePlan: MachinePlan<ShareStates, ShareStateRecord> = {
 const sweepPauseMs = 600_000
 const sweepTimeoutMs = 5000
 const changeCountMax = 10_000
+const tokenLifeMs = 5000
 
 export class ShareKeeper {
   readonly #parts: BrokerParts
   readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
   /** Ids of the resets that were committed here last. */
   readonly #changes = new RecentMap<string, true>(changeCountMax)
+  /** Revisions of two state machines cannot be compared, so a token names its machine. */
+  readonly #machineIds = new WeakMap<ShareStates, string>()
 
   constructor(parts: BrokerParts, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
     this.#parts = parts
@@ -58,15 +61,26 @@ export class ShareKeeper {
 
   /** Sets or forgets states, once: a first try that arrives after its retry would undo all that the group did since. */
   async reset(
-    { changeId, ...request }: ResetShareStateRequest,
+    { changeId, token, ...request }: ResetShareStateRequest,
     context: RequestContext,
   ): Promise<Outcome<ResetShareStateResponse>> {
+    let added: Pick<ResetShareStateResponse, 'token' | 'isStale'> = {}
     const outcome = await this.ask(request, context, (states) => {
       const isDone = changeId !== undefined && this.#changes.get(changeId) === true
-      return states.decideReset(isDone ? { groupId: request.groupId, partitions: [] } : request)
+      const { clock, entropy } = this.#parts.ports
+      const machineId = this.#machineIds.get(states) ?? entropy.uuid()
+      this.#machineIds.set(states, machineId)
+      const version = `${machineId}/${states.revisionOf(request.groupId)}`
+      const [readVersion, expiresAtMs] = token?.split('@') ?? [version, Infinity]
+      const isStale = !isDone && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
+      added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenLifeMs}` }
+      return states.decideReset(
+        isDone || isStale ? { groupId: request.groupId, partitions: [] } : request,
+      )
     })
-    if (outcome.ok && changeId !== undefined) this.#changes.set(changeId, true)
-    return outcome
+    if (!outcome.ok) return outcome
+    if (changeId !== undefined && added.isStale !== true) this.#changes.set(changeId, true)
+    return { ok: true, value: { ...outcome.value, ...added } }
   }
 
   /**

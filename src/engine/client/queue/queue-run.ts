@@ -7,6 +7,7 @@
  * - A record is accepted only after its handler has ended well or its retry is written, and rejected only after its dead
  *   letter is written or the program has said to skip it.
  */
+import { assert } from '../../../base/assert.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { Bell } from '../../runtime/bell.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
@@ -248,6 +249,11 @@ export class QueueRun<K, V> {
   }
 
   async #work(job: Job<K, V>): Promise<void> {
+    const hasLock = (): boolean => !job.isLost
+    assert(
+      hasLock() && !this.#parts.ending.signal.aborted,
+      'a handler started without its lock or after the end',
+    )
     let verdict = handBack
     this.#running.add(job)
     try {
