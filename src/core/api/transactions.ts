@@ -54,7 +54,10 @@ export const addPartitionsToTransaction = {
     verifyOnly: optional(mark),
   }),
   /** Done for all of them, or refused as a whole. */
-  response: nothing,
+  response: shape({
+    /** Markers of earlier coordinators are not for this transaction. */
+    coordinatorEpoch: optional(count),
+  }),
 }
 export type AddPartitionsToTransactionRequest = Value<typeof addPartitionsToTransaction.request>
 export type AddPartitionsToTransactionResponse = Value<typeof addPartitionsToTransaction.response>

@@ -52,3 +52,10 @@ export function markerKind(bytes: Uint8Array, at: number): 'commit' | 'abort' | 
   if (type === typeNumbers.commit) return 'commit'
   return type === typeNumbers.abort ? 'abort' : undefined
 }
+
+/** The coordinator epoch in the sound marker at `at`; 0 if the marker has none. */
+export function markerCoordinatorEpoch(bytes: Uint8Array, at: number): number {
+  const cursor = new RecordCursor().open(bytes, at)
+  if (!cursor.next() || cursor.valueBytes < 6) return 0
+  return new ByteReader(cursor.bytes, cursor.valueAt + 2).int32()
+}

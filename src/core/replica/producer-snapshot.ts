@@ -11,6 +11,13 @@
  * only where there are some, so that a log without transactions stays readable by older builds.
  *
  *   open: id i64 | epoch u16 | first i64      ended: first i64 | last i64      aborted: id i64 | first i64 | last i64
+ *
+ * If a producer has a coordinator epoch above 0, that of each producer follows as an i32. Older builds ignore them.
+ *
+ * Format 3 is written while the log has a corrupt range that the state has skipped. It always has the coordinator epochs,
+ * then a u8 for each producer (1: its next sequence is not known) and the list of ranges. Older builds replay the log instead.
+ *
+ *   skipped: first i64 | next i64 | start of the oldest open transaction i64, or -1
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
@@ -18,21 +25,25 @@ import {
   ProducerState,
   stretchCountMax,
   type ProducerEntry,
+  type SkippedRange,
   type Stretch,
 } from './producer-state.ts'
 import { Transactions, type TransactionEntries } from './transactions.ts'
 
-const formats = { withoutTransactions: 1, withTransactions: 2 } as const
+const formats = { withoutTransactions: 1, withTransactions: 2, withSkipped: 3 } as const
 const producerBytesMin = 19
 
 /** The bytes of a state. */
 export function encodeProducers(state: ProducerState, nowMs: number): Uint8Array {
   const entries = state.entries(nowMs)
   const writer = new ByteWriter(16 + entries.length * 64)
+  const hasSkipped = state.skipped().length > 0
+  const hasEpochs = hasSkipped || entries.some(({ coordinatorEpoch = 0 }) => coordinatorEpoch > 0)
   const hasTransactions =
-    !state.transactions.isEmpty() || entries.some(({ stretches }) => stretches.length === 0)
+    hasEpochs || !state.transactions.isEmpty() || entries.some(({ stretches }) => stretches.length === 0)
+  const format = hasTransactions ? formats.withTransactions : formats.withoutTransactions
   writer
-    .uint8(hasTransactions ? formats.withTransactions : formats.withoutTransactions)
+    .uint8(hasSkipped ? formats.withSkipped : format)
     .uint8(state.mayHaveForgotten() ? 1 : 0)
     .varint(entries.length)
   for (const { producerId, producerEpoch, idleMs, stretches } of entries) {
@@ -42,6 +53,13 @@ export function encodeProducers(state: ProducerState, nowMs: number): Uint8Array
       writer.int32(firstSequence).int32(recordCount).int64(baseOffset).int64(appendTimeMs)
   }
   if (hasTransactions) writeTransactions(writer, state.transactions.entries())
+  if (hasEpochs) for (const { coordinatorEpoch = 0 } of entries) writer.int32(coordinatorEpoch)
+  if (hasSkipped) {
+    for (const { mayBeFurther } of entries) writer.uint8(mayBeFurther === true ? 1 : 0)
+    writer.varint(state.skipped().length)
+    for (const { first, next, openFrom = -1 } of state.skipped())
+      writer.int64(first).int64(next).int64(openFrom)
+  }
   return writer.finish()
 }
 
@@ -64,13 +82,17 @@ export function decodeProducers(
   try {
     const reader = new ByteReader(bytes)
     const format = reader.uint8()
-    if (format !== formats.withoutTransactions && format !== formats.withTransactions)
-      return undefined
+    if (format < formats.withoutTransactions || format > formats.withSkipped) return undefined
     const mayHaveForgotten = reader.uint8() === 1
-    const entries = readMany(reader, producerBytesMin, readEntry)
+    let entries = readMany(reader, producerBytesMin, readEntry)
     const transactions =
-      format === formats.withTransactions ? readTransactions(reader) : new Transactions()
-    return ProducerState.restore({ ...at, mayHaveForgotten, transactions }, entries)
+      format === formats.withoutTransactions ? new Transactions() : readTransactions(reader)
+    if (reader.remaining > 0)
+      entries = entries.map((entry) => ({ ...entry, coordinatorEpoch: reader.int32() }))
+    if (format === formats.withSkipped)
+      entries = entries.map((entry) => ({ ...entry, mayBeFurther: reader.uint8() === 1 }))
+    const skipped = format === formats.withSkipped ? readMany(reader, 24, readSkipped) : []
+    return ProducerState.restore({ ...at, mayHaveForgotten, transactions, skipped }, entries)
   } catch (cause) {
     if (cause instanceof MalformedBytesError) return undefined
     throw cause
@@ -91,6 +113,12 @@ function readTransactions(reader: ByteReader): Transactions {
       last: readOffset(reader),
     })),
   })
+}
+
+function readSkipped(reader: ByteReader): SkippedRange {
+  const range = { first: readOffset(reader), next: readOffset(reader) }
+  const openFrom = reader.int64()
+  return { ...range, openFrom: openFrom < 0 ? undefined : offset(openFrom) }
 }
 
 function readMany<T>(

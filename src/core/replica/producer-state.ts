@@ -30,7 +30,7 @@ import {
 } from '../record/batch-header.ts'
 import { isProducerReset } from '../record/producer-reset.ts'
 import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
-import { markerKind } from '../record/transaction-marker.ts'
+import { markerCoordinatorEpoch, markerKind } from '../record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
 
 /** The producer and sequences that a run of batches claims: one claim for all, since they follow on each other. */
@@ -58,6 +58,18 @@ export interface ProducerEntry {
   /** How long ago its last batch came. */
   readonly idleMs: number
   readonly stretches: readonly Stretch[]
+  /** The highest in its markers; absent: 0. */
+  readonly coordinatorEpoch?: number
+  /** Its next sequence is not known. */
+  readonly mayBeFurther?: boolean
+}
+
+/** A corrupt range that a state has skipped. */
+export interface SkippedRange {
+  readonly first: Offset
+  readonly next: Offset
+  /** Where the oldest transaction began that was open at `first`: its marker may lie in the range. */
+  readonly openFrom: Offset | undefined
 }
 
 /** Why a claim is refused. */
@@ -73,6 +85,8 @@ interface Remembered {
   epoch: number
   /** Some of its batches could not be read, so its next sequence is not known. */
   mayBeFurther: boolean
+  /** The highest in its markers, since it has had this epoch. */
+  coordinatorEpoch?: number
   seenAtMs: number
   stretches: readonly Stretch[]
 }
@@ -89,6 +103,7 @@ export class ProducerState {
   readonly #producers = new Map<number, Remembered>()
   #endOffset: Offset
   #mayHaveForgotten: boolean
+  #skipped: readonly SkippedRange[] = []
 
   /** Knows of all producers in a log from its very first record up to `endOffset`, which has none. */
   constructor(endOffset: Offset, mayHaveForgotten = false, transactions = new Transactions()) {
@@ -104,17 +119,14 @@ export class ProducerState {
       readonly mayHaveForgotten: boolean
       readonly nowMs: number
       readonly transactions?: Transactions
+      readonly skipped?: readonly SkippedRange[]
     },
     entries: readonly ProducerEntry[],
   ): ProducerState {
     const state = new ProducerState(at.endOffset, at.mayHaveForgotten, at.transactions)
-    for (const { producerId: id, producerEpoch: epoch, idleMs, stretches } of entries)
-      state.#producers.set(id, {
-        epoch,
-        mayBeFurther: false,
-        seenAtMs: at.nowMs - idleMs,
-        stretches,
-      })
+    state.#skipped = at.skipped ?? []
+    for (const { producerId: id, producerEpoch: epoch, idleMs, ...rest } of entries)
+      state.#producers.set(id, { epoch, mayBeFurther: false, seenAtMs: at.nowMs - idleMs, ...rest })
     return state
   }
 
@@ -139,16 +151,19 @@ export class ProducerState {
   }
 
   /**
-   * All producers, for a snapshot. One whose next sequence is not known is left out: a forgotten producer may
-   * go on with any sequence, too.
+   * All producers, for a snapshot. One whose next sequence is not known is left out once the skipped range is deleted: a
+   * forgotten producer may go on with any sequence, too.
    */
   entries(nowMs: number): readonly ProducerEntry[] {
-    const sure = [...this.#producers].filter(([, { mayBeFurther }]) => !mayBeFurther)
-    return sure.map(([id, { epoch, seenAtMs, stretches }]) => ({
+    const hasSkipped = this.#skipped.length > 0
+    const kept = [...this.#producers].filter(([, { mayBeFurther }]) => hasSkipped || !mayBeFurther)
+    return kept.map(([id, { epoch, seenAtMs, stretches, coordinatorEpoch = 0, mayBeFurther }]) => ({
       producerId: id,
       producerEpoch: epoch,
       idleMs: Math.max(0, nowMs - seenAtMs),
       stretches,
+      ...(coordinatorEpoch > 0 && { coordinatorEpoch }),
+      ...(mayBeFurther && { mayBeFurther }),
     }))
   }
 
@@ -181,6 +196,12 @@ export class ProducerState {
   /** Whether a marker gave the producer this epoch or a later one, and it has written nothing since. */
   hasEnded(id: number, epoch: number): boolean {
     return (this.#producers.get(id)?.epoch ?? -1) >= epoch && !this.transactions.isOpen(id)
+  }
+
+  /** The newest coordinator epoch in a producer's markers, and how long ago its last batch came. */
+  lastCoordinator(id: number, nowMs: number): { readonly coordinatorEpoch: number; readonly ageMs: number } | undefined {
+    const known = this.#producers.get(id)
+    return known && { coordinatorEpoch: known.coordinatorEpoch ?? 0, ageMs: nowMs - known.seenAtMs }
   }
 
   /** Judges a claim; changes nothing. */
@@ -256,9 +277,9 @@ export class ProducerState {
     const isCommit = kind === 'commit'
     this.transactions.marked({ producerId: id, last: baseOffset(bytes, at), isCommit })
     const known = this.#producers.get(id)
-    if (known === undefined || epoch > known.epoch)
-      this.#producers.set(id, { epoch, mayBeFurther: false, seenAtMs: nowMs, stretches: [] })
-    else known.seenAtMs = nowMs
+    const coordinatorEpoch = Math.max(known?.coordinatorEpoch ?? 0, markerCoordinatorEpoch(bytes, at))
+    const kept = known === undefined || epoch > known.epoch ? { epoch, mayBeFurther: false, stretches: [] } : known
+    this.#producers.set(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
   }
 
   /** Takes over the producers of a state at the same offset that has seen earlier records. Transactions stay as they are. */
@@ -266,8 +287,25 @@ export class ProducerState {
     for (const [id, known] of other.#producers) this.#producers.set(id, known)
   }
 
-  /** Records up to `endOffset` could not be read, so their producers are not known. */
+  /** The corrupt ranges that it has skipped, in order. */
+  skipped(): readonly SkippedRange[] {
+    return this.#skipped
+  }
+
+  /** Forgets the aborted transactions and skipped ranges below the log's new start. */
+  startMoved(start: Offset): void {
+    this.transactions.startMoved(start)
+    this.#skipped = this.#skipped.filter(({ next }) => next > start)
+  }
+
+  /**
+   * Records up to `endOffset` could not be read, so their producers are not known. An open transaction may have ended
+   * among them, and then no marker would ever close it. Its earlier records therefore have no known outcome, and its
+   * later ones count as a new transaction.
+   */
   skipTo(endOffset: Offset): void {
+    const openFrom = this.transactions.forgetOpen()
+    this.#skipped = [...this.#skipped, { first: this.#endOffset, next: endOffset, openFrom }]
     this.#endOffset = endOffset
     this.#mayHaveForgotten = true
     for (const known of this.#producers.values()) known.mayBeFurther = true

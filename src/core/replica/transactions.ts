@@ -102,6 +102,13 @@ export class Transactions {
     if (!isCommit) this.#aborted.push({ producerId, first, last })
   }
 
+  /** Forgets the open transactions, whose markers may have been lost. Returns where the oldest began. */
+  forgetOpen(): Offset | undefined {
+    const first = this.open()[0]?.first
+    this.#open.clear()
+    return first
+  }
+
   /** Everything below it is decided: no open transaction, and no marker that could still be cut off. */
   lastStableOffset(highWatermark: Offset): Offset {
     if (this.#ended.length > 0 && (this.#ended[0]?.last ?? 0) < highWatermark)

@@ -9,7 +9,6 @@ import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Machine } from '../../core/term/machine.ts'
 import { GroupCoordinator, groupPlan } from '../coordinator/group-coordinator.ts'
-import { MarkerFence } from '../coordinator/marker-fence.ts'
 import { Markers } from '../coordinator/markers.ts'
 import { TransactionCoordinator, transactionPlan } from '../coordinator/transaction-coordinator.ts'
 import { Compactions } from '../partitions/compactions.ts'
@@ -104,8 +103,9 @@ export class Broker {
       keeper: new ShareKeeper(parts, coordinate(parts, shareStatePlan)),
       leader: new ShareLeader(parts),
     }
-    const [markerFence, mirrors] = [new MarkerFence(ports.clock), brokerMirrors(parts, groups)]
-    this.#parts = { ...parts, shares, mirrors, groups, transactions, markerFence }
+    const mirrors = brokerMirrors(parts, groups)
+    const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
+    this.#parts = { ...parts, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
     parts.peerLinks.answerHere(async (...call) => this.handle(...call))
     const { replicas, standing, lifeLink, controllerMoved } = this.#parts
     this.#life = new BrokerLifecycle({

@@ -1,6 +1,6 @@
 /** Asks the coordinator of a transactional id, wherever it is, to take a partition into the producer's transaction. */
 import { type ErrorCode, refuse, type Outcome } from '../../core/api/error-code.ts'
-import { type AddPartitionsToTransactionRequest } from '../../core/api/transactions.ts'
+import { type AddPartitionsToTransactionRequest, type AddPartitionsToTransactionResponse } from '../../core/api/transactions.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { transactionsTopic } from '../../core/api/internal-topics.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -33,7 +33,7 @@ export async function enlist(
   { clock, metadata, peerLinks }: EnlistParts,
   request: AddPartitionsToTransactionRequest,
   deadlineAtMs: number,
-): Promise<Outcome<unknown>> {
+): Promise<Outcome<AddPartitionsToTransactionResponse>> {
   const name = `“${request.transactionalId}”`
   let last = refuse('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${name} did not answer`)
   for (

@@ -139,7 +139,7 @@ export class ConsumedRecord<K, V> {
 
   /**
    * In a group: the record is dealt with. It is committed with others, once all before it in the partition
-   * are done too.
+   * are done too. After `tx.commitOffsets`, it and `commit` count only if that transaction commits.
    */
   done(): void {
     this.#source.owner?.done(this.offset, offset(this.offset + 1))

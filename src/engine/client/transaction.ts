@@ -28,6 +28,8 @@ import { type WritingProducer } from './writing-producer.ts'
 export interface OffsetSource {
   /** The records that were handed over and are not done. */
   readonly forTransaction: () => TransactionalOffsets
+  /** Keeps records that are marked as done from being committed, until the returned function is called. */
+  readonly deferMarks?: () => () => void
 }
 
 /** Writes the records of transactions: a `Producer` that was made for them. */
@@ -51,6 +53,7 @@ export class Transaction {
   readonly #producer: TransactionWriter
   #sent: Promise<unknown>[] = []
   readonly #consumers = new Set<OffsetSource>()
+  readonly #releases: (() => void)[] = []
   #isUsed = false
   #over: SluiceError | undefined
 
@@ -99,8 +102,8 @@ export class Transaction {
 
   /**
    * The records that a consumer of a group has handed over are done when the transaction commits, and are
-   * handed over again when it does not. Leave `done()` and `commit()` to it. Call it first, so that it counts
-   * whatever comes.
+   * handed over again when it does not. Call it first: from then on, `done()` and `commit()` of a record
+   * commit nothing outside the transaction.
    *
    * @example
    * for await (const batch of consumer.batches(orders)) {
@@ -119,6 +122,16 @@ export class Transaction {
     }
     this.#consumers.add(consumer) // also when that is refused: its records were handed over
     this.#use()
+    if (consumer.deferMarks !== undefined) this.#releases.push(consumer.deferMarks())
+  }
+
+  /**
+   * Called when the consumers know the outcome: their records can be marked as done again.
+   *
+   * @internal
+   */
+  release(): void {
+    for (const release of this.#releases.splice(0)) release()
   }
 
   /** The consumers whose records it takes along. */
@@ -254,6 +267,7 @@ export class Transactions {
       throw isLate && notAborted.code === 'PRODUCER_FENCED' ? notAborted : cause
     } finally {
       transaction.end()
+      transaction.release()
     }
   }
 

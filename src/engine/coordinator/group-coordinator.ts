@@ -15,6 +15,8 @@ import { type ExplainResponse } from '../../core/api/explain.ts'
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type OffsetShard } from '../../core/api/mirrors.ts'
 import { type AnsweredBy } from '../../core/api/operations.ts'
+import { type CoordinatorMarker } from '../../core/api/stale-marker.ts'
+import { type AddPartitionsToTransactionResponse } from '../../core/api/transactions.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
@@ -229,7 +231,7 @@ export class GroupCoordinator {
    */
   async endTransaction(
     partition: PartitionIndex,
-    end: TransactionEnd,
+    end: TransactionEnd & CoordinatorMarker,
     deadlineAtMs: number,
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
     const desk = await this.#deskFor(partition)
@@ -245,8 +247,10 @@ export class GroupCoordinator {
     request: CommitOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<CommitOffsetsResponse>> {
-    const refused = await this.#enter(request, context)
-    return refused ?? this.#at(request, async (desk) => desk.commitOffsets(request, context))
+    const entered = await this.#enter(request, context)
+    if (!entered.ok) return entered
+    const { coordinatorEpoch } = entered.value
+    return this.#at(request, async (desk) => desk.commitOffsets(request, context, coordinatorEpoch))
   }
 
   /**
@@ -256,14 +260,13 @@ export class GroupCoordinator {
   async #enter(
     { groupId, transaction }: CommitOffsetsRequest,
     { deadlineAtMs }: RequestContext,
-  ): Promise<Refusal | undefined> {
+  ): Promise<Outcome<AddPartitionsToTransactionResponse>> {
     const partition = this.#partitionOf(groupId)
-    if (transaction === undefined || partition === undefined) return undefined
+    if (transaction === undefined || partition === undefined) return { ok: true, value: {} }
     const { addsGroup, ...of } = transaction
     const topics = [{ topic: offsetsTopic, partitions: [partition] }]
     const request = { ...of, topics, ...(addsGroup && { verifyOnly: addsGroup }) }
-    const outcome = await this.#options.enlist(request, deadlineAtMs)
-    return outcome.ok ? undefined : outcome
+    return this.#options.enlist(request, deadlineAtMs)
   }
 
   /** Opens a desk for each partition as soon as this broker leads it, and regularly forgets old offsets. */
@@ -424,5 +427,6 @@ function groupSettingsOf(settings: Settings): GroupSettings {
     initialRebalanceDelayMs: settings['group.initial.rebalance.delay.ms'],
     offsetsRetentionMs: settings['offsets.retention.minutes'] * 60_000,
     offsetMetadataBytesMax: settings['offset.metadata.max.bytes'],
+    transactionTimeoutMsMax: settings['transaction.max.timeout.ms'],
   }
 }

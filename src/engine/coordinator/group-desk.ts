@@ -31,6 +31,7 @@ import {
   type StreamsGroupHeartbeatResponse,
 } from '../../core/api/streams-groups.ts'
 import { type OffsetShard } from '../../core/api/mirrors.ts'
+import { type CoordinatorMarker } from '../../core/api/stale-marker.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   decideHeartbeatConsumerGroup,
@@ -49,6 +50,7 @@ import {
   decideCommitOffsets,
   decideEndOffsets,
   decideExpireOffsets,
+  refuseStaleEnd,
   type TransactionEnd,
 } from '../../core/coordinator/group/offsets.ts'
 import {
@@ -170,17 +172,15 @@ export class GroupDesk {
   async commitOffsets(
     request: CommitOffsetsRequest,
     { deadlineAtMs }: RequestContext,
+    coordinatorEpoch: number | undefined,
   ): Promise<Outcome<CommitOffsetsResponse>> {
     const { transaction, mirror } = request
     return this.ask((view) => {
       if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
         return decided([], fencedMirrorCommit(request))
-      // The offsets of a transaction count at its end, which comes after the commit that overtook them.
-      if (this.#sessions.countCommit(request) === 'overtaken' && transaction === undefined)
-        return refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
       if (transaction === undefined) return decideCommitOffsets(view, request)
       const { producerId, producerEpoch, transactionalId } = transaction
-      if (!this.#ended.isOver(producerId, producerEpoch)) return decideCommitOffsets(view, request)
+      if (!this.#ended.isOver(producerId, producerEpoch)) return decideCommitOffsets(view, request, coordinatorEpoch)
       return refuse('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
     }, deadlineAtMs)
   }
@@ -199,12 +199,12 @@ export class GroupDesk {
 
   /** The offsets that a transaction brought are committed, or forgotten. */
   async endTransaction(
-    end: TransactionEnd,
+    end: TransactionEnd & CoordinatorMarker,
     deadlineAtMs: number,
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
     return this.ask((view) => {
       this.#ended.decided(end)
-      return decideEndOffsets(view, end)
+      return refuseStaleEnd(view, end) ?? decideEndOffsets(view, end)
     }, deadlineAtMs)
   }
 

@@ -3,7 +3,6 @@
  * owes. This is kept in memory only: with a new coordinator every member has a whole session again.
  * (`ClassicGroup` watches the members of classic groups.)
  */
-import { type CommitOffsetsRequest } from '../../core/api/group-offsets.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 
@@ -34,8 +33,6 @@ interface MemberSession {
   connection: AbortSignal | undefined
   /** The number of the member's newest heartbeat; 0 if the member does not number its heartbeats. */
   reportNumber: number
-  /** The same for its commits of offsets. */
-  commitNumber: number
   /** The member was in the group before this coordinator, which does not know the numbers that it had reached. */
   isInherited: boolean
   wake: WheelEntry
@@ -95,15 +92,6 @@ export class Sessions {
     return newest === reportNumber ? 'newest' : 'overtaken'
   }
 
-  /** Notes the number of a member's commit, and says whether a newer one has been here. */
-  countCommit({ groupId, member, commitNumber }: CommitOffsetsRequest): 'newest' | 'overtaken' {
-    const session = member && this.#sessions.get(keyOf(groupId, member.memberId))
-    if (session === undefined || commitNumber === undefined) return 'newest'
-    if (commitNumber < session.commitNumber) return 'overtaken'
-    session.commitNumber = commitNumber
-    return 'newest'
-  }
-
   /** A heartbeat has its answer. If it was a join that was taken, its member's session has its number from now on. */
   answered(groupId: string, memberId: string): void {
     const key = keyOf(groupId, memberId)
@@ -144,7 +132,6 @@ export class Sessions {
         ...until,
         connection: undefined,
         reportNumber: 0,
-        commitNumber: 0,
         isInherited: false,
         wake: this.#wake(key, until),
       })

@@ -123,7 +123,11 @@ export class TransactionCoordinator {
   readonly #aborts = new PastEvents()
 
   readonly #handlers: { readonly [A in TransactionApi]: Handler<A> } = {
-    'add-partitions-to-transaction': async (request, context) => this.#add(request, context),
+    'add-partitions-to-transaction': async (request, context) => {
+      const added = await this.#add(request, context)
+      const seat = this.#seatOf(request.transactionalId)
+      return added.ok && seat.ok ? { ok: true, value: { coordinatorEpoch: seat.value.epoch } } : added
+    },
     'add-offsets-to-transaction': async (request, context) => {
       const { groupId, ...of } = request
       // Producers may add offsets before anybody looked for a group: then nobody has had the topic made.

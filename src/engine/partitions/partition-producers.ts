@@ -4,8 +4,8 @@
  * newest snapshot and the headers of the batches behind it.
  *
  * Invariant: while it is not at the log's end (`isCurrent`), nothing is appended: a leader refuses,
- * a follower fetches again. A state that skipped a damaged range is never saved, and goes when the log
- * forgets that damage.
+ * a follower fetches again. A state that skipped a damaged range is valid, in memory or as a
+ * snapshot, only while the log knows that damage.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
@@ -15,6 +15,7 @@ import {
   ProducerState,
   type ClaimVerdict,
   type ProducerClaim,
+  type SkippedRange,
 } from '../../core/replica/producer-state.ts'
 import {
   type AbortedRange,
@@ -32,14 +33,6 @@ const worthFactor = 4
 const readBytesMax = 1024 * 1024
 const loadTryCountMax = 10
 
-/** A damaged range that a state has skipped. */
-interface Skip {
-  readonly first: Offset
-  readonly next: Offset
-  /** Where the oldest transaction began that was open at `first`: its marker may lie in the range. */
-  readonly openFrom: Offset | undefined
-}
-
 /** The producers of one partition. */
 export class PartitionProducers {
   readonly #log: PartitionLog
@@ -48,7 +41,6 @@ export class PartitionProducers {
   #loading: Promise<void> | undefined
   /** The state that `learnFrom` has filled up. */
   #learned: ProducerState | undefined
-  readonly #skips = new WeakMap<ProducerState, readonly Skip[]>()
   #generation = 0
   #savedEnd: Offset | undefined
   #savedBytes = 0
@@ -63,7 +55,7 @@ export class PartitionProducers {
 
   /** True while it knows all that the log holds. */
   isCurrent(): boolean {
-    this.#dropIfDamageIsGone()
+    if (this.#isDamageGone()) this.invalidate()
     return this.#state?.endOffset() === this.#log.endOffset()
   }
 
@@ -82,7 +74,7 @@ export class PartitionProducers {
    * records holds readers back at the log's start: they could not read from an offset below it.
    */
   lastStableOffset(highWatermark: Offset): Offset {
-    this.#dropIfDamageIsGone()
+    if (this.#isDamageGone()) this.invalidate()
     const state = this.#state
     if (state === undefined) return this.#log.startOffset()
     const stable = state.transactions.lastStableOffset(highWatermark)
@@ -125,6 +117,11 @@ export class PartitionProducers {
     return this.#state?.transactions.isLate(marker) === true
   }
 
+  /** The newest coordinator epoch in a producer's markers, and how long ago its last batch came. */
+  lastCoordinator(producerId: number): ReturnType<ProducerState['lastCoordinator']> {
+    return this.#state?.lastCoordinator(producerId, this.#clock.nowMs())
+  }
+
   /** Judges a claim; to be called only while it is current. */
   check(claim: ProducerClaim): ClaimVerdict {
     // Compaction may drop the last batch of a producer that was idle for long: a replica that fetched the log
@@ -145,6 +142,7 @@ export class PartitionProducers {
   /** To be called when the log was cut: the state has to be loaded again. */
   invalidate(): void {
     this.#generation += 1
+    this.#savedEnd = undefined
     this.#state = undefined
   }
 
@@ -195,12 +193,11 @@ export class PartitionProducers {
     const endOffset = this.#log.endOffset()
     const state = this.#state
     if (state?.endOffset() !== endOffset || epoch === undefined) return
-    if (this.#skipsInLog().length > 0) return
     // The log loses a snapshot with a cut, and takes none while its directory is full.
     const isKept = this.#log.producersSnapshot()?.endOffset === endOffset
     if (isKept && this.#savedEnd === endOffset) return
     this.#savedEnd = endOffset
-    state.transactions.startMoved(this.#log.startOffset())
+    state.startMoved(this.#log.startOffset())
     this.#unsavedBytes = 0
     const bytes = encodeProducers(state, this.#clock.nowMs())
     this.#savedBytes = bytes.length
@@ -212,19 +209,17 @@ export class PartitionProducers {
     this.#state?.expire(this.#clock.nowMs(), idleMsMax)
   }
 
-  /** The damaged ranges that the load of the producers has skipped and that the log still has, in order. */
-  #skipsInLog(): readonly Skip[] {
-    const skips = this.#state && this.#skips.get(this.#state)
-    return skips?.filter(({ next }) => next > this.#log.startOffset()) ?? []
+  /** The corrupt ranges that a state has skipped and that are not deleted yet, in order. */
+  #skipsInLog(state = this.#state): readonly SkippedRange[] {
+    return state?.skipped().filter(({ next }) => next > this.#log.startOffset()) ?? []
   }
 
   /** A log forgets damage when compaction has a sound copy, or its directory could not write the quarantine and is opened again. */
-  #dropIfDamageIsGone(): void {
-    for (const skip of this.#skipsInLog()) {
+  #isDamageGone(state = this.#state): boolean {
+    return this.#skipsInLog(state).some((skip) => {
       const ranges = this.#log.damagedRanges()
-      if (!ranges.some(({ first, next }) => first < skip.next && skip.next <= next))
-        this.invalidate()
-    }
+      return !ranges.some(({ first, next }) => first < skip.next && skip.next <= next)
+    })
   }
 
   /** Gives up when the log is cut again and again; the next append asks for it anew. */
@@ -246,7 +241,8 @@ export class PartitionProducers {
     const start = this.#log.startOffset()
     if (snapshot === undefined) return new ProducerState(start, start > 0)
     const at = { endOffset: snapshot.endOffset, nowMs: this.#clock.nowMs() }
-    return decodeProducers(snapshot.bytes, at) ?? new ProducerState(start, start > 0)
+    const state = decodeProducers(snapshot.bytes, at)
+    return state === undefined || this.#isDamageGone(state) ? new ProducerState(start, start > 0) : state
   }
 
   /** Replays the next batches. False when the log has none there, since it was cut or its start moved. */
@@ -266,10 +262,7 @@ export class PartitionProducers {
       // may go on, though what the range held of them is lost.
       const range = damaged.find(({ first, next }) => first <= from && from < next)
       if (range === undefined) throw cause
-      const next = offset(Math.min(range.next, this.#log.endOffset()))
-      const skip = { first: from, next, openFrom: state.transactions.open()[0]?.first }
-      this.#skips.set(state, [...(this.#skips.get(state) ?? []), skip])
-      state.skipTo(next)
+      state.skipTo(offset(Math.min(range.next, this.#log.endOffset())))
     }
     return state.endOffset() > from
   }

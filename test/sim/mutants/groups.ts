@@ -178,8 +178,8 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     name: 'a commit counts although a newer one has overtaken it',
-    file: 'src/engine/coordinator/sessions.ts',
-    find: 'commitNumber < session.commitNumber',
+    file: 'src/core/coordinator/group/offsets.ts',
+    find: 'commitNumber < source.commitNumber',
     replacement: 'commitNumber < 0',
     scenario: 'groups',
     seedCountMax: 1,

@@ -17,6 +17,7 @@ import {
   type FetchOffsetsResponse,
   type GroupMemberClaim,
 } from '../../api/group-offsets.ts'
+import { refuseStaleMarker } from '../../api/stale-marker.ts'
 import { decided } from '../../term/machine.ts'
 import { type ConsumerGroup, ownerOf } from './consumer-group.ts'
 import { type StreamsGroup } from '../streams/streams-group.ts'
@@ -31,16 +32,20 @@ import { refuseSharedName } from '../share/share-decisions.ts'
 /** Offsets of a topic that this broker does not know are kept so long: it may be behind. */
 const unknownTopicGraceMs = 600_000
 
-/** Stores offsets. When the caller may not commit, none of them. */
+/**
+ * Stores offsets. When the caller may not commit, none of them. `coordinatorEpoch`: of the transaction coordinator that
+ * verified the request's transaction.
+ */
 export function decideCommitOffsets(
   view: GroupsView,
   request: CommitOffsetsRequest,
+  coordinatorEpoch?: number,
 ): GroupDecision<CommitOffsetsResponse> {
-  const { groupId, transaction, retentionMs } = request
+  const { groupId, transaction, retentionMs, member, commitNumber } = request
   if (groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
   const taken = refuseSharedName(view, groupId)
   if (taken !== undefined) return taken
-  const refusal = refuseMember(view, request)
+  const refusal = refuseMember(view, request) ?? refuseOvertaken(view, request)
   if (refusal !== undefined) return refusal
   const records: GroupRecord[] = []
   const partitions = request.partitions.map((item) => {
@@ -71,12 +76,14 @@ export function decideCommitOffsets(
       ...mirrored,
       ...(isFromStart && { isFromStart }),
       ...(retentionMs !== undefined && { expiresAtMs: view.timeMs + retentionMs }),
+      ...(member && commitNumber !== undefined && { source: { memberId: member.memberId, commitNumber } }),
     }
     const placed = { groupId, topic: topic.name, partition, value }
     if (transaction === undefined) records.push({ type: 'offset', ...placed })
     else {
       const { producerId, producerEpoch } = transaction
-      records.push({ type: 'pending-offset', producerId, producerEpoch, ...placed })
+      const verified = coordinatorEpoch !== undefined && { coordinatorEpoch }
+      records.push({ type: 'pending-offset', producerId, producerEpoch, ...verified, ...placed })
     }
     return { topicId, partition }
   })
@@ -90,6 +97,19 @@ export interface TransactionEnd {
   readonly isCommit: boolean
   /** The transaction was written in the epoch before. */
   readonly hasNewEpoch?: true
+}
+
+/** Rejects the marker of a transaction coordinator if a later one has verified the producer's pending offsets. */
+export function refuseStaleEnd(
+  { groups, settings, timeMs }: GroupsView,
+  end: TransactionEnd & { readonly coordinatorEpoch: number },
+): Refusal | undefined {
+  for (const { coordinatorEpoch = 0, value } of groups.pendingOf(end.producerId)) {
+    const seen = { coordinatorEpoch, ageMs: timeMs - (value?.committedAtMs ?? timeMs) }
+    const refusal = refuseStaleMarker(end, seen, settings.transactionTimeoutMsMax)
+    if (refusal !== undefined) return refusal
+  }
+  return undefined
 }
 
 /**
@@ -164,6 +184,22 @@ function mirrorVerdict(
   if (mirror !== undefined && !acceptsMirroredOffset(local, offset)) return 'ignore'
   const mirroredOffset = mirror === undefined ? local?.mirroredOffset : offset
   return mirroredOffset === undefined ? undefined : { mirroredOffset }
+}
+
+/**
+ * Rejects a commit that a newer one of the same member has overtaken: it would undo a seek, or the work since. The
+ * offsets of a transaction are never too late, because they count at its end.
+ */
+function refuseOvertaken(
+  { groups, topics }: GroupsView,
+  { groupId, member, commitNumber, transaction, partitions }: CommitOffsetsRequest,
+): Refusal | undefined {
+  if (member === undefined || commitNumber === undefined || transaction !== undefined) return undefined
+  const isOvertaken = partitions.some(({ topicId, partition }) => {
+    const source = groups.offset(groupId, topics.byId(topicId)?.name ?? '', partition)?.source
+    return source?.memberId === member.memberId && commitNumber < source.commitNumber
+  })
+  return isOvertaken ? refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.') : undefined
 }
 
 function isBehind(

@@ -16,23 +16,23 @@ import { type MemberProgress, memberStateNumbers, memberStates } from './member-
 import { type GroupRecord, type StoredClassicGroup, type StoredOffset } from './records.ts'
 import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/share-group.ts'
 
-/** Kafka's tools and older builds skip the tagged field. */
-const offsetValue = {
-  ...groupRecords['offset-commit'].value,
-  fields: {
-    ...groupRecords['offset-commit'].value.fields,
-    mirroredOffset: ['int64', '4+', { tag: 1000, default: -1 }],
-  },
+const offsetValue = groupRecords['offset-commit'].value
+
+/** These come last in a record, because tagged fields are written in the order of their tags. */
+const ownOffsetFields = {
+  mirroredOffset: ['int64', '4+', { tag: 1000, default: -1 }],
+  memberId: ['string', '4+', { tag: 1001 }],
+  commitNumber: ['int64', '4+', { tag: 1002, default: -1 }],
 } as const
 
 /**
  * Kafka's records, and one of Sluice's own: Kafka keeps offsets of open transactions in transactional batches; here
- * each is a record of type 1000, which Kafka's tools skip. They skip the tagged field of a member's principal, too, as older
+ * each is a record of type 1000, which Kafka's tools skip. They skip the tagged fields from 1000 on, too, as older
  * builds do.
  */
 const schemas = {
   ...groupRecords,
-  'offset-commit': { ...groupRecords['offset-commit'], value: offsetValue },
+  'offset-commit': { ...groupRecords['offset-commit'], value: { ...offsetValue, fields: { ...offsetValue.fields, ...ownOffsetFields } } },
   'consumer-group-member-metadata': {
     ...groupRecords['consumer-group-member-metadata'],
     value: {
@@ -56,6 +56,8 @@ const schemas = {
       fields: {
         ...offsetValue.fields,
         producerEpoch: ['int16', '4+', { tag: 1, default: -1 }],
+        coordinatorEpoch: ['int32', '4+', { tag: 2, default: -1 }],
+        ...ownOffsetFields,
       },
     },
   },
@@ -98,11 +100,11 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
       return { type: 'offset-commit', key, ...(value !== undefined && { value: offsetOut(value) }) }
     }
     case 'pending-offset': {
-      const { topic, partition, producerId, producerEpoch = -1, value } = record
+      const { topic, partition, producerId, producerEpoch = -1, coordinatorEpoch = -1, value } = record
       const key = { producerId, group: groupId, topic, partition }
       const type = 'pending-offset'
       if (value === undefined) return { type, key }
-      return { type, key, value: { ...offsetOut(value), producerEpoch } }
+      return { type, key, value: { ...offsetOut(value), producerEpoch, coordinatorEpoch } }
     }
     case 'classic-group': {
       const { value } = record
@@ -193,6 +195,7 @@ function offsetOut(stored: StoredOffset) {
     ...(stored.expiresAtMs !== undefined && { expireTimestamp: stored.expiresAtMs }),
     ...(stored.topicId !== undefined && { topicId: stored.topicId }),
     ...(stored.mirroredOffset !== undefined && { mirroredOffset: stored.mirroredOffset }),
+    ...stored.source,
   }
 }
 
@@ -232,8 +235,8 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
         key,
         ...(record.value && { value: record.value }),
       } as const
-      const { producerEpoch = -1 } = record.value ?? {}
-      const of = { producerId, ...(producerEpoch >= 0 && { producerEpoch }) }
+      const { producerEpoch = -1, coordinatorEpoch = -1 } = record.value ?? {}
+      const of = { producerId, ...(producerEpoch >= 0 && { producerEpoch }), ...(coordinatorEpoch >= 0 && { coordinatorEpoch }) }
       return { ...offsetIn(offsetCommit), type: 'pending-offset', ...of }
     }
     case 'group-metadata': {
@@ -274,7 +277,7 @@ function offsetIn(
   const { offset: next, metadata, commitTimestamp: committedAtMs } = record.value
   const stored = { offset: offset(next), metadata, committedAtMs }
   if (record.type === 'legacy-offset-commit') return { ...place, value: stored }
-  const { leaderEpoch, expireTimestamp, topicId: id, mirroredOffset } = record.value
+  const { leaderEpoch, expireTimestamp, topicId: id, mirroredOffset, memberId, commitNumber } = record.value
   const value = {
     ...stored,
     leaderEpoch: leaderEpoch < 0 ? undefined : epoch(leaderEpoch),
@@ -282,6 +285,7 @@ function offsetIn(
     ...(expireTimestamp >= 0 && { expiresAtMs: expireTimestamp }),
     ...(id !== zeroId && { topicId: topicId(id) }),
     ...(mirroredOffset >= 0 && { mirroredOffset: offset(mirroredOffset) }),
+    ...(commitNumber >= 0 && { source: { memberId, commitNumber } }),
   }
   return { ...place, value }
 }

@@ -23,6 +23,8 @@ export interface StoredOffset {
   readonly topicId?: TopicId
   /** The offset that a mirror committed last. Other commits keep it until the topic is promoted. */
   readonly mirroredOffset?: Offset
+  /** The commit that stored it, if its member numbers its commits. */
+  readonly source?: { readonly memberId: string; readonly commitNumber: number }
 }
 
 /** The fields that a member of a consumer group sends about itself. */
@@ -127,6 +129,8 @@ export interface PendingOffsetRecord {
   readonly producerId: number
   /** In which the transaction is written; absent in records of older builds, and where there is no value. */
   readonly producerEpoch?: number
+  /** Epoch of the transaction coordinator that had the transaction open; absent if that one did not report it. */
+  readonly coordinatorEpoch?: number
   readonly groupId: string
   readonly topic: string
   readonly partition: PartitionIndex

@@ -13,4 +13,5 @@ export interface GroupSettings {
   /** How long the offsets of an empty group are kept. */
   readonly offsetsRetentionMs: number
   readonly offsetMetadataBytesMax: number
+  readonly transactionTimeoutMsMax: number
 }

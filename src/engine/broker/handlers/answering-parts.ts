@@ -1,6 +1,5 @@
 /** The parts of a broker that its handlers use; `broker.ts` makes it once, `answer.ts` hands it to each of them. */
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import { type MarkerFence } from '../../coordinator/marker-fence.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { type Mirrors } from '../../mirror/mirrors.ts'
 import { type BrokerParts } from '../broker-parts.ts'
@@ -9,7 +8,7 @@ import { type ShareLeader } from '../share/share-leader.ts'
 
 /** A handler gets the parts of its broker and the two coordinators. */
 export interface AnsweringParts extends BrokerParts {
-  readonly markerFence: MarkerFence
+  readonly transactionTimeoutMsMax: number
   readonly mirrors: Mirrors
   readonly groups: GroupCoordinator
   readonly shares: { readonly keeper: ShareKeeper; readonly leader: ShareLeader }

@@ -8,20 +8,20 @@ import { type PartitionIndex } from '../../../base/id.ts'
 import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
+import { refuseStaleMarker } from '../../../core/api/stale-marker.ts'
 import {
   type WriteTransactionMarkersRequest,
   type WriteTransactionMarkersResponse,
 } from '../../../core/api/transactions.ts'
 import { encodeMarker } from '../../../core/record/transaction-marker.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import { type MarkerFence } from '../../coordinator/marker-fence.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { abortByOperator } from './abort-by-operator.ts'
 
 /** The parts that write markers. */
 export interface MarkingParts extends BrokerParts {
   readonly groups: Pick<GroupCoordinator, 'endTransaction'>
-  readonly markerFence: MarkerFence
+  readonly transactionTimeoutMsMax: number
 }
 
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
@@ -44,7 +44,7 @@ export async function writeTransactionMarkers(
         const error =
           broker === undefined
             ? await abortByOperator(parts, what, async () => writeOne(parts, what))
-            : (parts.markerFence.admit(marker) ?? (await writeOne(parts, what)))
+            : await writeOne(parts, { ...what, isOfCoordinator: true })
         const { producerId } = marker
         return error === undefined ? [] : [{ producerId, topic, partition, error }]
       }),
@@ -61,6 +61,8 @@ async function writeOne(
     readonly topic: string
     readonly partition: PartitionIndex
     readonly deadlineAtMs: number
+    /** An operator's abort names no valid coordinator epoch. */
+    readonly isOfCoordinator?: true
   },
 ): Promise<ItemError | undefined> {
   const { marker, topic, partition, deadlineAtMs } = what
@@ -81,6 +83,9 @@ async function writeOne(
   const refused = appender.refusal(hosted)
   if (refused !== undefined) return refused
   if (hosted.producers.isLate(marker)) return hasNext
+  const seen = what.isOfCoordinator && hosted.producers.lastCoordinator(marker.producerId)
+  const stale = seen && refuseStaleMarker(marker, seen, parts.transactionTimeoutMsMax)
+  if (stale !== undefined) return stale
   const { producerId, producerEpoch, hasNewEpoch } = marker
   // The answer to the first try was lost: the marker is not written twice, but it may not be committed yet.
   const isThere = hasNewEpoch === true && hosted.producers.hasEnded(producerId, producerEpoch)

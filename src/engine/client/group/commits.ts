@@ -38,6 +38,8 @@ export class Commits {
   readonly #parts: CommitParts
   readonly #rounds: Coalescer
   #commitCount = 0
+  /** For each open transaction that has the member's offsets: the marks that wait for its end. */
+  readonly #deferred = new Set<(() => void)[]>()
 
   constructor(parts: CommitParts) {
     this.#parts = parts
@@ -64,6 +66,27 @@ export class Commits {
     const isInTheWay = (due: DueCommit): boolean =>
       partitions.includes(due.partition) && (due.partition.unanswered !== undefined || isBack(due))
     if (this.#due().some(isInTheWay)) await this.flush()
+  }
+
+  /**
+   * Defers marks until the returned function is called. A record that an open transaction covers must not be committed
+   * outside it: after an abort it would be skipped, and its output lost.
+   */
+  deferMarks(): () => void {
+    const marks: (() => void)[] = []
+    this.#deferred.add(marks)
+    return () => {
+      this.#deferred.delete(marks)
+      for (const mark of marks) if (!this.defer(mark)) mark()
+    }
+  }
+
+  /** Keeps a mark for the end of the open transaction; false if there is none. */
+  defer(mark: () => void): boolean {
+    if (this.#deferred.size === 0) return false
+    const [marks] = this.#deferred
+    marks?.push(mark)
+    return true
   }
 
   /** Numbers a commit of the member, in a transaction or not: the coordinator refuses older ones after it. */

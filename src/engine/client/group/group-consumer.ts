@@ -346,6 +346,15 @@ export class GroupConsumer {
     return this.#session.forTransaction()
   }
 
+  /**
+   * For `Transaction.commitOffsets`: `done()` and `commit()` of records take effect when the returned function is called.
+   *
+   * @internal
+   */
+  deferMarks(): () => void {
+    return this.#session.commits.deferMarks()
+  }
+
   /** Whether the call that is being made comes from a handler of `run`. */
   isCalledByHandler(): boolean {
     return this.#session.isCalledByHandler()

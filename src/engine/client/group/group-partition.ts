@@ -16,6 +16,8 @@ export type PartitionPhase = 'starting' | 'reading' | 'leaving' | 'lost'
 export interface PartitionHolder {
   /** Commits what is done; false when the partition belongs to another member. */
   readonly commit: (partition: GroupPartition) => Promise<boolean>
+  /** Keeps a mark for the end of the open transaction; false if there is none. */
+  readonly defer?: (mark: () => void) => boolean
   /** Called when a handler has marked a record as done. */
   readonly marked: () => void
   /** Replaces the default metadata of committed offsets. */
@@ -95,10 +97,13 @@ export class GroupPartition {
   /** The owner of the records that are handed over from now until the next seek. */
   owner(): PartitionOwner {
     const work = this.#work
-    const finish = (act: () => void): void => {
-      act()
-      this.#holder.marked()
-      if (work.unfinishedCount === 0) this.#settled.ring()
+    const finish = (from: number, to: number): void => {
+      const mark = (): void => {
+        work.done(from, to)
+        this.#holder.marked()
+        if (work.unfinishedCount === 0) this.#settled.ring()
+      }
+      if (this.#holder.defer?.(mark) !== true) mark()
     }
     return {
       isCurrent: () => work === this.#work,
@@ -111,15 +116,9 @@ export class GroupPartition {
       split: (batch, offsets) => {
         work.split(batch, offsets)
       },
-      done: (from, to) => {
-        finish(() => {
-          work.done(from, to)
-        })
-      },
+      done: finish,
       commit: async (to) => {
-        finish(() => {
-          work.done(0, to)
-        })
+        finish(0, to)
         return work === this.#work && (await this.#holder.commit(this))
       },
     }

@@ -274,10 +274,7 @@ export class GroupSession implements MemberHost {
     })
   }
 
-  /**
-   * Keeps the program alive for a commit interval: what it has done is committed even when it ends without
-   * `close`.
-   */
+  /** Keeps the program alive for a commit interval, so that finished work is committed even without `close`. */
   #stayForCommit(): Timer | undefined {
     const { clock } = this.#cluster.ports
     const { commitIntervalMs } = this.#options
@@ -379,6 +376,7 @@ export class GroupSession implements MemberHost {
     reader.isPaused = this.isPaused
     const partition = new GroupPartition(reader, place.topicId, {
       commit: async (one) => this.commits.commit(one),
+      defer: (mark) => this.commits.defer(mark),
       marked: () => {
         this.marksWork = true
         this.#staying ??= this.#stayForCommit()

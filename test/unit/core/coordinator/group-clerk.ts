@@ -21,6 +21,7 @@ export const groupSettings: GroupSettings = {
   initialRebalanceDelayMs: 0,
   offsetsRetentionMs: 7 * 86_400_000,
   offsetMetadataBytesMax: 4096,
+  transactionTimeoutMsMax: 900_000,
 }
 
 /** The id that the clerk gives to a topic of this name, in its first life. */

@@ -157,3 +157,36 @@ test('uploads end before a transaction whose marker may lie in damage', async ()
     { ...settings, ...storeSettings, 'log.retention.check.interval.ms': '300000' },
   )
 })
+
+test('a transaction whose marker is corrupt does not hold back read_committed consumers behind it', async () => {
+  await onBrokers(
+    1,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1])
+      const abort = marker(false, 1)
+      await lead(stage, [record('aborted', 0), abort, batchOf(['plain'])])
+      await skip(stage, abort)
+      const read = async (from: number): Promise<string | undefined> => {
+        const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
+        const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
+        const outcome = await stage.ask(1, 'fetch', { ...how, partitions: [entry] })
+        const fetched = outcome.ok ? outcome.value.partitions[0] : undefined
+        const text = Buffer.concat(fetched?.records ?? []).toString()
+        return fetched?.error?.code ?? /aborted|plain/.exec(text)?.[0]
+      }
+      await read(0) // the leader resigns, and is elected again
+      await stage.sleep(3000)
+      expect([await read(0), await read(2)]).toEqual(['CORRUPT_MESSAGE', 'plain'])
+      stage.replica(1, 't')?.producers.save()
+      await stage.produce(1, topicId, { values: ['last'] })
+      await stage.sleep(3000)
+      stage.cluster.stop(stage.node(1), 'kill')
+      stage.cluster.start(stage.node(1))
+      await stage.sleep(10_000)
+      await read(0)
+      await stage.sleep(3000)
+      expect([await read(0), await read(2)], 'after a restart').toEqual(['CORRUPT_MESSAGE', 'plain'])
+    },
+    settings,
+  )
+})

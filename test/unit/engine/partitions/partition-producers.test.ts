@@ -71,9 +71,8 @@ test('transactions before and behind a damaged range are read from the log', asy
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
     expect(log.damagedFrom()).toBe(2)
-    expect(producers.abortedIn(offset(0), offset(6))).toEqual([
-      { producerId: 7, first: 0, last: 4 },
-    ])
+    // The range may hold a marker of producer 7, and then the abort at 4 is of another transaction.
+    expect([0, 3].map((from) => producers.unsureFrom(offset(from)))).toEqual([0, undefined])
     expect(producers.openTransactions()).toMatchObject([{ producerId: 8, first: 5 }])
   })
 })
@@ -139,7 +138,7 @@ test.each([
     world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
-    expect(producers.lastStableOffset(offset(2))).toBe(0)
+    expect(producers.unsureFrom(offset(0))).toBe(0)
     expect(log.damagedFrom()).toBe(1)
   })
 })
@@ -197,5 +196,46 @@ test('a state that skipped a range does not outlive the knowledge of that damage
       await each.load()
       expect(each.abortedIn(offset(0), offset(3))).toEqual(aborted)
     }
+  })
+})
+
+/** Producer 7 has a record at offset 0 and a corrupt marker at 1. Producer 8 has an open transaction at 2. */
+async function withCorruptMarker(log: PartitionLog, world: StorageWorld) {
+  for (const [id, step] of [[7, 'record'], [7, 'abort'], [8, 'record']] as const) {
+    await write(log, id, step)
+    log.settleSoon()
+    await world.pass(500)
+  }
+  const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
+  world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)
+  const producers = new PartitionProducers(log, world.clock)
+  await producers.load()
+  producers.save()
+  return producers
+}
+
+test('a snapshot over a corrupt range keeps the producers, and which records have no known outcome', async () => {
+  await onLog(async (log, world) => {
+    await withCorruptMarker(log, world)
+    const restored = new PartitionProducers(log, world.clock)
+    expect(restored.isCurrent(), 'without reading the log').toBe(true)
+    expect(restored.unsureFrom(offset(0))).toBe(0)
+    expect(restored.lastStableOffset(offset(3))).toBe(2)
+    const claim = { producerId: 7, producerEpoch: 0, recordCount: 1 }
+    expect(restored.check({ ...claim, firstSequence: 0 })).toMatchObject({ type: 'duplicate' })
+    expect(restored.check({ ...claim, firstSequence: 9 })).toMatchObject({ type: 'accept' })
+  })
+})
+
+test('once retention has deleted a corrupt marker, its transaction is in no snapshot', async () => {
+  await onLog(async (log, world) => {
+    const producers = await withCorruptMarker(log, world)
+    await log.startAt(offset(2))
+    await write(log, 8, 'abort')
+    producers.appended(present((await log.read({ from: offset(3), bytesMax: 1 })).slices[0], 'a marker'))
+    producers.save()
+    const restored = new PartitionProducers(log, world.clock)
+    expect(restored.lastStableOffset(offset(4))).toBe(4)
+    expect(log.producersSnapshot()?.bytes[0], 'a format that older releases read').toBe(2)
   })
 })

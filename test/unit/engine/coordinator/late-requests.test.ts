@@ -1,0 +1,116 @@
+/** A broker rejects an overtaken offset commit or transaction marker, also if it has restarted in between. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { epoch, incarnationId, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
+import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { clientBehind, startCluster } from '../client/start-cluster.ts'
+
+test.each([
+  { what: 'a seek backwards', late: 3, later: [1] },
+  { what: 'a seek backwards and the work since', late: 3, later: [0, 1] },
+  { what: 'the work since its own seek', late: 0, later: [3] },
+])('after a coordinator failover, a late commit does not undo $what', async ({ late, later }) => {
+  await using cluster = await startCluster(1)
+  const commits: CommitOffsetsRequest[] = []
+  await using client = clientBehind(cluster, async (api, ask, request) => {
+    if (api === 'commit-offsets') commits.push(request as CommitOffsetsRequest)
+    return ask()
+  })
+  await client.admin.createTopic('t', { partitions: 1 })
+  for (const value of ['a', 'b', 'c']) await client.producer().send('t', { value })
+  const consumer = client.consumer({ group: 'g', from: 'earliest', commitIntervalMs: 60_000 })
+  for await (const record of consumer.subscribe('t')) if (await record.commit()) break
+  const place = { topic: 't', partition: 0 }
+  const commitAt = async (to: number): Promise<void> => {
+    consumer.seek(place, to)
+    await cluster.waitUntil(() => consumer.position(place) === to)
+    await consumer.commit()
+  }
+  await commitAt(late)
+  const request = present(commits.at(-1), 'a commit')
+  for (const to of later) await commitAt(to)
+  await cluster.kill(1)
+  await cluster.start(1)
+  await client.admin.groups.describe('g')
+  const outcome = await client.connection().request(1 as never, 'commit-offsets', request, { timeoutMs: 5000 }) // prettier-ignore
+  const { partitions } = await client.admin.groups.describe('g')
+  expect(partitions[0]?.committed).toBe(later.at(-1))
+  expect(outcome).toMatchObject({ message: expect.stringContaining('newer commit') as unknown })
+})
+
+const transactionalId = 'transfers'
+const partition = partitionIndex(0)
+const topics = ['t', offsetsTopic].map((topic) => ({ topic, partitions: [partition] }))
+
+async function restart(stage: BrokerStage, id: number): Promise<void> {
+  await stage.sleep(3000) // until producer state has a snapshot
+  stage.cluster.stop(stage.node(id), 'kill')
+  stage.cluster.start(stage.node(id))
+  await stage.sleep(5000)
+}
+
+// Only a producer that keeps its epoch (before KIP-890) depends on the coordinator epoch.
+test('the marker of a replaced coordinator does not end the next transaction, for records or for offsets', async () => {
+  const settings = {
+    'transaction.state.log.num.partitions': '1',
+    'offsets.topic.num.partitions': '1',
+  }
+  await onBrokers(
+    1,
+    async (stage) => {
+      const topicId = await stage.topic('t', [1])
+      await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+      await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+      await restart(stage, 1)
+      const { leaderEpoch } = present(stage.replica(1, transactionsTopic)?.state.registration(), 'a coordinator') // prettier-ignore
+      const begun = await stage.ask(1, 'init-producer-id', { transactionalId, transactionTimeoutMs: 600_000 }) // prettier-ignore
+      const identity = present(begun.ok ? begun.value : undefined, 'an identity')
+      const producer = { transactionalId, ...identity }
+      const write = async (baseSequence: number): Promise<void> => {
+        await stage.ask(1, 'add-partitions-to-transaction', { ...producer, topics })
+        const records = encodeBatch({
+          records: [{ timestampMs: 1 }],
+          baseOffset: offset(0),
+          leaderEpoch: epoch(0),
+          producer: { id: identity.producerId, epoch: identity.producerEpoch, baseSequence },
+          isTransactional: true,
+        })
+        const place = { topicId, partition }
+        await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...place, records }] }) // prettier-ignore
+        const partitions = [{ ...place, offset: offset(baseSequence + 1), metadata: '' }]
+        await stage.ask(1, 'commit-offsets', { groupId: 'g', transaction: producer, partitions })
+      }
+      const end = async (isCommit: boolean): Promise<void> => {
+        await stage.ask(1, 'end-transaction', { ...producer, isCommit, raisesEpoch: false })
+        await stage.sleep(500)
+      }
+      const state = async () => {
+        const request = { groupId: 'g', partitions: 'all', isStableRequired: false } as const
+        const fetched = await stage.ask(1, 'fetch-offsets', request)
+        const committed = fetched.ok && fetched.value.partitions[0]?.committed?.offset
+        return { committed, isOpen: stage.replica(1, 't')?.producers.openTransactions().length === 1 }
+      }
+      await write(0)
+      await end(true)
+      await write(1)
+      await restart(stage, 1)
+      const marker = { ...identity, isCommit: true, coordinatorEpoch: leaderEpoch - 1, topics }
+      const broker = {
+        brokerId: nodeId(2),
+        incarnationId: incarnationId('A'.repeat(22)),
+        directoryIds: [],
+      }
+      const hello = { protocolMin: 1, protocolMax: 1, clientId: 'coordinator', features: [], broker }
+      const outcome = await stage.ask(1, 'write-transaction-markers', { markers: [marker] }, { hello })
+      expect(await state()).toEqual({ committed: 1, isOpen: true })
+      const failed = topics.map(({ topic }) => ({ topic, error: { code: 'FENCED_LEADER_EPOCH' } }))
+      expect(outcome).toMatchObject({ value: { failed } })
+      await end(false)
+      expect(await state()).toEqual({ committed: 1, isOpen: false })
+    },
+    settings,
+  )
+})
