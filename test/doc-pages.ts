@@ -12,6 +12,7 @@ export const programPages = [
   'docs/guides/error-handling.md',
   'docs/guides/producing.md',
   'docs/guides/tracing.md',
+  'docs/guides/transactions.md',
 ]
 
 /** Each block is a Vitest file, run by `unit/app/testkit/readme.test.ts`. */

@@ -34,7 +34,7 @@ export function addCommand(program: Command): void {
     .action(findHanging)
   transaction
     .command('abort <transactional-id>')
-    .description('abort its open transaction; the producer is shut out and has to begin anew')
+    .description('abort its open transaction; the producer gets an error and can start a new one')
     .action(abort)
 }
 
@@ -112,7 +112,7 @@ async function abort(transactionalId: string, _: object, command: Command): Prom
   shell.answer(
     { transactionalId, wasOpen },
     wasOpen
-      ? `The transaction of ${transactionalId} is aborted; its producer has to begin anew.`
+      ? `The transaction of ${transactionalId} is aborted; its producer can start a new one.`
       : `${transactionalId} has no open transaction.`,
   )
 }

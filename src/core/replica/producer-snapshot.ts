@@ -40,7 +40,9 @@ export function encodeProducers(state: ProducerState, nowMs: number): Uint8Array
   const hasSkipped = state.skipped().length > 0
   const hasEpochs = hasSkipped || entries.some(({ coordinatorEpoch = 0 }) => coordinatorEpoch > 0)
   const hasTransactions =
-    hasEpochs || !state.transactions.isEmpty() || entries.some(({ stretches }) => stretches.length === 0)
+    hasEpochs ||
+    !state.transactions.isEmpty() ||
+    entries.some(({ stretches }) => stretches.length === 0)
   const format = hasTransactions ? formats.withTransactions : formats.withoutTransactions
   writer
     .uint8(hasSkipped ? formats.withSkipped : format)

@@ -199,7 +199,10 @@ export class ProducerState {
   }
 
   /** The newest coordinator epoch in a producer's markers, and how long ago its last batch came. */
-  lastCoordinator(id: number, nowMs: number): { readonly coordinatorEpoch: number; readonly ageMs: number } | undefined {
+  lastCoordinator(
+    id: number,
+    nowMs: number,
+  ): { readonly coordinatorEpoch: number; readonly ageMs: number } | undefined {
     const known = this.#producers.get(id)
     return known && { coordinatorEpoch: known.coordinatorEpoch ?? 0, ageMs: nowMs - known.seenAtMs }
   }
@@ -277,8 +280,14 @@ export class ProducerState {
     const isCommit = kind === 'commit'
     this.transactions.marked({ producerId: id, last: baseOffset(bytes, at), isCommit })
     const known = this.#producers.get(id)
-    const coordinatorEpoch = Math.max(known?.coordinatorEpoch ?? 0, markerCoordinatorEpoch(bytes, at))
-    const kept = known === undefined || epoch > known.epoch ? { epoch, mayBeFurther: false, stretches: [] } : known
+    const coordinatorEpoch = Math.max(
+      known?.coordinatorEpoch ?? 0,
+      markerCoordinatorEpoch(bytes, at),
+    )
+    const kept =
+      known === undefined || epoch > known.epoch
+        ? { epoch, mayBeFurther: false, stretches: [] }
+        : known
     this.#producers.set(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
   }
 

@@ -1,6 +1,9 @@
 /** Asks the coordinator of a transactional id, wherever it is, to take a partition into the producer's transaction. */
 import { type ErrorCode, refuse, type Outcome } from '../../core/api/error-code.ts'
-import { type AddPartitionsToTransactionRequest, type AddPartitionsToTransactionResponse } from '../../core/api/transactions.ts'
+import {
+  type AddPartitionsToTransactionRequest,
+  type AddPartitionsToTransactionResponse,
+} from '../../core/api/transactions.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { transactionsTopic } from '../../core/api/internal-topics.ts'
 import { type Clock } from '../ports/clock.ts'

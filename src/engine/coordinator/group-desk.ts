@@ -180,7 +180,8 @@ export class GroupDesk {
         return decided([], fencedMirrorCommit(request))
       if (transaction === undefined) return decideCommitOffsets(view, request)
       const { producerId, producerEpoch, transactionalId } = transaction
-      if (!this.#ended.isOver(producerId, producerEpoch)) return decideCommitOffsets(view, request, coordinatorEpoch)
+      if (!this.#ended.isOver(producerId, producerEpoch))
+        return decideCommitOffsets(view, request, coordinatorEpoch)
       return refuse('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
     }, deadlineAtMs)
   }

@@ -126,7 +126,9 @@ export class TransactionCoordinator {
     'add-partitions-to-transaction': async (request, context) => {
       const added = await this.#add(request, context)
       const seat = this.#seatOf(request.transactionalId)
-      return added.ok && seat.ok ? { ok: true, value: { coordinatorEpoch: seat.value.epoch } } : added
+      return added.ok && seat.ok
+        ? { ok: true, value: { coordinatorEpoch: seat.value.epoch } }
+        : added
     },
     'add-offsets-to-transaction': async (request, context) => {
       const { groupId, ...of } = request

@@ -242,7 +242,9 @@ export class PartitionProducers {
     if (snapshot === undefined) return new ProducerState(start, start > 0)
     const at = { endOffset: snapshot.endOffset, nowMs: this.#clock.nowMs() }
     const state = decodeProducers(snapshot.bytes, at)
-    return state === undefined || this.#isDamageGone(state) ? new ProducerState(start, start > 0) : state
+    return state === undefined || this.#isDamageGone(state)
+      ? new ProducerState(start, start > 0)
+      : state
   }
 
   /** Replays the next batches. False when the log has none there, since it was cut or its start moved. */

@@ -107,7 +107,7 @@ export const groupHandlers = {
     if (state !== 'ongoing')
       throw new SluiceError('INVALID_TXN_STATE', `${name} has no open transaction.`)
     return {
-      summary: `Aborts the open transaction of ${name}: its records never count, and its producer has to begin anew.`,
+      summary: `Aborts the open transaction of ${name}: its records never count, and its producer can start a new one.`,
       command: commandLine('transaction abort', [name]),
       run: doing(async () => transactions.abort(name)),
     }

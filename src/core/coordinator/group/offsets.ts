@@ -76,7 +76,8 @@ export function decideCommitOffsets(
       ...mirrored,
       ...(isFromStart && { isFromStart }),
       ...(retentionMs !== undefined && { expiresAtMs: view.timeMs + retentionMs }),
-      ...(member && commitNumber !== undefined && { source: { memberId: member.memberId, commitNumber } }),
+      ...(member &&
+        commitNumber !== undefined && { source: { memberId: member.memberId, commitNumber } }),
     }
     const placed = { groupId, topic: topic.name, partition, value }
     if (transaction === undefined) records.push({ type: 'offset', ...placed })
@@ -194,12 +195,15 @@ function refuseOvertaken(
   { groups, topics }: GroupsView,
   { groupId, member, commitNumber, transaction, partitions }: CommitOffsetsRequest,
 ): Refusal | undefined {
-  if (member === undefined || commitNumber === undefined || transaction !== undefined) return undefined
+  if (member === undefined || commitNumber === undefined || transaction !== undefined)
+    return undefined
   const isOvertaken = partitions.some(({ topicId, partition }) => {
     const source = groups.offset(groupId, topics.byId(topicId)?.name ?? '', partition)?.source
     return source?.memberId === member.memberId && commitNumber < source.commitNumber
   })
-  return isOvertaken ? refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.') : undefined
+  return isOvertaken
+    ? refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
+    : undefined
 }
 
 function isBehind(

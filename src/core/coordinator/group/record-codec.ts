@@ -32,7 +32,10 @@ const ownOffsetFields = {
  */
 const schemas = {
   ...groupRecords,
-  'offset-commit': { ...groupRecords['offset-commit'], value: { ...offsetValue, fields: { ...offsetValue.fields, ...ownOffsetFields } } },
+  'offset-commit': {
+    ...groupRecords['offset-commit'],
+    value: { ...offsetValue, fields: { ...offsetValue.fields, ...ownOffsetFields } },
+  },
   'consumer-group-member-metadata': {
     ...groupRecords['consumer-group-member-metadata'],
     value: {
@@ -100,7 +103,14 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
       return { type: 'offset-commit', key, ...(value !== undefined && { value: offsetOut(value) }) }
     }
     case 'pending-offset': {
-      const { topic, partition, producerId, producerEpoch = -1, coordinatorEpoch = -1, value } = record
+      const {
+        topic,
+        partition,
+        producerId,
+        producerEpoch = -1,
+        coordinatorEpoch = -1,
+        value,
+      } = record
       const key = { producerId, group: groupId, topic, partition }
       const type = 'pending-offset'
       if (value === undefined) return { type, key }
@@ -236,7 +246,11 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
         ...(record.value && { value: record.value }),
       } as const
       const { producerEpoch = -1, coordinatorEpoch = -1 } = record.value ?? {}
-      const of = { producerId, ...(producerEpoch >= 0 && { producerEpoch }), ...(coordinatorEpoch >= 0 && { coordinatorEpoch }) }
+      const of = {
+        producerId,
+        ...(producerEpoch >= 0 && { producerEpoch }),
+        ...(coordinatorEpoch >= 0 && { coordinatorEpoch }),
+      }
       return { ...offsetIn(offsetCommit), type: 'pending-offset', ...of }
     }
     case 'group-metadata': {
@@ -277,7 +291,14 @@ function offsetIn(
   const { offset: next, metadata, commitTimestamp: committedAtMs } = record.value
   const stored = { offset: offset(next), metadata, committedAtMs }
   if (record.type === 'legacy-offset-commit') return { ...place, value: stored }
-  const { leaderEpoch, expireTimestamp, topicId: id, mirroredOffset, memberId, commitNumber } = record.value
+  const {
+    leaderEpoch,
+    expireTimestamp,
+    topicId: id,
+    mirroredOffset,
+    memberId,
+    commitNumber,
+  } = record.value
   const value = {
     ...stored,
     leaderEpoch: leaderEpoch < 0 ? undefined : epoch(leaderEpoch),

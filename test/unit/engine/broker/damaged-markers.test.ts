@@ -167,7 +167,12 @@ test('a transaction whose marker is corrupt does not hold back read_committed co
       await lead(stage, [record('aborted', 0), abort, batchOf(['plain'])])
       await skip(stage, abort)
       const read = async (from: number): Promise<string | undefined> => {
-        const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
+        const entry = {
+          topicId,
+          partition: partitionIndex(0),
+          fetchOffset: offset(from),
+          bytesMax: 1,
+        }
         const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
         const outcome = await stage.ask(1, 'fetch', { ...how, partitions: [entry] })
         const fetched = outcome.ok ? outcome.value.partitions[0] : undefined
@@ -185,7 +190,10 @@ test('a transaction whose marker is corrupt does not hold back read_committed co
       await stage.sleep(10_000)
       await read(0)
       await stage.sleep(3000)
-      expect([await read(0), await read(2)], 'after a restart').toEqual(['CORRUPT_MESSAGE', 'plain'])
+      expect([await read(0), await read(2)], 'after a restart').toEqual([
+        'CORRUPT_MESSAGE',
+        'plain',
+      ])
     },
     settings,
   )

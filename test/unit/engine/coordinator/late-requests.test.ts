@@ -91,7 +91,10 @@ test('the marker of a replaced coordinator does not end the next transaction, fo
         const request = { groupId: 'g', partitions: 'all', isStableRequired: false } as const
         const fetched = await stage.ask(1, 'fetch-offsets', request)
         const committed = fetched.ok && fetched.value.partitions[0]?.committed?.offset
-        return { committed, isOpen: stage.replica(1, 't')?.producers.openTransactions().length === 1 }
+        return {
+          committed,
+          isOpen: stage.replica(1, 't')?.producers.openTransactions().length === 1,
+        }
       }
       await write(0)
       await end(true)
@@ -103,8 +106,19 @@ test('the marker of a replaced coordinator does not end the next transaction, fo
         incarnationId: incarnationId('A'.repeat(22)),
         directoryIds: [],
       }
-      const hello = { protocolMin: 1, protocolMax: 1, clientId: 'coordinator', features: [], broker }
-      const outcome = await stage.ask(1, 'write-transaction-markers', { markers: [marker] }, { hello })
+      const hello = {
+        protocolMin: 1,
+        protocolMax: 1,
+        clientId: 'coordinator',
+        features: [],
+        broker,
+      }
+      const outcome = await stage.ask(
+        1,
+        'write-transaction-markers',
+        { markers: [marker] },
+        { hello },
+      )
       expect(await state()).toEqual({ committed: 1, isOpen: true })
       const failed = topics.map(({ topic }) => ({ topic, error: { code: 'FENCED_LEADER_EPOCH' } }))
       expect(outcome).toMatchObject({ value: { failed } })

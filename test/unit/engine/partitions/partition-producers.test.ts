@@ -201,7 +201,11 @@ test('a state that skipped a range does not outlive the knowledge of that damage
 
 /** Producer 7 has a record at offset 0 and a corrupt marker at 1. Producer 8 has an open transaction at 2. */
 async function withCorruptMarker(log: PartitionLog, world: StorageWorld) {
-  for (const [id, step] of [[7, 'record'], [7, 'abort'], [8, 'record']] as const) {
+  for (const [id, step] of [
+    [7, 'record'],
+    [7, 'abort'],
+    [8, 'record'],
+  ] as const) {
     await write(log, id, step)
     log.settleSoon()
     await world.pass(500)
@@ -232,7 +236,9 @@ test('once retention has deleted a corrupt marker, its transaction is in no snap
     const producers = await withCorruptMarker(log, world)
     await log.startAt(offset(2))
     await write(log, 8, 'abort')
-    producers.appended(present((await log.read({ from: offset(3), bytesMax: 1 })).slices[0], 'a marker'))
+    producers.appended(
+      present((await log.read({ from: offset(3), bytesMax: 1 })).slices[0], 'a marker'),
+    )
     producers.save()
     const restored = new PartitionProducers(log, world.clock)
     expect(restored.lastStableOffset(offset(4))).toBe(4)
