@@ -42,6 +42,11 @@ export const initProducerId = {
      * gets a new id.
      */
     current: optional(producerIdentity),
+    /**
+     * A random ID that is the same in all requests of one producer instance, so that a delayed duplicate of its first
+     * request does not fence it. With `transactionalId` alone.
+     */
+    incarnationId: optional(text),
   }),
   /** Nobody else has this id, now or later. */
   response: producerIdentity,

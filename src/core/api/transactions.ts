@@ -76,6 +76,8 @@ export const endTransaction = {
     isCommit: flag,
     /** Version 2: the answer brings the epoch of the next transaction, and the old one is shut out. */
     raisesEpoch: flag,
+    /** An abort also succeeds if the transaction has timed out or an operator has aborted it, as in Kafka's EndTxn 5. */
+    acceptsEarlierAbort: optional(mark),
   }),
   /**
    * The outcome is decided for good; markers are on their way to the partitions. The id and epoch are those of
@@ -154,7 +156,7 @@ export type ListTransactionsRequest = Value<typeof listTransactions.request>
 export type ListTransactionsResponse = Value<typeof listTransactions.response>
 
 export const abortTransaction = {
-  /** Aborts a transaction on an operator's word; its producer is shut out. */
+  /** Aborts a transaction for an operator. Its producer can start a new one. */
   request: shape({ transactionalId: text }),
   /** Whether there was one to abort. */
   response: shape({ wasOpen: flag }),

@@ -32,8 +32,10 @@ const known: Readonly<Partial<Record<SluiceErrorCode, Blame>>> = {
 /** Says who is to blame for an error. An error of the SDK counts also where the handler has wrapped it, as its `cause`. */
 export function blameFor(error: unknown): Blame {
   for (let cause = error, depth = 0; cause instanceof Error && depth < 10; depth++) {
-    if (cause instanceof SluiceError)
+    if (cause instanceof SluiceError) {
+      if (cause.code === 'PRODUCER_FENCED' && cause.isRetriable) return 'cluster'
       return known[cause.code] ?? (cause.isRetriable ? 'cluster' : 'record')
+    }
     cause = cause.cause
   }
   return 'record'

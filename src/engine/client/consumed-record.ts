@@ -119,7 +119,12 @@ export class ConsumedRecord<K, V> {
 
   /** The headers, in the producer's order; names may repeat. */
   get headers(): readonly RecordHeader[] {
-    return readHeaders(this.#bytes.whole, this.#valueAt() + this.valueBytes, this.#recordEnd)
+    return readHeaders(
+      this.#bytes.whole,
+      this.#valueAt() + this.valueBytes,
+      this.#recordEnd,
+      Infinity,
+    )
   }
 
   /** Bytes of the value, 0 when it is null: for sizes without decoding. */

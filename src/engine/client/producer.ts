@@ -243,7 +243,7 @@ export class Producer {
   /**
    * Runs `work` and commits what it wrote when it is done; when it throws, or a record could not be written,
    * all of it is aborted and the call rejects. Needs the option `transactionalId`; one transaction at a time.
-   * `PRODUCER_FENCED`: another producer has the id now.
+   * `PRODUCER_FENCED`: a newer instance has the ID, which is permanent; if `isRetriable`, a timeout or an operator's abort.
    *
    * @example
    * await producer.transaction(async (tx) => {

@@ -86,9 +86,8 @@ export interface ProducerOptions {
   /** How long one request may take, in ms. Default 30 000. */
   readonly requestTimeoutMs?: number
   /**
-   * The producer writes in transactions alone (`transaction`). Of two producers with one id the later one goes on and
-   * the other is shut out, so a restarted program takes the id that it had. The other would take it back with its next
-   * transaction: end it at `PRODUCER_FENCED`.
+   * The producer writes in transactions alone (`transaction`). A producer's first transaction permanently fences every
+   * earlier producer with this ID, so a restarted program uses the ID that it had.
    */
   readonly transactionalId?: string
   /** How long one transaction may take, in ms; then the cluster aborts it. Default 60 000. */

@@ -60,7 +60,7 @@ export class TransactionAdmin {
     throw errorOfRefusal({ ok: false, ...(error ?? { code, message: transactionalId }) })
   }
 
-  /** Aborts an open transaction and shuts its producer out; false when none was open. */
+  /** Aborts an open transaction; false when none was open. Its producer gets an error and can start a new one. */
   async abort(transactionalId: string, options: CallOptions = {}): Promise<boolean> {
     checkSelector('transactions.abort', options)
     const { wasOpen } = await this.#ask(

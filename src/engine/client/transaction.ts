@@ -5,12 +5,8 @@
  *
  * Invariant: one transaction at a time; the next begins only when the end of the last is final.
  */
-import { type Apis } from '../../core/api/apis.ts'
-import { type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { CoordinatorCalls } from './coordinator-calls.ts'
-import { SluiceError, errorOfRefusal, sluiceErrorOf } from './errors.ts'
-import { withAllRights } from './missing-rights.ts'
+import { SluiceError, sluiceErrorOf } from './errors.ts'
 import { type TransactionalOffsets } from './group/transactional-offsets.ts'
 import {
   type CallOptions,
@@ -21,6 +17,11 @@ import {
   type SendResult,
 } from './records.ts'
 import { type TopicHandle } from './topic-handle.ts'
+import {
+  type IdentityOptions,
+  isEpochRejected,
+  TransactionalIdentity,
+} from './transactional-identity.ts'
 import { checkDeadline, deadlineOf, type Deadline } from './waiting.ts'
 import { type WritingProducer } from './writing-producer.ts'
 
@@ -50,6 +51,12 @@ export interface TransactionWriter {
 
 /** One transaction. */
 export class Transaction {
+  /**
+   * Set if the coordinator had already ended the transaction when the producer tried to abort it.
+   *
+   * @internal
+   */
+  interruption: SluiceError | undefined
   readonly #producer: TransactionWriter
   #sent: Promise<unknown>[] = []
   readonly #consumers = new Set<OffsetSource>()
@@ -166,9 +173,7 @@ interface Writing {
   readonly hasSent: () => boolean
 }
 
-export interface TransactionsOptions {
-  readonly transactionalId: string
-  readonly transactionTimeoutMs: number
+export interface TransactionsOptions extends IdentityOptions {
   readonly newWriter: () => Writing
 }
 
@@ -176,8 +181,7 @@ export interface TransactionsOptions {
 export class Transactions {
   readonly #cluster: ClusterView
   readonly #options: TransactionsOptions
-  readonly #calls: CoordinatorCalls
-  #identity: ProducerIdentity | undefined
+  readonly #identity: TransactionalIdentity
   /** Kept from one transaction to the next as long as they commit: it knows the topics, and has its memory. */
   #writing: Writing | undefined
   #isRunning = false
@@ -186,8 +190,7 @@ export class Transactions {
   constructor(cluster: ClusterView, options: TransactionsOptions) {
     this.#cluster = cluster
     this.#options = options
-    const key = options.transactionalId
-    this.#calls = new CoordinatorCalls(cluster, { type: 'transaction', key })
+    this.#identity = new TransactionalIdentity(cluster, options)
   }
 
   /** Runs `work`, then commits; aborts when it throws or when a record could not be written. */
@@ -205,15 +208,12 @@ export class Transactions {
     this.#isRunning = true
     const deadline = deadlineOf(this.#cluster.ports.clock, call, transactionTimeoutMs)
     try {
-      this.#identity ??= await this.#begin(deadline).catch(async (cause: unknown) =>
-        neverBegan(work, sluiceErrorOf(cause, `beginning with “${transactionalId}”`)),
-      )
-      return await this.#runOnce({ transactionalId, ...this.#identity }, work, { call, deadline })
-    } catch (cause) {
-      const error = sluiceErrorOf(cause, `the transaction of “${transactionalId}”`)
-      // A producer that was shut out begins anew, under the next epoch.
-      if (error.code === 'PRODUCER_FENCED' || error.code === 'INVALID_PRODUCER_ID_MAPPING') this.#identity = undefined // prettier-ignore
-      throw cause
+      const writing = await this.#identity
+        .acquire(deadline)
+        .catch(async (cause: unknown) =>
+          neverBegan(work, sluiceErrorOf(cause, `beginning with “${transactionalId}”`)),
+        )
+      return await this.#runOnce(writing, work, { call, deadline })
     } finally {
       this.#isRunning = false
       if (this.#isClosed) await this.close()
@@ -250,46 +250,25 @@ export class Transactions {
       for (const each of offsets) await each.commitIn(writing, deadline)
       // The coordinator refuses to commit a transaction that no partition has heard of.
       isCommitAsked = hasSent() || offsets.some((each) => !each.isEmpty())
-      if (isCommitAsked) await this.#end(writing, { isCommit: true, deadline })
+      if (isCommitAsked) await this.#identity.end(writing, true, deadline)
       for (const each of offsets) each.committed()
       return result
     } catch (cause) {
-      const mayBeCommitted = isCommitAsked && this.#calls.mayHaveHappened()
+      const mayBeCommitted = isCommitAsked && this.#identity.mayHaveHappened()
       this.#writing = undefined
       await writer.close({ timeoutMs: 0 }).catch(() => undefined) // nothing more may be written
       const notAborted = transaction.isUsed ? await this.#abort(writing) : undefined
+      if (isEpochRejected(notAborted))
+        transaction.interruption = await this.#identity.recoverFrom(notAborted, this.#soon())
       offsets ??= transaction.consumers().map((consumer) => consumer.forTransaction())
       for (const each of offsets) each.goBack()
       if (notAborted === undefined) throw cause
-      if (mayBeCommitted) throw maybeCommitted(cause, what)
-      // It took too long, and its coordinator knows more: whether another producer has the id by now.
-      const isLate = cause instanceof SluiceError && cause.code === 'TIMED_OUT'
-      throw isLate && notAborted.code === 'PRODUCER_FENCED' ? notAborted : cause
+      const error = isSymptom(cause) ? (transaction.interruption ?? cause) : cause
+      throw mayBeCommitted ? maybeCommitted(error, what) : error
     } finally {
       transaction.end()
       transaction.release()
     }
-  }
-
-  async #begin(deadline: Deadline): Promise<ProducerIdentity> {
-    const { transactionalId, transactionTimeoutMs } = this.#options
-    try {
-      return await this.#ask(
-        'init-producer-id',
-        { transactionalId, transactionTimeoutMs },
-        deadline,
-      )
-    } catch (cause) {
-      throw await withAllRights(this.#cluster, cause, { transactionalId }, deadline.signal)
-    }
-  }
-
-  async #end(
-    writing: WritingProducer,
-    { isCommit, deadline }: { readonly isCommit: boolean; readonly deadline: Deadline },
-  ): Promise<void> {
-    const request = { ...writing, isCommit, raisesEpoch: true }
-    this.#identity = await this.#ask('end-transaction', request, deadline)
   }
 
   /**
@@ -299,10 +278,9 @@ export class Transactions {
   async #abort(writing: WritingProducer): Promise<SluiceError | undefined> {
     const { telemetry } = this.#cluster.ports
     try {
-      await this.#end(writing, { isCommit: false, deadline: this.#soon() })
+      await this.#identity.end(writing, false, this.#soon())
       return undefined
     } catch (cause) {
-      this.#identity = undefined
       telemetry.log('warn', 'transaction-not-aborted', {
         transactionalId: writing.transactionalId,
         cause,
@@ -315,16 +293,12 @@ export class Transactions {
   #soon(): Deadline {
     return deadlineOf(this.#cluster.ports.clock, {}, this.#options.transactionTimeoutMs)
   }
+}
 
-  async #ask(
-    api: 'init-producer-id' | 'end-transaction',
-    request: Apis[typeof api]['request'],
-    deadline: Deadline,
-  ): Promise<ProducerIdentity> {
-    const outcome = await this.#calls.ask(api, request, deadline)
-    if (!outcome.ok) throw errorOfRefusal(outcome)
-    return outcome.value
-  }
+/** Whether an error may only be how the producer noticed that the coordinator has ended its transaction. */
+function isSymptom(error: unknown): boolean {
+  const codes: readonly string[] = ['TIMED_OUT', 'TRANSACTION_ABORTABLE', 'INVALID_PRODUCER_EPOCH']
+  return isEpochRejected(error) || (error instanceof SluiceError && codes.includes(error.code))
 }
 
 /**

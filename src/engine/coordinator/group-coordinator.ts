@@ -6,7 +6,7 @@
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type DescribedGroup, type ListedGroup } from '../../core/api/consumer-groups.ts'
-import { type ItemError, type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
+import { type ItemError, type Outcome, refuse } from '../../core/api/error-code.ts'
 import {
   type CommitOffsetsRequest,
   type CommitOffsetsResponse,

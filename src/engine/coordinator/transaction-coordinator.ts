@@ -14,7 +14,6 @@ import { producerEpochMax, type ProducerIdentity } from '../../core/api/producer
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   type AddPartitionsToTransactionRequest,
-  type AddPartitionsToTransactionResponse,
   type ListTransactionsResponse,
 } from '../../core/api/transactions.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -28,6 +27,7 @@ import {
 import {
   Transactions,
   type EndingTransaction,
+  type InitTransactions,
   type NextTransaction,
 } from '../../core/coordinator/transaction/transactions.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -189,7 +189,7 @@ export class TransactionCoordinator {
   async #add(
     request: AddPartitionsToTransactionRequest,
     context: RequestContext,
-  ): Promise<Outcome<AddPartitionsToTransactionResponse>> {
+  ): Promise<Outcome<Apis['add-offsets-to-transaction']['response']>> {
     const { clock } = this.#options.ports
     for (;;) {
       const last = this.#unnoted.get(request.transactionalId)
@@ -202,7 +202,7 @@ export class TransactionCoordinator {
           ended = this.#endOf(request.transactionalId, leftMs)
         return decision
       })
-      if (ended === undefined) return outcome
+      if (ended === undefined) return outcome.ok ? { ok: true, value: {} } : outcome
       await ended
     }
   }
@@ -228,11 +228,7 @@ export class TransactionCoordinator {
 
   /** A producer begins under its transactional id; the producer that had it before is shut out. */
   async init(
-    request: {
-      readonly transactionalId: string
-      readonly timeoutMs: number
-      readonly current?: ProducerIdentity
-    },
+    request: Omit<InitTransactions, 'newProducerId'>,
     context: RequestContext,
   ): Promise<Outcome<ProducerIdentity>> {
     const { transactionalId, timeoutMs } = request
@@ -241,6 +237,8 @@ export class TransactionCoordinator {
       const message = `A transaction of “${transactionalId}” may take 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), not ${timeoutMs}.`
       return refuse('INVALID_TRANSACTION_TIMEOUT', message)
     }
+    if ((request.incarnationId?.length ?? 0) > 64)
+      return refuse('INVALID_REQUEST', 'An incarnation ID may have at most 64 characters.')
     const newProducerId = await this.#options.newProducerId(context)
     if (!newProducerId.ok) return newProducerId
     const asked = { ...request, newProducerId: newProducerId.value }

@@ -141,8 +141,8 @@ export class PartitionProducers {
 
   /** To be called when the log was cut: the state has to be loaded again. */
   invalidate(): void {
-    this.#generation += 1
     this.#savedEnd = undefined
+    this.#generation += 1
     this.#state = undefined
   }
 

@@ -8,6 +8,7 @@ import { type Producer } from '../client/producer.ts'
 import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic } from '../client/topic-handle.ts'
 import { type OffsetSource, type Transaction } from '../client/transaction.ts'
+import { isFencedPermanently } from '../client/transactional-identity.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 
 /** Thrown when a transaction did not commit, or cannot: the stores of the tasks have changes that do not count. */
@@ -84,7 +85,11 @@ export class TransactionalWriter {
     try {
       await work()
     } catch (cause) {
+      const transaction = this.#open?.transaction
       await this.abort()
+      // Restoring the tasks cannot help: this producer never commits again.
+      const failure = transaction?.interruption ?? cause
+      if (isFencedPermanently(failure)) throw failure
       throw new TransactionUndone('a transaction did not commit', { cause })
     }
   }

@@ -7,6 +7,7 @@
  * - G1c Cycle: no two transactions read from each other, directly or over others.
  * - T1 Atomic: of a transaction all records are there in the end, or none.
  * - T2 Fenced: once a producer began under a transactional id, nothing of those before it takes effect.
+ * - T6 StaysFenced: an instance gets no epoch after a newer instance with its transactional ID has got one.
  * - T4 ExactlyOnce: each record that was there to copy has exactly one copy.
  * - L1 NoLoss: the records of a transaction whose commit was acknowledged are there in the end.
  * - L10 StableRead: what was once read at an offset is there in the end.
@@ -37,6 +38,8 @@ export type TransactionEvent =
   /** A producer began under a transactional id, when the partitions had these high watermarks. */
   | ({
       readonly type: 'began'
+      /** The producer instance. */
+      readonly incarnationId: string
       readonly atMs: number
       readonly highWatermarks: ReadonlyMap<string, number>
     } & ProducerName)
@@ -148,6 +151,7 @@ export class TransactionRules {
           this.#violated('T4', `${value} has ${copies.length} copies: ${copies.join()}`)
       }
     this.#checkCycles(present)
+    for (const began of this.#began.values()) this.#checkStaysFenced(began)
     return this.#violations
   }
 
@@ -183,6 +187,23 @@ export class TransactionRules {
         'T2',
         `${transactionalId} was granted to ${what} in epoch ${producerEpoch}, after epoch ${next.producerEpoch} had begun`,
       )
+  }
+
+  /** Goes by epochs, because responses may arrive in any order. */
+  #checkStaysFenced(began: readonly EventOf<'began'>[]): void {
+    for (const newer of began) {
+      const others = began.filter(({ producerId, incarnationId }) => {
+        return producerId === newer.producerId && incarnationId !== newer.incarnationId
+      })
+      const older = others.filter(({ producerEpoch }) => producerEpoch <= newer.producerEpoch)
+      const back = others.find(({ producerEpoch, incarnationId }) => {
+        const wasFenced = older.some((one) => one.incarnationId === incarnationId)
+        return wasFenced && producerEpoch >= newer.producerEpoch
+      })
+      if (back === undefined) continue
+      const message = `an instance of ${back.transactionalId} was fenced in epoch ${newer.producerEpoch}, and got epoch ${back.producerEpoch}`
+      this.#violated('T6', message)
+    }
   }
 
   /** Follows who read from whom, among the transactions that count. */

@@ -10,7 +10,7 @@ import { serde } from '../../engine/client/serde.ts'
 import { type Transaction } from '../../engine/client/transaction.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { expected, TransactionalClient, type WriterPlace } from './writer.ts'
+import { expected, type Life, TransactionalClient, type WriterPlace } from './writer.ts'
 
 const handlerErrorShare = 0.02
 
@@ -26,10 +26,7 @@ export class Copier {
   readonly #stop = new AbortController()
   #count = 0
 
-  constructor(
-    place: WriterPlace,
-    who: { readonly name: string; readonly transactionalId: string; readonly random: Random },
-  ) {
+  constructor(place: WriterPlace, who: Life) {
     this.#place = place
     this.#name = who.name
     this.#random = who.random
@@ -55,7 +52,7 @@ export class Copier {
       try {
         await (hasOwnLoop ? this.#copyBatches(signal) : this.#copyAll(signal))
       } catch (cause) {
-        expected(cause)
+        if (!this.#client.survives(cause)) this.stop()
         await sleep(this.#client.clock, 50, signal)
       }
     await this.#consumer.close().catch(expected)

@@ -32,11 +32,11 @@ export function tapped(
     for (const grant of grantsIn(outcome.value))
       record({ type: 'acted', askedAtMs, what: api, ...grant })
     if (api === 'init-producer-id') {
-      const { transactionalId } = request as Apis['init-producer-id']['request']
+      const { transactionalId, incarnationId = '' } = request as Apis['init-producer-id']['request']
       const identity = outcome.value as Apis['init-producer-id']['response']
       const when = { atMs: clock.nowMs(), highWatermarks: watch.highWatermarks() }
       if (transactionalId !== undefined)
-        record({ type: 'began', ...when, transactionalId, ...identity })
+        record({ type: 'began', ...when, transactionalId, incarnationId, ...identity })
     }
     return outcome
   })

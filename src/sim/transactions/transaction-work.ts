@@ -4,7 +4,6 @@
  * same transactional id; some are killed, some sleep, some go on as zombies beside the next. When the faults
  * are over the older lives end, the last transaction must not hold up anybody, and everything is read once more.
  */
-import { type Random } from '../../base/random.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { type Producer } from '../../engine/client/producer.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
@@ -16,7 +15,7 @@ import { type WorkloadPlace } from '../cluster/start-workload.ts'
 import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
 import { type SimMachine } from '../sim-machine.ts'
 import { Copier } from './copier.ts'
-import { expected, Writer, type WriterPlace } from './writer.ts'
+import { expected, type Life, Writer, type WriterPlace } from './writer.ts'
 
 /** The transactions of one seed. */
 export interface TransactionPlan {
@@ -41,7 +40,7 @@ interface RunningWorker {
   readonly ended: Promise<void>
 }
 
-type NewLife = (who: { name: string; transactionalId: string; random: Random }) => SimWorker
+type NewLife = (who: Life) => SimWorker
 
 const lookAgainMs = 50
 const endings = ['leave', 'kill', 'kill', 'stall', 'zombie'] as const
@@ -152,15 +151,17 @@ export class TransactionWork implements Guests {
     const random = scheduler.random.fork(transactionalId)
     const { stayMsMax, transactionTimeoutMs } = this.#plan
     const older: RunningWorker[] = []
+    let newest = 0
     for (let count = 0; ; count++) {
+      newest = count
+      const isNewest = (): boolean => newest === count
       const name = `${transactionalId}/${count}`
-      const life = newLife({ name, transactionalId, random: random.fork(name) })
+      const life = newLife({ name, transactionalId, random: random.fork(name), isNewest })
       const ended = life.run()
       this.#spawn(ended)
       const running = { life, ended }
       await sleep(clock, random.next() * stayMsMax)
       if (this.#isFinishing) {
-        // One that went on would take the id back for ever, and so would the newest.
         for (const { life: old } of older) old.stop()
         return [...older, running]
       }

@@ -9,6 +9,7 @@ import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Producer } from '../../engine/client/producer.ts'
 import { type Transaction } from '../../engine/client/transaction.ts'
+import { isFencedPermanently } from '../../engine/client/transactional-identity.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type WorkTopic } from '../cluster/workload.ts'
@@ -26,24 +27,35 @@ export interface WriterPlace extends TransactionTap {
   readonly transactionTimeoutMs: number
 }
 
+/** One life under a transactional ID. */
+export interface Life {
+  readonly name: string
+  readonly transactionalId: string
+  readonly random: Random
+  /** False once the next life has begun. */
+  readonly isNewest: () => boolean
+}
+
 /** Thrown to abort a transaction. */
 class PlannedAbort extends Error {}
 
 const abortShare = 0.2
 const slowShare = 0.05
 const recordCountMax = 5
+/** How often a fenced producer retries before its life ends. */
+const fencedCountMax = 5
 
 /** A client on a machine of its own, with a producer that has a transactional id. */
 export class TransactionalClient {
   readonly machine: SimMachine
   readonly clock: Clock
   readonly client: ClusterClient
-  readonly producer: Producer
+  producer: Producer
+  readonly #newProducer: () => Producer
+  readonly #isNewest: () => boolean
+  #fencedCount = 0
 
-  constructor(
-    place: WriterPlace,
-    who: { readonly name: string; readonly transactionalId: string; readonly random: Random },
-  ) {
+  constructor(place: WriterPlace, who: Life) {
     const { name, transactionalId, random } = who
     const { machine, ports } = place.cluster.clientMachine()
     this.machine = machine
@@ -52,13 +64,28 @@ export class TransactionalClient {
     const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
     this.client = new ClusterClient({ ...ports, transport }, options)
-    this.producer = this.client.producer({
+    const producerOptions = {
       transactionalId,
       transactionTimeoutMs: place.transactionTimeoutMs,
       requestTimeoutMs: 300 + random.below(2000),
       deliveryTimeoutMs: 1000 + random.below(5000),
       lingerMs: random.below(3) * 5,
-    })
+    }
+    this.#newProducer = () => this.client.producer(producerOptions)
+    this.#isNewest = who.isNewest
+    this.producer = this.#newProducer()
+  }
+
+  /**
+   * Takes the error of a transaction, and returns whether the life continues. An older life whose first request came
+   * late can fence the newest, which then starts a new instance, as a restarted program does.
+   */
+  survives(cause: unknown): boolean {
+    expected(cause)
+    if (!isFencedPermanently(cause)) return true
+    if (!this.#isNewest()) return ++this.#fencedCount < fencedCountMax
+    this.producer = this.#newProducer()
+    return true
   }
 
   /** Ends the client and its machine. */
@@ -77,10 +104,7 @@ export class Writer {
   #count = 0
   #isStopped = false
 
-  constructor(
-    place: WriterPlace,
-    who: { readonly name: string; readonly transactionalId: string; readonly random: Random },
-  ) {
+  constructor(place: WriterPlace, who: Life) {
     this.#place = place
     this.#name = who.name
     this.#random = who.random
@@ -118,7 +142,7 @@ export class Writer {
       })
       record({ type: 'ended', transaction, outcome: 'committed' })
     } catch (cause) {
-      if (!(cause instanceof PlannedAbort)) expected(cause)
+      if (!(cause instanceof PlannedAbort) && !this.#client.survives(cause)) this.stop()
       if (!hasAsked) record({ type: 'ended', transaction, outcome: 'aborted' })
     }
   }

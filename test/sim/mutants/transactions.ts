@@ -56,8 +56,15 @@ export const transactionMutants: readonly Mutant[] = [
     ...found,
     name: 'a producer that begins under an id gets the epoch of the one before',
     file: machine,
-    find: ': { producerEpoch: known.producerEpoch + 1 }',
-    replacement: ': { producerEpoch: known.producerEpoch }',
+    find: 'producerEpoch: known.producerEpoch + 1 })',
+    replacement: 'producerEpoch: known.producerEpoch })',
+  },
+  {
+    ...found,
+    name: 'a fenced producer takes its transactional ID back',
+    file: 'src/core/coordinator/transaction/transactions.ts',
+    find: 'if (current !== undefined && !isCurrentInstance(current, known))',
+    replacement: 'if (current !== undefined && current.producerId !== known.producerId)',
   },
   {
     ...found,
@@ -285,10 +292,10 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a producer that asks again for its next epoch is shut out',
+    name: 'a retry of InitProducerId raises the epoch again',
     file: 'src/core/coordinator/transaction/transactions.ts',
-    find: 'current !== undefined && isContinued(current, known)',
-    replacement: 'false',
+    find: 'if (isRetry) return decided([], identityOf(known))',
+    replacement: 'void isRetry',
     stagedIn: 'test/unit/core/coordinator/transactions.test.ts',
   },
   {

@@ -45,7 +45,9 @@ export function decideCommitOffsets(
   if (groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
   const taken = refuseSharedName(view, groupId)
   if (taken !== undefined) return taken
-  const refusal = refuseMember(view, request) ?? refuseOvertaken(view, request)
+  const overtaken = refuseOvertaken(view, request)
+  if (overtaken !== undefined) return overtaken
+  const refusal = refuseMember(view, request)
   if (refusal !== undefined) return refusal
   const records: GroupRecord[] = []
   const partitions = request.partitions.map((item) => {

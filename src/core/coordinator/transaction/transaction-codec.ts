@@ -1,15 +1,35 @@
 /** Reads and writes the records of transactions in `__transaction_state`, in Kafka's own encoding. */
 import { partitionIndex } from '../../../base/id.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
+import { producerEpochMax, type ProducerIdentity } from '../../api/producer-ids.ts'
 import { transactionStates } from '../../api/transactions.ts'
 import { type RecordCodec } from '../../term/machine.ts'
 import { decodeRecord, encodeRecord } from '../../wire/records.ts'
+import { type RecordSchemas } from '../../wire/schema.ts'
 import { transactionRecords } from '../../wire/schemas/transaction-records.ts'
 import { type TransactionRecord } from './transaction.ts'
 
+const kafkaLog = transactionRecords['transaction-log']
+
+/** Kafka's record with three tagged fields of Sluice's own, which Kafka's tools and older releases skip. */
+const schemas = {
+  'transaction-log': {
+    ...kafkaLog,
+    value: {
+      ...kafkaLog.value,
+      fields: {
+        ...kafkaLog.value.fields,
+        resumableProducerId: ['int64', '1+', { tag: 1000, default: -1 }],
+        resumableProducerEpoch: ['int16', '1+', { tag: 1001, default: -1 }],
+        incarnationId: ['string', '1+', { tag: 1002 }],
+      },
+    },
+  },
+} as const satisfies RecordSchemas
+
 export const transactionCodec: RecordCodec<TransactionRecord> = {
   encode: ({ transactionalId, value }) =>
-    encodeRecord(transactionRecords, {
+    encodeRecord(schemas, {
       type: 'transaction-log',
       key: { transactionalId },
       ...(value && {
@@ -27,12 +47,15 @@ export const transactionCodec: RecordCodec<TransactionRecord> = {
           transactionLastUpdateTimestampMs: value.updatedAtMs,
           transactionStartTimestampMs: value.startedAtMs,
           clientTransactionVersion: value.raisesEpoch ? 2 : value.hasNewEpoch ? 1 : 0,
+          resumableProducerId: value.resumableFrom.producerId,
+          resumableProducerEpoch: value.resumableFrom.producerEpoch,
+          incarnationId: value.incarnationId ?? '',
         },
       }),
     }),
   decode: ({ key, value }) => {
     if (key === undefined) throw new MalformedBytesError('a record of a transaction without a key')
-    const record = decodeRecord(transactionRecords, { key, ...(value && { value }) })
+    const record = decodeRecord(schemas, { key, ...(value && { value }) })
     if (record === undefined) return undefined
     const { transactionalId } = record.key
     if (record.value === undefined) return { transactionalId }
@@ -56,7 +79,26 @@ export const transactionCodec: RecordCodec<TransactionRecord> = {
         updatedAtMs: record.value.transactionLastUpdateTimestampMs,
         raisesEpoch: record.value.clientTransactionVersion === 2,
         hasNewEpoch: record.value.clientTransactionVersion > 0,
+        resumableFrom: resumableFromOf(record.value),
+        ...(record.value.incarnationId !== '' && { incarnationId: record.value.incarnationId }),
       },
     }
   },
+}
+
+/** In a record without the tagged fields, only the last rise of the epoch is known to be of the current instance. */
+function resumableFromOf(
+  value: ProducerIdentity & {
+    readonly resumableProducerId: number
+    readonly resumableProducerEpoch: number
+    readonly previousProducerId: number
+    readonly clientTransactionVersion: number
+  },
+): ProducerIdentity {
+  const { producerId, producerEpoch, previousProducerId } = value
+  if (value.resumableProducerId >= 0)
+    return { producerId: value.resumableProducerId, producerEpoch: value.resumableProducerEpoch }
+  if (value.clientTransactionVersion === 0) return { producerId, producerEpoch }
+  if (producerEpoch > 0) return { producerId, producerEpoch: producerEpoch - 1 }
+  return { producerId: previousProducerId, producerEpoch: producerEpochMax - 1 }
 }

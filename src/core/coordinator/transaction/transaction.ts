@@ -2,6 +2,7 @@
  * The state of one transactional id, and the record that keeps it. Each record holds the whole state, so a
  * new coordinator needs only the newest one.
  */
+import { type ProducerIdentity } from '../../api/producer-ids.ts'
 import { type TopicWithPartitions, type TransactionState } from '../../api/transactions.ts'
 
 /** The state of a transactional id: its producer, and its open or last transaction. */
@@ -30,9 +31,16 @@ export interface Transaction {
   readonly raisesEpoch: boolean
   /**
    * Whether the decided end raised the epoch: then the records of the transaction are of the epoch before. In `empty`:
-   * whether the producer of the epoch before asked for this one itself, and is not shut out.
+   * whether the producer of the epoch before asked for this one itself.
    */
   readonly hasNewEpoch: boolean
+  /**
+   * The oldest producer ID and epoch that the current instance may still hold, because it has not used a later one.
+   * Anything older is fenced permanently.
+   */
+  readonly resumableFrom: ProducerIdentity
+  /** Identifies the current instance, if its client sends such an ID. */
+  readonly incarnationId?: string | undefined
 }
 
 /** The newest record of a transactional id; without a value it is forgotten. */

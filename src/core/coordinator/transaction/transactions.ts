@@ -12,7 +12,7 @@
  * tell: it counts those partitions to the next transaction, until they say that it has not begun.
  *
  * Invariants: a producer's epoch never falls; a request with an older one is refused. Sources: KIP-98,
- * KIP-360, KIP-890.
+ * KIP-360, KIP-588, KIP-890.
  */
 import { type AgeOf } from '../../../base/ages.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
@@ -26,6 +26,7 @@ import {
   type TransactionOf,
 } from '../../api/transactions.ts'
 import { decided, type Decision, type Machine } from '../../term/machine.ts'
+import { isAbortedByCoordinator, isCurrentInstance, isSame, refuseFenced } from './fencing.ts'
 import {
   isEnding,
   isOpen,
@@ -43,6 +44,8 @@ export interface InitTransactions {
    * id over since.
    */
   readonly current?: ProducerIdentity
+  /** The same in all requests of one instance. */
+  readonly incarnationId?: string
   /**
    * A producer id that nobody has. It is used for a new transactional id, and when the epochs of the old
    * producer id are used up.
@@ -79,37 +82,38 @@ export class Transactions implements Machine<TransactionRecord> {
   }
 
   /**
-   * Gives the producer an epoch of its own, which shuts out the producer that had the id before. If a
+   * Gives the producer a new epoch. Without `current` it is a new instance, which fences all earlier ones. If a
    * transaction is open, it is aborted first, and the caller has to ask again.
    */
   decideInit(
     request: InitTransactions,
     nowMs: number,
   ): TransactionDecision<ProducerIdentity | 'aborting'> {
-    const { transactionalId, timeoutMs, current, newProducerId } = request
-    const known = this.#transactions.get(transactionalId)
-    if (known === undefined) {
-      const fresh = emptyTransaction({ producerId: newProducerId, timeoutMs, nowMs })
-      return decided([{ transactionalId, value: fresh }], identityOf(fresh))
+    const { transactionalId, current, incarnationId, newProducerId } = request
+    const grant = (identity: ProducerIdentity, previousProducerId = -1) => {
+      const value = { ...emptyTransaction(request, identity, nowMs), previousProducerId }
+      return decided([{ transactionalId, value }], identity)
     }
-    if (current !== undefined && isContinued(current, known)) return decided([], identityOf(known))
-    if (current !== undefined && !isSame(current, known))
-      return fenced({ transactionalId, ...current }, known)
+    const known = this.#transactions.get(transactionalId)
+    if (known === undefined) return grant({ producerId: newProducerId, producerEpoch: 0 })
+    if (current !== undefined && !isCurrentInstance(current, known))
+      return refuseFenced({ transactionalId, ...current }, known)
+    const isRetry =
+      current === undefined
+        ? incarnationId !== undefined && incarnationId === known.incarnationId
+        : known.state === 'empty' && !isSame(current, known)
+    if (isRetry) return decided([], identityOf(known))
     if (isEnding(known)) return stillEnding(transactionalId)
     if (isOpen(known)) {
-      const epoch = current === undefined ? 'fence' : 'same'
-      const value = ending(known, { isCommit: false, epoch, nowMs })
+      const aborted = ending(known, { isCommit: false, epoch: 'fence', nowMs })
+      // The old instance must not recover while the new one waits for the markers.
+      const replaced = { resumableFrom: identityOf(aborted), incarnationId: undefined }
+      const value = current === undefined ? { ...aborted, ...replaced } : aborted
       return decided([{ transactionalId, value }], 'aborting')
     }
-    const isUsedUp = known.producerEpoch + 1 >= producerEpochMax
-    const value: Transaction = {
-      ...emptyTransaction({ producerId: known.producerId, timeoutMs, nowMs }),
-      ...(isUsedUp
-        ? { producerId: newProducerId, previousProducerId: known.producerId }
-        : { producerEpoch: known.producerEpoch + 1 }),
-      hasNewEpoch: current !== undefined,
-    }
-    return decided([{ transactionalId, value }], identityOf(value))
+    return known.producerEpoch + 1 >= producerEpochMax
+      ? grant({ producerId: newProducerId, producerEpoch: 0 }, known.producerId)
+      : grant({ producerId: known.producerId, producerEpoch: known.producerEpoch + 1 })
   }
 
   /** Adds partitions to the producer's transaction; the first ones begin it. */
@@ -132,6 +136,7 @@ export class Transactions implements Machine<TransactionRecord> {
     const value: Transaction = {
       ...known,
       state: 'ongoing',
+      resumableFrom: identityOf(known),
       topics: merged ?? known.topics,
       updatedAtMs: nowMs,
       startedAtMs: isOngoing ? known.startedAtMs : nowMs,
@@ -145,7 +150,7 @@ export class Transactions implements Machine<TransactionRecord> {
     nowMs: number,
   ): TransactionDecision<EndTransactionResponse> {
     const { transactionalId, isCommit, raisesEpoch, newProducerId } = request
-    const repeated = this.#repeated(request)
+    const repeated = this.#repeated(request) ?? this.#abortedEarlier(request)
     if (repeated !== undefined) return repeated
     const found = this.#find(request)
     if (!found.ok) return found
@@ -209,7 +214,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return decided([{ transactionalId, value: { ...known, topics: [] } }], true)
   }
 
-  /** Aborts transactions that were open for longer than their producers allowed, and shuts those producers out. */
+  /** Aborts transactions that were open for longer than their producers allowed, and raises their epochs. */
   decideTimeouts(ageOf: AgeOf, nowMs: number): TransactionDecision<readonly string[]> {
     const late = [...this.#transactions].filter(
       ([id, known]) => isOpen(known) && ageOf(id, known.startedAtMs) >= known.timeoutMs,
@@ -224,7 +229,7 @@ export class Transactions implements Machine<TransactionRecord> {
     )
   }
 
-  /** Aborts an open transaction for an operator, and shuts its producer out. False when none is open. */
+  /** Aborts an open transaction for an operator, and raises its producer's epoch. False when none is open. */
   decideAbort(transactionalId: string, nowMs: number): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isOpen(known)) return decided([], false)
@@ -285,14 +290,15 @@ export class Transactions implements Machine<TransactionRecord> {
   #find(from: TransactionOf): { readonly ok: true; readonly value: Transaction } | Refusal {
     const { transactionalId } = from
     const known = this.#transactions.get(transactionalId)
+    if (known?.nextProducerId === from.producerId) return stillEnding(transactionalId)
     if (
       known === undefined ||
       (known.producerId !== from.producerId && !isOfPrevious(from, known))
     ) {
-      const message = `Producer ${from.producerId} does not have “${transactionalId}”: begin anew with InitProducerId.`
+      const message = `Producer ID ${from.producerId} does not belong to “${transactionalId}”, which may have expired (transactional.id.expiration.ms). The producer needs a new ID from InitProducerId.`
       return refuse('INVALID_PRODUCER_ID_MAPPING', message)
     }
-    return isSame(from, known) ? { ok: true, value: known } : fenced(from, known)
+    return isSame(from, known) ? { ok: true, value: known } : refuseFenced(from, known)
   }
 
   /** Repeats the answer when the producer asks again for an end that raised its epoch. */
@@ -301,13 +307,23 @@ export class Transactions implements Machine<TransactionRecord> {
   ): TransactionDecision<EndTransactionResponse> | undefined {
     const known = this.#transactions.get(request.transactionalId)
     if (known?.raisesEpoch !== true) return undefined
-    const wasNext =
-      known.producerId === request.producerId && known.producerEpoch === request.producerEpoch + 1
-    if (!wasNext && !isOfPrevious(request, known)) return undefined
+    if (!isSame(request, known.resumableFrom) || isSame(request, known)) return undefined
     const states = request.isCommit
       ? ['prepare-commit', 'complete-commit']
       : ['prepare-abort', 'complete-abort']
     return states.includes(known.state) ? decided([], nextIdentityOf(known)) : undefined
+  }
+
+  /** Grants the abort of a transaction that the coordinator has already aborted, and returns the new epoch. */
+  #abortedEarlier(
+    request: EndTransactionRequest,
+  ): TransactionDecision<EndTransactionResponse> | undefined {
+    const known = this.#transactions.get(request.transactionalId)
+    if (request.acceptsEarlierAbort !== true || request.isCommit) return undefined
+    if (known === undefined || !isAbortedByCoordinator(known)) return undefined
+    if (isSame(request, known) || !isCurrentInstance(request, known)) return undefined
+    if (known.producerEpoch >= producerEpochMax) return undefined // only InitProducerId replaces the producer ID
+    return isEnding(known) ? stillEnding(request.transactionalId) : decided([], identityOf(known))
   }
 }
 
@@ -316,7 +332,7 @@ interface RequestedEnd {
   readonly nowMs: number
   /**
    * `next`: the producer goes on under the next epoch and is told so. `fence`: the epoch grows and nobody is
-   * told, which shuts the producer out. `same`: the producer is of a version that keeps its epoch.
+   * told, so the producer needs InitProducerId to continue. `same`: the producer is of a version that keeps its epoch.
    */
   readonly epoch: 'next' | 'fence' | 'same'
   /** The producer id to go on with, for `next` when the epochs are used up. */
@@ -339,28 +355,30 @@ function ending(
     raisesEpoch: epoch === 'next',
     hasNewEpoch: epoch !== 'same',
     updatedAtMs: nowMs,
+    ...(epoch === 'next' && { resumableFrom: identityOf(known) }),
     ...(isUsedUp && { nextProducerId: newProducerId ?? -1 }),
     state: isCommit ? 'prepare-commit' : 'prepare-abort',
   }
 }
 
-function emptyTransaction(of: {
-  readonly producerId: number
-  readonly timeoutMs: number
-  readonly nowMs: number
-}): Transaction {
+function emptyTransaction(
+  { timeoutMs, current, incarnationId }: InitTransactions,
+  identity: ProducerIdentity,
+  nowMs: number,
+): Transaction {
   return {
-    producerId: of.producerId,
-    producerEpoch: 0,
+    ...identity,
     previousProducerId: -1,
     nextProducerId: -1,
-    timeoutMs: of.timeoutMs,
+    timeoutMs,
     state: 'empty',
     topics: [],
     startedAtMs: -1,
-    updatedAtMs: of.nowMs,
+    updatedAtMs: nowMs,
     raisesEpoch: false,
-    hasNewEpoch: false,
+    hasNewEpoch: current !== undefined,
+    resumableFrom: current ?? identity,
+    incarnationId,
   }
 }
 
@@ -375,40 +393,12 @@ function nextIdentityOf(known: Transaction): ProducerIdentity {
     : { producerId: known.nextProducerId, producerEpoch: 0 }
 }
 
-function isSame(one: ProducerIdentity, other: ProducerIdentity): boolean {
-  return one.producerId === other.producerId && one.producerEpoch === other.producerEpoch
-}
-
 /**
  * Whether the request comes from the last epoch of the producer id before this one, which ended with the last
  * transaction.
  */
 function isOfPrevious(from: ProducerIdentity, known: Transaction): boolean {
   return known.previousProducerId === from.producerId && from.producerEpoch === producerEpochMax - 1
-}
-
-/**
- * Whether the producer has gone on from this epoch already: it missed the answer and asks again (KIP-360). Once
- * another producer has begun, the epoch before is shut out.
- */
-function isContinued(from: ProducerIdentity, known: Transaction): boolean {
-  const isBefore =
-    known.producerId === from.producerId
-      ? known.producerEpoch === from.producerEpoch + 1
-      : known.producerEpoch === 0 && isOfPrevious(from, known)
-  return known.state === 'empty' && known.hasNewEpoch && isBefore
-}
-
-/** Says why a producer is shut out: its own transaction was aborted without it, or another producer has the id. */
-function fenced({ transactionalId, producerEpoch }: TransactionOf, known: Transaction): Refusal {
-  const { state, hasNewEpoch, raisesEpoch, timeoutMs } = known
-  const isAborted = state === 'prepare-abort' || state === 'complete-abort'
-  const wasCutOff = isAborted && hasNewEpoch && !raisesEpoch
-  const message =
-    wasCutOff && known.producerEpoch === producerEpoch + 1
-      ? `The open transaction of “${transactionalId}” was aborted, and its producer shut out. It took longer than its ${timeoutMs} ms, an operator aborted it, or another producer began. Which it was says: sluice why transaction ${transactionalId}`
-      : `Another producer has “${transactionalId}” now, in epoch ${known.producerEpoch}, and this one is shut out: producers that run side by side need ids of their own.`
-  return refuse('PRODUCER_FENCED', message)
 }
 
 function stillEnding(transactionalId: string): Refusal {

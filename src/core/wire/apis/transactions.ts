@@ -79,7 +79,7 @@ export const endTxn = kafkaApi(endTxnApi, {
     const raisesEpoch = version >= endTxnRaisesEpochFrom
     return {
       operation: 'end-transaction',
-      request: { ...of, isCommit, raisesEpoch },
+      request: { ...of, isCommit, raisesEpoch, ...(raisesEpoch && { acceptsEarlierAbort: true }) },
       next: (outcome) => ({
         response: {
           errorCode: producerErrorOf(outcome, version >= fencedFrom),

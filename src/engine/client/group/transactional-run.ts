@@ -17,6 +17,7 @@ import { type LongWaits } from '../long-waits.ts'
 import { type Producer } from '../producer.ts'
 import { type Reading } from '../reading.ts'
 import { type OffsetSource, type Transaction } from '../transaction.ts'
+import { isFencedPermanently } from '../transactional-identity.ts'
 import { type GroupPartition } from './group-partition.ts'
 import {
   decode,
@@ -66,6 +67,7 @@ interface TransactionProgress<K, V> {
   readonly partition: GroupPartition | undefined
   count: number
   last: ConsumedRecord<K, V> | undefined
+  transaction?: Transaction
 }
 
 /** One call of `run`. */
@@ -100,6 +102,7 @@ export class TransactionalRun<K, V> {
       }
       try {
         await producer.transaction(async (transaction) => {
+          progress.transaction = transaction
           transaction.commitOffsets(consumer)
           await this.#workOn(batch, { transaction, progress, producer, signal })
         })
@@ -107,9 +110,12 @@ export class TransactionalRun<K, V> {
       } catch (cause) {
         // A producer that has another transaction under way refuses this one, and knows nothing of the batch.
         consumer.forTransaction().goBack()
-        if (cause instanceof FinalError) throw cause.cause
-        if (cause instanceof LetterTooLarge) continue
-        const pauseMs = this.#judge(cause, progress, producer.transactionTimeoutMs)
+        // Whatever a handler threw may follow from the abort, so it does not count against the record.
+        const failure = progress.transaction?.interruption ?? cause
+        if (failure instanceof FinalError) throw failure.cause
+        if (failure instanceof LetterTooLarge) continue
+        if (isFencedPermanently(failure)) throw failure
+        const pauseMs = this.#judge(failure, progress, producer.transactionTimeoutMs)
         await sleep(ports.clock, pauseMs, signal)
       } finally {
         this.#fit(progress)

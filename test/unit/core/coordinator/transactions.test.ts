@@ -1,7 +1,11 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
 import { producerEpochMax, type ProducerIdentity } from '../../../../src/core/api/producer-ids.ts'
+import { transactionStates } from '../../../../src/core/api/transactions.ts'
+import { encodeRecord } from '../../../../src/core/wire/records.ts'
+import { transactionRecords } from '../../../../src/core/wire/schemas/transaction-records.ts'
 import { type TransactionRecord } from '../../../../src/core/coordinator/transaction/transaction.ts'
 import { transactionCodec } from '../../../../src/core/coordinator/transaction/transaction-codec.ts'
 import {
@@ -49,6 +53,13 @@ class Coordinator {
     const of = { transactionalId, producerId, producerEpoch }
     const request = { ...of, isCommit, raisesEpoch, newProducerId: 8 }
     return this.do((machine, nowMs) => machine.decideEnd(request, nowMs))
+  }
+
+  /** Sets the epoch of a producer that has just begun. */
+  skipTo(producerEpoch: number): void {
+    const first = present(this.machine.last(transactionalId), 'a producer')
+    const resumableFrom = { producerId: first.producerId, producerEpoch }
+    this.machine.replay({ transactionalId, value: { ...first, producerEpoch, resumableFrom } })
   }
 
   /** All partitions have got their markers. */
@@ -186,6 +197,7 @@ test('a producer id whose epochs are used up is replaced', () => {
   const next = { producerId: 8, producerEpoch: 0 }
   expect(coordinator.end(producerEpochMax - 1)).toEqual(next)
   expect(coordinator.end(producerEpochMax - 1)).toEqual(next)
+  expect(coordinator.add(0, 8)).toBe('CONCURRENT_TRANSACTIONS')
   coordinator.complete()
   expect(coordinator.end(producerEpochMax - 1)).toEqual(next)
   expect(coordinator.add(0, 8)).toEqual({})
@@ -276,5 +288,85 @@ test('any order of calls keeps epochs rising, ends once, and is the same when re
       if (newest !== undefined) again.replay(newest) // compaction leaves one record of each id
       expect(again.describe(transactionalId)).toEqual(coordinator.machine.describe(transactionalId))
     }),
+  )
+})
+
+test('a fenced producer is not told the outcome or the epoch of its successor when the producer ID was replaced', () => {
+  const coordinator = new Coordinator()
+  coordinator.init()
+  coordinator.skipTo(producerEpochMax - 1)
+  expect(coordinator.init(8)).toEqual({ producerId: 8, producerEpoch: 0 })
+  coordinator.add(0, 8)
+  coordinator.end(0, true, { producerId: 8 })
+  expect(coordinator.end(producerEpochMax - 1)).toBe('PRODUCER_FENCED')
+})
+
+test('a record without the tagged fields lets a producer recover from a timeout', () => {
+  const coordinator = new Coordinator()
+  const value = {
+    producerId: 7,
+    producerEpoch: 3,
+    transactionTimeoutMs: 1000,
+    transactionStatus: transactionStates.indexOf('complete-abort'),
+    transactionPartitions: [],
+    transactionLastUpdateTimestampMs: 0,
+    transactionStartTimestampMs: 0,
+    clientTransactionVersion: 1,
+  }
+  const key = { transactionalId }
+  const bytes = encodeRecord(transactionRecords, { type: 'transaction-log', key, value })
+  coordinator.machine.replay(present(transactionCodec.decode(bytes), 'a record'))
+  expect(coordinator.init(8, { producerId: 7, producerEpoch: 1 })).toBe('PRODUCER_FENCED')
+  expect(coordinator.init(8, { producerId: 7, producerEpoch: 2 })).toEqual({
+    producerId: 7,
+    producerEpoch: 4,
+  })
+})
+
+test('in any history, the newest instance can get an epoch and no older instance can', () => {
+  const step = fc.record({
+    type: fc.constantFrom('start', 'resume', 'add', 'end', 'complete', 'timeout', 'abort'),
+    age: fc.nat(1),
+    isLost: fc.boolean(),
+    flag: fc.boolean(),
+  })
+  const firstEpoch = fc.constantFrom(0, producerEpochMax - 3, producerEpochMax - 1)
+  fc.assert(
+    fc.property(firstEpoch, fc.array(step, { maxLength: 30 }), (producerEpoch, steps) => {
+      const coordinator = new Coordinator()
+      coordinator.init()
+      coordinator.skipTo(producerEpoch)
+      let lastProducerId = 7
+      /** What each instance holds, newest first. One that waits for its first epoch holds nothing. */
+      const held: (ProducerIdentity | undefined)[] = [{ producerId: 7, producerEpoch }]
+      for (const { type, age, isLost, flag } of steps) {
+        const own = held[age]
+        let response: unknown
+        if (type === 'start') {
+          response = coordinator.init(++lastProducerId)
+          if (response === 'CONCURRENT_TRANSACTIONS') continue
+          held.unshift(typeof response === 'string' ? undefined : (response as ProducerIdentity))
+        } else if (type === 'complete') coordinator.complete(flag ? 'unknown' : undefined)
+        else if (type === 'timeout')
+          coordinator.do((machine) => machine.decideTimeouts(() => Infinity, 0))
+        else if (type === 'abort')
+          coordinator.do((machine) => machine.decideAbort(transactionalId, 0))
+        else if (own !== undefined) {
+          const end = { ...own, transactionalId, isCommit: flag, raisesEpoch: true }
+          const newProducerId = ++lastProducerId
+          if (type === 'add') response = coordinator.add(own.producerEpoch, own.producerId)
+          if (type === 'resume') response = coordinator.init(newProducerId, own)
+          if (type === 'end')
+            response = coordinator.do((machine) =>
+              machine.decideEnd({ ...end, newProducerId, acceptsEarlierAbort: true }, 0),
+            )
+          if (age > 0) expect(response).toMatch(/^(PRODUCER_FENCED|INVALID_PRODUCER_ID_MAPPING)$/)
+          else if (type === 'resume') expect(response).not.toBe('PRODUCER_FENCED')
+          if (type !== 'add' && typeof response === 'object' && !isLost)
+            held[age] = response as ProducerIdentity
+        }
+      }
+    }),
+    { numRuns: 1000 },
   )
 })

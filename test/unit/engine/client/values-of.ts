@@ -4,7 +4,7 @@ import { serde } from '../../../../src/engine/client/serde.ts'
 
 /** The values that a reader from the beginning gets until the end of the topic. */
 export async function valuesOf(
-  client: ClusterClient,
+  client: Pick<ClusterClient, 'consumer' | 'producer' | 'topic'>,
   topic: string,
   isolation: 'committed' | 'uncommitted' = 'committed',
 ): Promise<readonly string[]> {

@@ -31,6 +31,7 @@ function began(producerEpoch: number, atMs: number, highWatermark = 0): Transact
   const highWatermarks = new Map([['p', highWatermark]])
   return {
     type: 'began',
+    incarnationId: 'one',
     atMs,
     highWatermarks,
     transactionalId: 'id',
@@ -122,4 +123,13 @@ describe('each rule catches its own bad history', () => {
   test('L10: what was read once is another record in the end', () => {
     expect(rulesBroken(got('p', ['x']), atLast('p', 'y'))).toEqual(['L10'])
   })
+})
+
+test('T6: an instance may get epoch after epoch, but none after a newer instance', () => {
+  const by = (incarnationId: string, producerEpoch: number) => {
+    return { ...began(producerEpoch, 0), incarnationId }
+  }
+  expect(rulesBroken(by('old', 0), by('new', 5), by('old', 2), by('new', 7))).toEqual([])
+  expect(rulesBroken(by('old', 0), by('new', 1), by('old', 2))).toEqual(['T6'])
+  expect(rulesBroken(by('old', 0), by('new', 0))).toEqual(['T6'])
 })

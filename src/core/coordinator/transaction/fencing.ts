@@ -1,0 +1,40 @@
+/**
+ * Tells the current instance of a transactional ID from the instances that it has replaced. The epoch alone cannot:
+ * a timeout, an operator's abort and a lost response also leave the current instance with an old epoch.
+ *
+ * Invariant: once the InitProducerId of a newer instance is in the log, no older instance gets an epoch. Sources:
+ * KIP-360, KIP-588.
+ */
+import { refuse, type Refusal } from '../../api/error-code.ts'
+import { type ProducerIdentity } from '../../api/producer-ids.ts'
+import { type TransactionOf } from '../../api/transactions.ts'
+import { type Transaction } from './transaction.ts'
+
+export function isSame(one: ProducerIdentity, other: ProducerIdentity): boolean {
+  return one.producerId === other.producerId && one.producerEpoch === other.producerEpoch
+}
+
+/** Whether the current instance may hold this producer ID and epoch. */
+export function isCurrentInstance(from: ProducerIdentity, known: Transaction): boolean {
+  const { resumableFrom: oldest } = known
+  if (isSame(from, known) || isSame(from, oldest)) return true
+  if (from.producerId === known.nextProducerId) return true
+  if (from.producerId !== known.producerId || oldest.producerId !== known.producerId) return false
+  return oldest.producerEpoch < from.producerEpoch && from.producerEpoch < known.producerEpoch
+}
+
+/** Whether the coordinator aborted the last transaction without its producer asking for that. */
+export function isAbortedByCoordinator({ state, hasNewEpoch, raisesEpoch }: Transaction): boolean {
+  return (state === 'prepare-abort' || state === 'complete-abort') && hasNewEpoch && !raisesEpoch
+}
+
+/** Rejects a request with an old epoch, and says whether its producer can recover. */
+export function refuseFenced(from: TransactionOf, known: Transaction): Refusal {
+  const { transactionalId: id } = from
+  const message = !isCurrentInstance(from, known)
+    ? `Another producer has “${id}” now, in epoch ${known.producerEpoch}, so this one is fenced permanently. Close it. Producers that run at the same time need different transactional IDs.`
+    : isAbortedByCoordinator(known)
+      ? `The open transaction of “${id}” was aborted: it took longer than its ${known.timeoutMs} ms, or an operator aborted it. The producer can start a new transaction. For the cause, run: sluice why transaction ${id}`
+      : `The transaction of “${id}” in epoch ${from.producerEpoch} has already ended. The producer can start a new transaction.`
+  return refuse('PRODUCER_FENCED', message)
+}

@@ -1,0 +1,110 @@
+/** Kafka's clients recover from a timeout or an operator's abort, and never from a newer instance (KIP-360, KIP-588). */
+import { expect, test } from 'vitest'
+import { offset, partitionIndex } from '../../../../src/base/id.ts'
+import { refuse } from '../../../../src/core/api/error-code.ts'
+import { type ProducerIdentity } from '../../../../src/core/api/producer-ids.ts'
+import { transactionCodec } from '../../../../src/core/coordinator/transaction/transaction-codec.ts'
+import { type TransactionRecord } from '../../../../src/core/coordinator/transaction/transaction.ts'
+import { Transactions } from '../../../../src/core/coordinator/transaction/transactions.ts'
+import { type Decision } from '../../../../src/core/term/machine.ts'
+import { initProducerId } from '../../../../src/core/wire/apis/producer-ids.ts'
+import { type KafkaApi } from '../../../../src/core/wire/apis/step.ts'
+import { endTxn } from '../../../../src/core/wire/apis/transactions.ts'
+import { errorNumbers } from '../../../../src/core/wire/error-numbers.ts'
+import { planned } from './planned.ts'
+
+const transactionalId = 'ledger'
+const none = { producerId: -1, producerEpoch: -1 }
+type Response = ProducerIdentity & { readonly errorCode: number }
+
+/** A coordinator with a producer whose transaction is open. It reads its state back from bytes, as after a failover. */
+function withOpenTransaction(version: number) {
+  const machine = new Transactions()
+  let lastProducerId = 0
+  const apply = <T>(decision: Decision<TransactionRecord, T>) => {
+    if (!decision.ok) return decision
+    for (const record of decision.records)
+      machine.replay(transactionCodec.decode(transactionCodec.encode(record)) as TransactionRecord)
+    const value = decision.reply(offset(0))
+    for (const ending of machine.ending()) apply(machine.decideComplete(ending, 0))
+    return { ok: true, value } as const
+  }
+  const ask = (
+    api: KafkaApi,
+    request: object,
+    decide: (asked: never) => Decision<TransactionRecord, unknown>,
+  ) => {
+    const [asked] = planned(api, request, refuse('NOT_READY', ''), { version })
+    const full = { ...(asked as object), timeoutMs: 1000, newProducerId: ++lastProducerId } as never
+    let outcome = apply(decide(full))
+    if (outcome.ok && outcome.value === 'aborting') outcome = apply(decide(full))
+    return (planned(api, request, outcome, { version })[1] as { response: Response }).response
+  }
+  const init = (from: ProducerIdentity) =>
+    ask(initProducerId, { ...from, transactionalId }, (asked) => machine.decideInit(asked, 0))
+  const abort = (from: ProducerIdentity) =>
+    ask(endTxn, { ...from, transactionalId, committed: false }, (asked) =>
+      machine.decideEnd(asked, 0),
+    )
+  const add = (from: ProducerIdentity): boolean => {
+    const topics = [{ topic: 'orders', partitions: [partitionIndex(0)] }]
+    return apply(machine.decideAdd({ ...from, transactionalId, topics }, 0)).ok
+  }
+  const old = init(none)
+  add(old)
+  const causes = {
+    'newer instance': () => init(none),
+    timeout: () => apply(machine.decideTimeouts(() => Infinity, 0)),
+    'operator abort': () => apply(machine.decideAbort(transactionalId, 0)),
+    expiry: () => apply(machine.decideExpire(1, () => Infinity)),
+    'lost response': () => init(old),
+  }
+  return { old, init, abort, add, causes }
+}
+
+const histories = (
+  [
+    [],
+    ['timeout'],
+    ['operator abort'],
+    ['lost response'],
+    ['timeout', 'lost response'],
+    ['timeout', 'expiry'],
+    ['timeout', 'expiry', 'lost response'],
+  ] as const
+).map((steps) => ({ steps }))
+
+test.each(histories)('InitProducerId with the last epoch recovers after $steps', ({ steps }) => {
+  const { old, init, add, causes } = withOpenTransaction(4)
+  for (const step of steps) causes[step]()
+  const next = init(old)
+  expect(next.errorCode).toBe(0)
+  expect([add(old), add(next)]).toEqual([false, true])
+})
+
+test.each(histories)('a newer instance fences permanently after $steps', ({ steps }) => {
+  for (const version of [3, 4, 5]) {
+    const { old, init, abort, add, causes } = withOpenTransaction(version)
+    for (const step of steps) causes[step]()
+    const successor = causes['newer instance']()
+    const fenced = errorNumbers[version < 4 ? 'INVALID_PRODUCER_EPOCH' : 'PRODUCER_FENCED']
+    expect([init(old).errorCode, init(old).errorCode, add(successor)]).toEqual([
+      fenced,
+      fenced,
+      true,
+    ])
+    causes.timeout()
+    expect(abort(old).errorCode).not.toBe(0)
+    expect([init(old).errorCode, init(successor).errorCode]).toEqual([fenced, 0])
+  }
+})
+
+test.each(['timeout', 'operator abort'] as const)(
+  'an abort with EndTxn 5 returns the next epoch after: %s',
+  (cause) => {
+    const { old, abort, add, causes } = withOpenTransaction(5)
+    causes[cause]()
+    const next = abort(old)
+    expect([next.errorCode, add(old), add(next)]).toEqual([0, false, true])
+  },
+)
