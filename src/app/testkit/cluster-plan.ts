@@ -7,37 +7,37 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type NodesShape } from '../../sim/cluster/cluster-shape.ts'
 import { type Logger } from '../sdk/client.ts'
 
-/** The test cluster to start. Every field has a default. */
+/** Options of `TestCluster.start`. Every field has a default. */
 export interface TestClusterOptions {
-  /** How many brokers; their ids count from 1. Default 3. */
+  /** Number of brokers. Their IDs start at 1. Default: 3. */
   readonly brokers?: number
   /**
-   * How many controllers run as nodes of their own; their ids follow those of the brokers. Default 0: the
-   * first three brokers are controllers too.
+   * Number of dedicated controllers. Their IDs follow the broker IDs. Default: 0, so the first
+   * three brokers are also controllers.
    */
   readonly controllers?: number
   /**
-   * `real`: time passes as outside of the cluster. `virtual`: time runs ahead while a client waits, `advance`
-   * lets it jump, and the same `seed` gives the same run. Default: `virtual` when there is a seed, else
-   * `real`.
+   * `real` uses the host's clock. With `virtual`, time skips ahead while a client waits or when
+   * `advance` is called, and the same `seed` reproduces the same run. Default: `virtual` if `seed`
+   * is set, otherwise `real`.
    */
   readonly clock?: 'real' | 'virtual'
-  /** Any text or number, for the virtual clock. Default 0. */
+  /** The seed for the virtual clock: any string or number. Default: 0. */
   readonly seed?: string | number
   /**
-   * True: virtual time passes as fast as it can be computed, for tests that wait for nothing but the cluster;
-   * others would find that hours have passed. Default: from its tenth second on it passes at most ten times as
-   * fast as the host's.
+   * Runs virtual time as fast as possible. Use it only in tests that wait for nothing but the
+   * cluster, because hours can pass during any other wait. By default, virtual time is limited to
+   * ten times real time after its first ten seconds.
    */
   readonly fullSpeed?: boolean
   /**
-   * `auto`: each broker also listens on a free port of this machine, for programs that bring a client of
-   * their own (gRPC or Kafka); `bootstrap` names them. Under the real clock. Default: none.
+   * With `auto`, each broker also listens on a free local port for external gRPC or Kafka clients.
+   * `bootstrap` returns the addresses. Requires the real clock. Default: no ports.
    */
   readonly ports?: 'auto'
-  /** Settings of the brokers, by the names that they have in a configuration file. */
+  /** Broker settings, with the same names as in a configuration file. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
-  /** Gets what the brokers log. Default: nothing is logged. */
+  /** Receives the brokers' log events. Default: no logging. */
   readonly logger?: Logger
 }
 

@@ -10,14 +10,15 @@ import { refused } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
 import { rehearse } from '../../base/serde.ts'
 
-/** A record as a producer sends it, with its offset and partition. Default: the first record of partition 0. */
+/** A producer record with an offset and a partition. Both default to 0. */
 export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
   readonly offset?: number
 }
 
 /**
- * The record as a handler gets it from a consumer, without a cluster. Key and value pass through the topic's
- * serdes in both directions, so a value that cannot be sent fails here too. `done` and `commit` do nothing.
+ * Builds the record that a consumer would pass to a handler, without a cluster. The key and value
+ * are serialized and deserialized with the topic's serdes, so a value that cannot be produced also
+ * fails here. `done` and `commit` do nothing.
  *
  * @example
  * await bill(recordOf(orders, { key: 'ann', value: { item: 'tea' } }))

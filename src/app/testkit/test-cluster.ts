@@ -29,7 +29,8 @@ const startMsMax = 60_000
 const closeMsMax = 1000
 
 /**
- * A cluster for one test or for a file of tests, ready in about 200 ms. `close` closes its clients too.
+ * An in-process cluster for a test or a test file. It starts in about 200 ms. `close` also closes
+ * its clients.
  *
  * @example
  * await using cluster = await TestCluster.start({ brokers: 3 })
@@ -78,7 +79,10 @@ export class TestCluster {
     this.#clock = this.#newHost().clock
   }
 
-  /** Resolves when all brokers serve. Throws `INVALID_ARGUMENT` for options that make no sense. */
+  /**
+   * Starts a cluster and resolves when all brokers are ready. Throws `INVALID_ARGUMENT` for invalid
+   * options.
+   */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const plan = planCluster(options)
     const realPorts =
@@ -94,7 +98,7 @@ export class TestCluster {
     }
   }
 
-  /** Addresses of the brokers for a client of any kind, in this process or in another. Needs `ports: 'auto'`. */
+  /** The bootstrap addresses, for any client in this or another process. Requires `ports: 'auto'`. */
   get bootstrap(): string {
     this.#checkOpen()
     if (this.#realPorts !== undefined) return this.#realPorts.bootstrap()
@@ -103,7 +107,7 @@ export class TestCluster {
     )
   }
 
-  /** A client of this cluster; it needs no `bootstrap`. */
+  /** Creates a client of this cluster. No `bootstrap` is needed. */
   client(options: Omit<SdkClientOptions, 'bootstrap'> = {}): Client {
     this.#checkOpen()
     const bootstrap = this.#cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
@@ -112,7 +116,7 @@ export class TestCluster {
     return client
   }
 
-  /** Ends a broker at once, as `kill -9` does. When it starts again, it has the records that it had written. */
+  /** Kills a broker immediately, like `kill -9`. The records that it wrote survive a restart. */
   async kill(id: number): Promise<void> {
     const node = this.#node(id)
     if (!node.isWanted) throw refused(`broker ${id} does not run: start(${id}) starts it`)
@@ -120,9 +124,7 @@ export class TestCluster {
     return Promise.resolve()
   }
 
-  /**
-   * Stops a broker where it is, as SIGSTOP does: it keeps its connections and answers nobody, until `resume`.
-   */
+  /** Freezes a broker until `resume`, like SIGSTOP. Its connections stay open, but it does not respond. */
   pause(id: number): void {
     if (this.#realPorts !== undefined) {
       throw refused('a broker with a port of this machine cannot be paused: kill it instead')
@@ -133,14 +135,14 @@ export class TestCluster {
     process.pause()
   }
 
-  /** Lets a paused broker go on. */
+  /** Resumes a paused broker. */
   resume(id: number): void {
     const process = this.#running(id)
     if (!process.isPaused) throw refused(`broker ${id} is not paused`)
     process.resume()
   }
 
-  /** Starts a broker that was killed, and resolves when it serves. */
+  /** Restarts a killed broker and resolves when it is ready. */
   async start(id: number): Promise<void> {
     const node = this.#node(id)
     if (node.isWanted) throw refused(`broker ${id} runs: kill(${id}) ends it first`)
@@ -148,8 +150,8 @@ export class TestCluster {
   }
 
   /**
-   * Cuts the network between groups of brokers: `partition([1], [2, 3])`. Brokers in no group still reach all
-   * others, and so do clients. Further cuts add to these until `heal`.
+   * Partitions the network between groups of brokers: `partition([1], [2, 3])`. Clients and
+   * unlisted brokers can still reach every broker. Partitions accumulate until `heal`.
    */
   partition(...groups: readonly (readonly number[])[]): void {
     const ids = groups.flat()
@@ -164,13 +166,13 @@ export class TestCluster {
     }
   }
 
-  /** Ends all cuts. */
+  /** Removes all network partitions. */
   heal(): void {
     this.#checkOpen()
     this.#cluster.network.links.healAll()
   }
 
-  /** Lets virtual time pass: hours of retention, time-outs and back-offs take a moment. */
+  /** Advances virtual time, so that hours of retention, timeouts and backoff pass almost instantly. */
   async advance(ms: number): Promise<void> {
     this.#checkOpen()
     if (!(this.#time instanceof VirtualTime)) {
@@ -185,9 +187,9 @@ export class TestCluster {
   }
 
   /**
-   * Resolves when each partition of the topic has at least `replicaCount` replicas in sync. Rejects with
-   * `TIMED_OUT` after `timeoutMs` and names what is missing. Default: 15 000, under the virtual clock a minute
-   * of its time.
+   * Resolves when every partition of the topic has at least `replicaCount` in-sync replicas. After
+   * `timeoutMs` it rejects with `TIMED_OUT` and names the missing replicas. Default timeout: 15
+   * seconds, or one minute of virtual time.
    */
   async waitForIsr(
     topic: string | { readonly name: string },
@@ -203,8 +205,8 @@ export class TestCluster {
   }
 
   /**
-   * The id of the broker that leads a partition. While none does that runs, it waits, by default as long as
-   * `waitForIsr`.
+   * Returns the broker ID of a partition's leader. Waits until a running broker is the leader, with
+   * the same default timeout as `waitForIsr`.
    */
   async leaderOf(
     topic: string | { readonly name: string },
@@ -222,8 +224,8 @@ export class TestCluster {
   }
 
   /**
-   * Resolves when `isSo` returns true; it is called again and again while the cluster's time passes. Rejects
-   * with `TIMED_OUT` after `timeoutMs`. Default: 15 000, under the virtual clock a minute of its time.
+   * Polls `isSo` while cluster time advances, and resolves when it returns true. Rejects with
+   * `TIMED_OUT` after `timeoutMs`. Default timeout: 15 seconds, or one minute of virtual time.
    */
   async waitUntil(
     isSo: () => boolean | Promise<boolean>,
@@ -236,7 +238,10 @@ export class TestCluster {
     )
   }
 
-  /** The time by the wall clocks of the cluster, in ms since 1970: virtual time has a date of its own. */
+  /**
+   * Returns the cluster's wall-clock time in ms since the Unix epoch. Virtual time is independent
+   * of the host's date.
+   */
   nowMs(): number {
     return this.#time.wallMs()
   }
@@ -254,8 +259,8 @@ export class TestCluster {
   }
 
   /**
-   * Closes the cluster's clients, then stops its brokers. A second call waits too. Rejects when a broker
-   * failed by itself.
+   * Closes the cluster's clients, then stops its brokers. Repeated calls wait for the same
+   * shutdown. Rejects if a broker failed unexpectedly.
    */
   async close(): Promise<void> {
     this.#closing ??= this.#close()

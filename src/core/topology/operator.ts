@@ -10,18 +10,21 @@ export type Process<K, V> = (record: StreamRecord<K, V>) => void
 
 /** The two clocks of a task. */
 export interface TaskTime {
-  /** The wall clock as the runtime last said it. */
+  /** The wall-clock time, as last updated by the runtime. */
   readonly nowMs: number
-  /** The largest timestamp that the task has read, -1 before the first record. */
+  /** Stream time: the highest timestamp that the task has read, or -1 before the first record. */
   readonly streamTimeMs: number
 }
 
-/** When a processor wants to be called besides with records. */
+/** The schedule of a processor's periodic callback. */
 export interface Punctuation {
   readonly everyMs: number
-  /** `stream`: time moves with the records, and the first one counts; `wall-clock`: with the host's clock. */
+  /**
+   * `stream` follows record timestamps, starting with the first record. `wall-clock` follows the
+   * system clock.
+   */
   readonly time: 'stream' | 'wall-clock'
-  /** The first call. Default: 0 for stream time, one interval from now for the wall clock. */
+  /** Time of the first call. Default: 0 for stream time, one interval from now for wall-clock time. */
   readonly startMs?: number
 }
 

@@ -4,13 +4,13 @@
  */
 import { type Serde } from '../../base/serde.ts'
 
-/** A header: a name and, unless absent, its bytes. Names may repeat; order is kept. */
+/** A record header with an optional value. Names may repeat, and order is preserved. */
 export interface RecordHeader {
   readonly name: string
   readonly value: Uint8Array | undefined
 }
 
-/** A record on its way through the operators. An absent key or value is `undefined`, Kafka's null. */
+/** A record in a topology. A null key or value is represented as `undefined`. */
 export interface StreamRecord<K, V> {
   readonly key: K
   readonly value: V

@@ -17,7 +17,7 @@ import { type Topology } from './topology.ts'
 /** The year 2100: a test may have events of any time, while its clock begins at 0. */
 const presentMs = 4_102_444_800_000
 
-/** A record to pipe in. Without a timestamp it gets the driver's time. */
+/** An input record for `pipe`. The timestamp defaults to the driver's wall-clock time. */
 export interface PipedRecord<K, V> {
   readonly key?: K | undefined
   readonly value?: V | undefined
@@ -34,17 +34,18 @@ export interface ReadRecord<K = unknown, V = unknown> {
   readonly headers: readonly RecordHeader[]
 }
 
+/** Options of a `TopologyTestDriver`. */
 export interface DriverOptions {
-  /** The time at which the wall clock starts. Default: 0. */
+  /** The initial wall-clock time. Default: 0. */
   readonly startMs?: number
   /**
-   * Whether tables send only the last change of each row after each record, as with a cache. Default: every
-   * change.
+   * Simulates record caching: after each input record, tables emit only the last update of each
+   * row. By default they emit every update.
    */
   readonly isCaching?: boolean
   /**
-   * How many records may come back to a topic that they went through, for one `pipe` or `advanceWallClock`. More of
-   * them are taken for a loop without an end. Default: 10 000.
+   * Maximum number of records that may return to a topic they already passed through, per call of
+   * `pipe` or `advanceWallClock`. More are treated as an infinite loop. Default: 10,000.
    */
   readonly loopedCountMax?: number
 }
@@ -62,6 +63,8 @@ interface Queue {
 }
 
 /**
+ * Runs a topology synchronously in a test, without a broker. Each topic has one partition.
+ *
  * @example
  * const driver = new TopologyTestDriver(builder.build())
  * driver.pipe(orders, { key: 'o1', value: { total: 120 }, timestampMs: 0 })
@@ -118,8 +121,8 @@ export class TopologyTestDriver {
   }
 
   /**
-   * Sends a record to a topic that the topology reads, and processes everything that follows from it. Throws a
-   * `TopologyError` when that has no end.
+   * Sends a record to a source topic and processes it through the whole topology. Throws
+   * `TopologyError` if it detects an infinite loop.
    */
   pipe<K, V>(topic: Topic<K, V>, record: PipedRecord<K, V>): void {
     const { key, value, timestampMs = this.#nowMs, headers = noHeaders } = record
@@ -134,7 +137,7 @@ export class TopologyTestDriver {
     this.#finish()
   }
 
-  /** Moves the wall clock and makes the calls that are due. */
+  /** Advances the wall clock and runs the punctuations that are due. */
   advanceWallClock(ms: number): void {
     this.#nowMs += ms
     this.#begin()
@@ -144,11 +147,12 @@ export class TopologyTestDriver {
     this.#finish()
   }
 
-  /**
-   * Takes the records that were written to a topic since the last call. With a name only, it reads them with
-   * the serdes that wrote them.
-   */
+  /** Returns the records written to a topic since the last read, deserialized with the topic's serdes. */
   read<K, V>(topic: Topic<K, V>): readonly ReadRecord<K, V>[]
+  /**
+   * Returns the records written to a topic since the last read, deserialized with the serdes that
+   * wrote them.
+   */
   read(topic: string): readonly ReadRecord[]
   read(topic: Topic<unknown, unknown> | string): readonly ReadRecord[] {
     const name = typeof topic === 'string' ? topic : topic.name
@@ -158,19 +162,18 @@ export class TopologyTestDriver {
     return taken.map((record) => decoded(record, serdes))
   }
 
-  /** Takes all records that were written since the last call, in their order. */
+  /** Returns the records written to any topic since the last read, in order. */
   readAll(): readonly ReadRecord[] {
     const taken = this.#unread
     this.#unread = []
     return taken.map((record) => decoded(record, undefined))
   }
 
-  /**
-   * The rows of a store, which is named by its name or its table: `all()`, or `get(key)`, with the window's
-   * start if the store has windows.
-   */
+  /** Returns a read-only view of a state store, identified by its name or its table. */
   store(table: string | Pick<KTable<unknown, unknown>, 'plan'>): {
+    /** Returns all rows of the store. */
     readonly all: () => readonly StoreRow[]
+    /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. */
     readonly get: (key: unknown, windowStartMs?: number) => unknown
   } {
     const name = typeof table === 'string' ? table : table.plan.rows.store()?.name
@@ -188,7 +191,7 @@ export class TopologyTestDriver {
     return { all, get }
   }
 
-  /** The topology, as text or as a Mermaid picture. */
+  /** Describes the topology as text or as a Mermaid diagram. */
   describe(form: 'text' | 'mermaid' = 'text'): string {
     return this.#topology.describe(form)
   }

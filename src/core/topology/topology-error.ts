@@ -3,14 +3,14 @@
  * anything runs; `OperatorError` names the operator whose function failed on a record.
  */
 
-/** The topology cannot work as written: the message names the operator and says how to mend it. */
+/** The topology is invalid. The message names the operator and says how to fix it. */
 export class TopologyError extends Error {
   override readonly name = 'TopologyError'
   readonly code = 'INVALID_TOPOLOGY'
   readonly isRetriable = false
 }
 
-/** A record that could not be read, processed or written. */
+/** An operator failed to read, process or write a record. */
 export class OperatorError extends Error {
   override readonly name = 'OperatorError'
   readonly code = 'OPERATOR_FAILED'

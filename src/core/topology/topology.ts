@@ -20,12 +20,13 @@ export interface Subtopology {
   readonly stores: readonly StoreSpec[]
 }
 
+/** A validated graph of operators, returned by `StreamsBuilder.build`. It holds no state. */
 export class Topology {
   readonly nodes: readonly GraphNode[]
   readonly subtopologies: readonly Subtopology[]
-  /** The global tables. Every process reads all their partitions, in one task of its own. */
+  /** The global tables. Every process reads all of their partitions in a dedicated task. */
   readonly globals: Subtopology | undefined
-  /** Topics that the application makes for itself. Their real names begin with its id. */
+  /** The application's internal topics. In the cluster, their names are prefixed with the application ID. */
   readonly internalTopics: readonly InternalTopic[]
   readonly coPartitions: readonly CoPartition[]
 
@@ -60,7 +61,7 @@ export class Topology {
     ])
   }
 
-  /** The topology for people: `text`, or `mermaid` for a picture (https://mermaid.live, GitHub). */
+  /** Describes the topology as `text`, or as a `mermaid` diagram (https://mermaid.live, GitHub). */
   describe(form: 'text' | 'mermaid' = 'text'): string {
     const parts = [...this.subtopologies, ...(this.globals ? [this.globals] : [])]
     return form === 'text' ? describeParts(parts) : drawParts(parts)

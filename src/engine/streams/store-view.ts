@@ -16,17 +16,18 @@ import {
 import { type PlannedTask } from './task-plan.ts'
 
 /**
- * Reads a store. What another process has takes a few milliseconds; `REQUEST_TIMED_OUT` when a task runs
- * nowhere for ten seconds. The rows are copies.
+ * A read-only view of a state store, for interactive queries. Results are copies. A query to
+ * another process takes a few milliseconds, and rejects with `REQUEST_TIMED_OUT` if no process runs
+ * the task for ten seconds.
  */
 export interface StoreView<K, V> {
-  /** The value of a key, for windows with the start of the window; undefined if there is none. */
+  /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. */
   readonly get: (key: K, windowStartMs?: number) => Promise<V | undefined>
-  /** The windows of a key that start from one time to another, both included, oldest first. */
+  /** Returns a key's windows that start between `fromMs` and `toMs`, inclusive, oldest first. */
   readonly windows: (key: K, fromMs: number, toMs: number) => Promise<readonly StoreRow[]>
-  /** The rows from one key to another, both included, in the order of the keys' bytes, as of the last commit. */
+  /** Returns the rows from `from` to `to`, inclusive, in serialized key order, as of the last commit. */
   readonly range: (from: K, to: K) => Promise<readonly StoreRow[]>
-  /** Every row of the last commit. */
+  /** Returns all rows as of the last commit. */
   readonly all: () => Promise<readonly StoreRow[]>
 }
 

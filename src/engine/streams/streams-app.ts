@@ -26,8 +26,9 @@ interface Resolvers {
 }
 
 /**
- * Runs a topology. Processes with the same application id share its tasks; when one ends, the others go on
- * with its tasks and their state. Each record is processed at least once, or exactly once (`guarantee`).
+ * Runs a topology. Processes with the same application ID share its tasks. When one stops, the
+ * others take over its tasks and their state. Processing is at-least-once or exactly-once,
+ * depending on `guarantee`.
  *
  * @example
  * await using app = new StreamsApp(client, builder.build(), { applicationId: 'billing' })
@@ -46,9 +47,9 @@ export class StreamsApp {
   #starting: Promise<void> | undefined
 
   /**
-   * `topology` may also be the URL of a module whose default export is the topology: then `workers` threads run
-   * it, and each of them builds it. Throws `TopologyError` when the application id cannot be part of a topic's
-   * name, and `INVALID_ARGUMENT` for options that make no sense.
+   * Creates the application. `topology` may be the URL of a module whose default export is the
+   * topology; each of the `workers` threads then builds and runs it. Throws `TopologyError` if the
+   * application ID is not valid in a topic name, and `INVALID_ARGUMENT` for invalid options.
    */
   constructor(client: StreamsClient, topology: Topology | ModuleUrl, options: StreamsOptions) {
     checkName((options as StreamsOptions | undefined)?.applicationId, 'the application')
@@ -63,8 +64,8 @@ export class StreamsApp {
   }
 
   /**
-   * Checks the topics, makes those between operators, and joins the application's other processes. Resolves
-   * when the tasks that this process got are running.
+   * Validates the topics, creates the internal topics and joins the application's group. Resolves
+   * when the tasks assigned to this process are running.
    */
   async start(): Promise<void> {
     if (this.#isClosed) throw new SluiceError('CLOSED', 'the application is closed')
@@ -72,7 +73,7 @@ export class StreamsApp {
     await this.#starting
   }
 
-  /** Commits, and leaves the tasks to the other processes. A second call waits too. */
+  /** Commits and hands the tasks over to the other processes. Repeated calls wait for the same shutdown. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#runner.close()
@@ -83,40 +84,42 @@ export class StreamsApp {
     await this.close()
   }
 
-  /** The topology, as text or as a Mermaid picture. */
+  /** Describes the topology as text or as a Mermaid diagram. */
   describe(form: 'text' | 'mermaid' = 'text'): string {
     return this.#runner.describe(form)
   }
 
-  /** The tasks that run in this process, as subtopology and partition: `['0_1', '1_0']`. */
+  /** Returns the IDs of this process's active tasks, as subtopology and partition: `['0_1', '1_0']`. */
   taskIds(): readonly string[] {
     return this.metrics().flatMap(({ task, state }) => (state === 'running' ? [task] : []))
   }
 
-  /** Processes nothing until `resume`. The tasks stay here; what was processed is committed. */
+  /** Pauses processing until `resume`. The tasks stay assigned, and processed records are committed. */
   pause(): void {
     this.#runner.setPaused(true)
   }
 
-  /** Goes on after `pause`. */
+  /** Resumes processing after `pause`. */
   resume(): void {
     this.#runner.setPaused(false)
   }
 
-  /** How each task of this process is doing: records, lag, whether it runs or is copied for another process. */
+  /** Returns the state, record counts and lag of each active and standby task in this process. */
   metrics(): readonly TaskMetrics[] {
     return this.#runner.metrics()
   }
 
   /**
-   * The rows of a table that has a store, by the table or the store's name, in whatever process they are.
-   * Needs a started application.
+   * Returns a view for interactive queries of a materialized table, across all processes. The
+   * application must be started.
    *
    * @example
    * await app.store(perMinute).get('Oslo', windowStartMs)
    */
   store<K, V>(table: Pick<KTable<K, V>, 'plan'>): StoreView<K extends Windowed<infer I> ? I : K, V>
+  /** Returns a view of a global table or of a processor's state store. The application must be started. */
   store<K, V>(store: GlobalKTable<K, V> | StoreHandle<K, V>): StoreView<K, V>
+  /** Returns a view of the state store with this name. The application must be started. */
   store(name: string): StoreView<unknown, unknown>
   store(owner: StoreOwner): StoreView<unknown, unknown> {
     return this.#runner.store(storeNameOf(owner))

@@ -6,90 +6,100 @@ import { type Producer } from '../client/producer.ts'
 import { type ProducerOptions } from '../client/records.ts'
 import { type FailedRecord } from './task-host.ts'
 
-/** The client that an application uses: that of the SDK. */
+/** The part of the SDK's `Client` that a Streams application uses. */
 export interface StreamsClient {
+  /** The admin client. */
   readonly admin: Admin
+  /** Creates a producer. */
   readonly producer: (options?: ProducerOptions) => Producer
+  /** Returns the client's connection to the cluster. */
   readonly connection: () => ClusterView
 }
 
-/** A record that could not be read, processed or written. */
+/** Describes a record that could not be read, processed or written. */
 export interface StreamsFailure {
   /**
-   * `read`: a serde refused it; `process`: an operator's function threw; `write`: the result could not become
-   * bytes, or is too large for its topic, or the row of a store for its changelog.
+   * `read`: deserialization failed. `process`: an operator's function threw. `write`: serialization
+   * failed, the result is too large for its topic, or a store row is too large for its changelog.
    */
   readonly phase: 'read' | 'process' | 'write'
   /** Name of the operator, as in `describe()`. */
   readonly operator: string
   readonly error: unknown
-  /** The record as it was read. Absent when an operator was called because of the time and not with a record. */
+  /** The input record. `undefined` if the operator was triggered by time instead of by a record. */
   readonly record: FailedRecord | undefined
 }
 
 /**
- * The answer when a record fails. `fail` stops the application, and the record is read again at the next
- * start; `skip` goes on with the next record; a dead-letter topic gets the record as it was read, with
- * headers that say why: `dead-letter-reason`, `-operator`, `-topic`, `-partition`, `-offset`, `-group`.
+ * How to handle a failed record. `fail` stops the application, which reads the record again on the
+ * next start. `skip` continues with the next record. `{ deadLetter }` writes the input record to a
+ * dead-letter topic, with the headers `dead-letter-reason`, `-operator`, `-topic`, `-partition`,
+ * `-offset` and `-group`.
  */
 export type FailureAnswer = 'fail' | 'skip' | { readonly deadLetter: NamedTopic }
 
-/** Tasks moved: `taken` run in this process from now on, `given` run elsewhere. */
+/** A change in this process's task assignment. */
 export interface StreamsEvent {
   readonly type: 'tasks-moved'
-  /** Subtopology and partition: `0_3`. */
+  /** IDs of the tasks newly assigned to this process, as subtopology and partition: `0_3`. */
   readonly taken: readonly string[]
+  /** IDs of the tasks revoked from this process. */
   readonly given: readonly string[]
-  /** `worker-2 at 10.0.0.7 left` */
+  /** The reason for the rebalance, such as `worker-2 at 10.0.0.7 left`. */
   readonly why: string
 }
 
 /** Options of a `StreamsApp`. */
 export interface StreamsOptions {
-  /** Names the application: processes with the same id share its work, and its topics begin with it. */
+  /**
+   * Identifies the application and prefixes its internal topics. Processes with the same ID share
+   * its tasks.
+   */
   readonly applicationId: string
   /**
-   * Folder for the stores of this process, made if it is absent. A restart then reads only the rest of the
-   * changelogs, and memory does not grow with the number of keys. Default: stores are in memory.
+   * Directory for this process's state stores, created if it does not exist. With it, a restart
+   * restores only the tail of each changelog, and memory use does not grow with the number of keys.
+   * Default: stores are in memory.
    */
   readonly stateDir?: string
   /**
-   * `exactly-once`: written records, the stores and the offsets up to which records were read are committed
-   * together, in a transaction; readers of committed records (the default) see results after the commit. All
-   * processes of an application need the same guarantee. Default: `at-least-once`, where a crash may make
-   * records count twice.
+   * The processing guarantee, which must be the same in all processes of an application.
+   * `exactly-once` commits output records, state and input offsets in one transaction. Consumers
+   * that read committed records (the default) see results after the commit. Default:
+   * `at-least-once`, which may process records again after a crash.
    */
   readonly guarantee?: 'at-least-once' | 'exactly-once'
-  /** Pause between two commits, in ms. Default 1000. */
+  /** Interval between commits, in ms. Default: 1000. */
   readonly commitIntervalMs?: number
   /**
-   * How many other processes keep a copy of each task's stores. With 1 the tasks of a process that was killed
-   * go on within about a second, however large their stores are. Default 0: the stores are read back from
-   * their changelogs.
+   * Number of standby replicas of each task's stores in other processes. With 1, the tasks of a
+   * killed process fail over in about a second, regardless of store size. Default: 0, so stores are
+   * restored from their changelogs.
    */
   readonly standbyReplicas?: number
   /**
-   * How many rows each store of a task keeps ready for use. A change of any other row costs about twice as much.
-   * Rows that are ready take half as much memory again as the others. Default 10 000.
+   * Number of deserialized rows that each store of a task caches. Updating an uncached row costs
+   * about twice as much. A cached row uses about 50% more memory. Default: 10,000.
    */
   readonly cachedRowsMax?: number
   /**
-   * With `stateDir`: the memory for rows of all stores of a thread, in bytes. A row takes about 50 bytes besides its
-   * key and value. Stores that fit cost about as much as stores in memory; of larger ones most rows are read from
-   * the disk and written there. When the changes of one commit do not fit, it comes sooner. Default 256 MiB.
+   * With `stateDir`: the memory limit in bytes for the rows of all stores of a thread. Each row has
+   * about 50 bytes of overhead. Stores that fit perform like in-memory stores; larger stores read
+   * and write most rows on disk. The application commits early if its uncommitted changes do not
+   * fit. Default: 256 MiB.
    */
   readonly cachedBytesMax?: number
   /**
-   * Threads for the tasks of this process. They need the topology as a module: `StreamsApp` gets its URL,
-   * such as `new URL('./topology.ts', import.meta.url)`. If `onError` is a function, the module exports it as
-   * well. Default: 1 for a module, none for a topology.
+   * Number of worker threads for this process's tasks. Requires passing `StreamsApp` the URL of a
+   * topology module, such as `new URL('./topology.ts', import.meta.url)`. If `onError` is a
+   * function, the module must export it too. Default: 1 for a module URL, none for a `Topology`.
    */
   readonly workers?: number
-  /** Told of tasks that begin or end in this process, and why. */
+  /** Called when tasks are assigned to or revoked from this process. */
   readonly onEvent?: (event: StreamsEvent) => void
   /**
-   * The answer to each record that fails, or a function that gives it. Default: `fail`. What an operator did
-   * before it failed stays.
+   * How to handle failed records, or a function that decides for each one. Anything that an
+   * operator did before it failed is not rolled back. Default: `fail`.
    */
   readonly onError?: FailureAnswer | ((failure: StreamsFailure) => FailureAnswer)
 }

@@ -83,24 +83,21 @@ export function taskHostOf(
 /** A record that could not be dealt with. */
 export type FailedRecord = ConsumedRecord<Uint8Array, Uint8Array | undefined>
 
-/** How one task is doing in this process. */
+/** Metrics of one task in this process. */
 export interface TaskMetrics {
-  /** Subtopology and partition: `0_3`. */
+  /** The task ID, as subtopology and partition: `0_3`. */
   readonly task: string
   /**
-   * `restoring`: its stores are read back first. `standby`: another process runs it, and its stores are
-   * copied here.
+   * `restoring`: the task is restoring its stores from their changelogs. `standby`: another process
+   * runs the task, and this one keeps a standby replica of its stores.
    */
   readonly state: 'running' | 'restoring' | 'standby'
-  /** Records processed since the task began here. */
+  /** Records processed since the task started in this process. */
   readonly recordCount: number
-  /** Records left out of it: without a key where one is needed, or too late. */
+  /** Records dropped, for example because they were late or lacked a required key. */
   readonly droppedCount: number
-  /** Records that failed, and were skipped or went to the dead letters. */
+  /** Records that failed and were skipped or sent to the dead-letter topic. */
   readonly failedCount: number
-  /**
-   * Records of its topics that it has still to read, as the leaders last said; of a standby those of its
-   * changelogs.
-   */
+  /** Input records not yet read, based on the last known end offsets. For a standby, the changelog lag. */
   readonly lag: number
 }

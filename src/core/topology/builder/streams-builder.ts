@@ -34,24 +34,27 @@ const faces: Faces = {
 }
 
 /**
- * Options of a table that is read from a topic. Without `store` it keeps its rows only if another operator
- * looks them up, in a store with the topic's name.
+ * Options of a table that is read from a topic. Without `store`, the table is materialized only if
+ * another operator looks up its rows, in a store named after the topic.
  */
 export interface TableOptions<K = unknown, V = unknown> extends Named {
   readonly store?: string
-  /** Makes the table versioned: a record is joined with the row as it was at the record's time, up to so long ago. */
+  /**
+   * Makes the table versioned, with this history retention. A record is then joined with the row
+   * version that was current at the record's timestamp.
+   */
   readonly historyMs?: number
-  /** Takes the event time from the record; one that deletes a row has its own. */
+  /** Extracts the event time from a record. A tombstone keeps its record timestamp. */
   readonly timestamp?: TimestampOf<K, V>
 }
 
-/** The names of the nodes from which records come. Those nodes may be added later. */
+/** Names the parent nodes of a processor or sink. The parents may be added later. */
 export interface From extends Named {
   readonly from: string | readonly string[]
 }
 
 /**
- * Builds a topology out of Kafka Streams' operators.
+ * Builds a topology with the operators of the Kafka Streams DSL.
  *
  * @example
  * const builder = new StreamsBuilder()
@@ -69,8 +72,9 @@ export class StreamsBuilder {
   #isBuilt = false
 
   /**
-   * Reads a topic as a stream of records. `timestamp` takes the event time from the record, by which the oldest
-   * record of several topics comes first. A record whose time lies more than an hour ahead is left out.
+   * Reads a topic as a stream. `timestamp` extracts the event time, which also determines the
+   * processing order across topics (oldest first). Records more than one hour in the future are
+   * dropped.
    */
   stream<K, V>(
     topic: Topic<K, V>,
@@ -91,7 +95,7 @@ export class StreamsBuilder {
     })
   }
 
-  /** Reads a topic as a table: each record sets the row of its key, one without a value deletes it. */
+  /** Reads a topic as a table. Each record upserts its key; a tombstone deletes it. */
   table<K, V>(
     topic: Topic<K, V>,
     options: TableOptions<K, V> = {},
@@ -127,8 +131,8 @@ export class StreamsBuilder {
   }
 
   /**
-   * Reads all partitions of a topic into a table of which every task has all rows: for small tables that many
-   * streams look up.
+   * Reads all partitions of a topic into a table that every task can read in full. Use it for small
+   * lookup tables.
    */
   globalTable<K, V>(
     topic: Topic<K, V>,
@@ -146,7 +150,7 @@ export class StreamsBuilder {
     return { plan: { ...plan, key: key as Serde<unknown> } } // joins ask it about null alone
   }
 
-  /** Declares a store for processors: give it to `process(…, { stores: [store] })`. */
+  /** Declares a state store for processors. Pass it to `process(…, { stores: [store] })`. */
   store<K, V>(
     name: string,
     serdes: { readonly key: Serde<K>; readonly value: Serde<V> },
@@ -157,13 +161,13 @@ export class StreamsBuilder {
     return keyValueStore(checked, key, needSerde(given?.value, `the store ${checked}`, 'values'))
   }
 
-  /** Adds a node that reads a topic; other nodes name it in `from`. */
+  /** Adds a source node that reads a topic. Other nodes refer to it by name in `from`. */
   addSource<K, V>(name: string, topic: Topic<K, V>): this {
     this.#read(checkName(name, 'a source'), topic, { isTable: false })
     return this
   }
 
-  /** Adds a processor by name. Records go to its children in the order in which those were added. */
+  /** Adds a named processor node. Its children receive records in the order in which they were added. */
   addProcessor<K, V, K2, V2>(
     name: string,
     processor: Processor<K, V, K2, V2>,
@@ -177,14 +181,14 @@ export class StreamsBuilder {
     return this.#link(this.#graph.add(operator, { name, stores: () => stores, functions }), options)
   }
 
-  /** Adds a node that writes a topic. */
+  /** Adds a sink node that writes to a topic. */
   addSink<K, V>(name: string, topic: TopicSink<Present<K>, Present<V>>, options: From): this {
     const operator = writeTopic<K, V>(checkName(name, 'a sink'), () => topic)
     const role = { type: 'sink', topic: topic.name, serdes: topic } as const
     return this.#link(this.#graph.add(operator, { name, role }), options)
   }
 
-  /** Checks the topology and returns it. Throws a `TopologyError` that names the operator and says how to mend it. */
+  /** Validates and returns the topology. Throws `TopologyError` if it is invalid. */
   build(): Topology {
     if (!this.#isBuilt) {
       for (const { node, from } of this.#links) {

@@ -4,25 +4,32 @@
  */
 import { TopologyError } from '../topology-error.ts'
 
+/** A tumbling, hopping or sliding window definition. Create one with `windows`. */
 export interface TimeWindow {
   readonly type: 'tumbling' | 'hopping' | 'sliding'
   readonly sizeMs: number
   readonly advanceMs: number
-  /** Windows start this long after multiples of `advanceMs`. */
+  /** Offset of the window start times from multiples of `advanceMs`. */
   readonly offsetMs: number
   readonly graceMs: number
 }
 
+/** A session window definition. Create one with `windows.session`. */
 export interface SessionWindow {
   readonly type: 'session'
   readonly gapMs: number
   readonly graceMs: number
 }
 
+/**
+ * Creates window definitions for `windowedBy`. `graceMs` is required: it is how long after its end
+ * a window still accepts late records.
+ */
 export const windows = {
   /**
-   * Windows of one length, side by side: `[0, size)`, `[size, 2 size)` … They are counted from 1970-01-01 in UTC, a
-   * Thursday; `offsetMs` moves them: four days give weeks from Monday.
+   * Fixed-size, non-overlapping windows: `[0, size)`, `[size, 2 * size)` and so on. They are
+   * aligned to the Unix epoch, a Thursday in UTC. `offsetMs` shifts them: with four days, weekly
+   * windows start on Monday.
    *
    * @example
    * const weeks = windows.tumbling({ sizeMs: 7 * dayMs, offsetMs: 4 * dayMs, graceMs: 0 })
@@ -32,7 +39,7 @@ export const windows = {
     readonly offsetMs?: number
     readonly graceMs: number
   }): TimeWindow => checked({ type: 'tumbling', offsetMs: 0, ...window, advanceMs: window.sizeMs }),
-  /** Windows of one length that start every `advanceMs`: a record is in several of them. */
+  /** Fixed-size windows that start every `advanceMs`. A record can belong to several windows. */
   hopping: (window: {
     readonly sizeMs: number
     readonly advanceMs: number
@@ -40,8 +47,8 @@ export const windows = {
     readonly graceMs: number
   }): TimeWindow => checked({ type: 'hopping', offsetMs: 0, ...window }),
   /**
-   * One window for each different set of records that are at most `differenceMs` apart; both ends belong to
-   * the window.
+   * One window for each distinct set of records that are at most `differenceMs` apart. Both bounds
+   * are inclusive.
    */
   sliding: (window: { readonly differenceMs: number; readonly graceMs: number }): TimeWindow =>
     checked({
@@ -51,7 +58,7 @@ export const windows = {
       offsetMs: 0,
       graceMs: window.graceMs,
     }),
-  /** Windows that grow: a record joins the session of its key if it comes at most `gapMs` before or after it. */
+  /** Session windows. A record extends a session of its key if it is within `gapMs` of that session. */
   session: (window: { readonly gapMs: number; readonly graceMs: number }): SessionWindow =>
     checked({ type: 'session', ...window }),
 } as const

@@ -9,12 +9,13 @@ import { type KeyValueStore } from '../stores/key-value-store.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { atOnce, blame, TopologyError } from '../topology-error.ts'
 
-/** A store for processors, made by `builder.store`. */
+/** A handle to a processor's state store, returned by `builder.store`. */
 export type StoreHandle<K, V> = StoreSpec<KeyValueStore<K, V>>
 
 /**
- * A record that a processor sends. Its time and headers are those of the record that is being processed,
- * unless it has its own. Its own time is in whole milliseconds; a record more than an hour ahead is left out.
+ * A record that a processor forwards. Its timestamp and headers default to those of the current
+ * input record. The timestamp must be an integer in milliseconds. Records more than one hour in the
+ * future are dropped.
  */
 export interface Forwarded<K, V> {
   readonly key: K
@@ -23,27 +24,32 @@ export interface Forwarded<K, V> {
   readonly headers?: readonly RecordHeader[]
 }
 
-/** The functions that a processor gets when its task starts. K and V are the types of the records that it sends. */
+/** The context that a processor receives when its task starts. `K` and `V` are its output types. */
 export interface ProcessorContext<K, V> {
-  /** Sends a record to all children, or to the one of that name. */
+  /** Forwards a record to all child nodes, or only to the named child. */
   readonly forward: (record: Forwarded<K, V>, child?: string) => void
-  /** Opens a store with which the processor was declared: `process(…, { stores: [handle] })`. */
+  /** Opens a state store that was connected with `process(…, { stores: [handle] })`. */
   readonly store: <SK, SV>(handle: StoreHandle<SK, SV>) => KeyValueStore<SK, SV>
   /**
-   * Calls back regularly on one of the two clocks. When several calls were missed, one is made. Records that
-   * the call forwards have the time of the call and no headers.
+   * Schedules a periodic callback (punctuation) on stream time or wall-clock time. Several missed
+   * intervals result in one call. Records that the callback forwards have the time of the call and
+   * no headers.
    */
   readonly schedule: (
     punctuation: Punctuation,
     call: (nowMs: number) => void,
-  ) => { readonly cancel: () => void }
+  ) => {
+    /** Cancels the punctuation. */
+    readonly cancel: () => void
+  }
   readonly time: TaskTime
-  /** The partition that this copy of the processor works on. */
+  /** The partition that this processor instance handles. */
   readonly partition: number
 }
 
 /**
- * Called once for each task; returns the function that processes the records.
+ * A processor factory. It is called once per task and returns the function that processes each
+ * record.
  *
  * @example
  * const seen = builder.store('seen', { key: serde.string, value: serde.int64 })

@@ -5,21 +5,21 @@ import { type Operator } from '../operator.ts'
 import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
 import { blame } from '../topology-error.ts'
 
-/** A topic's name and the serdes of its keys and values. The SDK's topics have this type. */
+/** A topic name with its key and value serdes. The SDK's topic handles have this type. */
 export interface Topic<K, V> {
   readonly name: string
   readonly key: Serde<K>
   readonly value: Serde<V>
 }
 
-/** A topic that is only written. */
+/** An output topic, which needs only serializers. */
 export interface TopicSink<K, V> {
   readonly name: string
   readonly key: Pick<Serde<K>, 'serialize'>
   readonly value: Pick<Serde<V>, 'serialize'>
 }
 
-/** Finds the event time of a record where that is not its timestamp. */
+/** A timestamp extractor: returns the event time to use instead of the record's timestamp. */
 export type TimestampOf<K, V> = (value: V, record: StreamRecord<K | undefined, V>) => number
 
 /**

@@ -8,6 +8,7 @@ import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { type OpenRows } from './time-rows.ts'
 
+/** A processor's key-value state store, ordered by serialized key. */
 export class KeyValueStore<K, V> {
   readonly #key: Serde<K>
   readonly #value: Serde<V>
@@ -19,7 +20,7 @@ export class KeyValueStore<K, V> {
     this.#rows = new OrderedRows(open, keeping(value))
   }
 
-  /** A copy of the value: change it as you like, and `put` it to keep the change. */
+  /** Returns a copy of the value, or `undefined` if the key is absent. Call `put` to save a change. */
   get(key: K): V | undefined {
     return this.#copied(this.#rows.get(this.#text(key)))
   }
@@ -30,33 +31,40 @@ export class KeyValueStore<K, V> {
     else this.#rows.set(this.#text(key), copyWith(this.#value, value))
   }
 
+  /** Deletes the key, if it exists. */
   delete(key: K): void {
     this.#rows.delete(this.#text(key))
   }
 
-  /** All keys with their values, in the order of the keys' bytes. The store may be changed meanwhile. */
+  /** Iterates over all entries in serialized key order. The store may be modified during iteration. */
   *all(): IterableIterator<readonly [key: K, value: V]> {
     for (const { text, value } of this.#rows.range()) {
       yield [this.#keyOf(text), copyWith(this.#value, value)]
     }
   }
 
-  /** The keys from `from` to `to`, both included, with their values. The order is that of the bytes: in `serde.int64`, -1 comes after 1. */
+  /**
+   * Iterates over the entries from `from` to `to`, inclusive, in serialized key order. With
+   * `serde.int64`, -1 sorts after 1.
+   */
   *range(from: K, to: K): IterableIterator<readonly [key: K, value: V]> {
     for (const { text, value } of this.#rows.range(this.#text(from), `${this.#text(to)}\0`)) {
       yield [this.#keyOf(text), copyWith(this.#value, value)]
     }
   }
 
+  /** Returns the key's row for interactive queries, or an empty array. Processors use `get`. */
   find(key: K): readonly StoreRow[] {
     const value = this.get(key)
     return value === undefined ? [] : [{ key, value, timestampMs: undefined }]
   }
 
+  /** Writes cached changes to the underlying store. The task calls this on every commit. */
   flush(): void {
     this.#rows.flush()
   }
 
+  /** Deserializes one stored row, for interactive queries. */
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {
     return this.#rows.readRow(key, value).map((entry) => ({
       key: this.#keyOf(entry.text),

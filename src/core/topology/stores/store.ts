@@ -2,11 +2,11 @@
 import { type Serde } from '../../../base/serde.ts'
 import { type OpenRows } from './time-rows.ts'
 
-/** A row as a query shows it. */
+/** A state store row, as returned by a query. */
 export interface StoreRow {
   readonly key: unknown
   readonly value: unknown
-  /** Absent in stores that keep no time with a row. */
+  /** `undefined` if the store does not keep timestamps. */
   readonly timestampMs: number | undefined
 }
 
