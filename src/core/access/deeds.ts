@@ -139,18 +139,21 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
     { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },
   ],
   // The requests of coordinators do not come here: the audit leaves out all that nodes ask.
-  'write-transaction-markers': ({ request, response: { failed } }) =>
-    request.markers.flatMap(({ producerId, isCommit, topics }) => {
-      const left = failed.filter((each) => each.producerId === producerId)
+  'write-transaction-markers': ({ request, response }) => {
+    const failed = new Set(
+      response.failed.map(({ producerId, topic, partition }) => `${producerId} ${partition} ${topic}`),
+    )
+    return request.markers.flatMap(({ producerId, isCommit, topics }) => {
       const what = `transaction of producer ${producerId} ${isCommit ? 'committed' : 'aborted'}`
       return topics.flatMap(({ topic, partitions }) =>
         partitions
-          .filter((index) => !left.some((each) => each.topic === topic && each.partition === index))
+          .filter((index) => !failed.has(`${producerId} ${index} ${topic}`))
           .map((index) =>
             onCluster(isCommit ? 'cluster-action' : 'alter', `${topic}-${index}: ${what}`),
           ),
       )
-    }),
+    })
+  },
 
   'change-scheduled': ({ request: { partition, action, ids, topic = scheduledTopic }, response }) =>
     ids

@@ -121,3 +121,19 @@ test.each<[ApiName, object, object, readonly string[]]>([
 ])('%s tells the part of a request that was done (%#)', (api, request, response, details) => {
   expect(eventsOf(api, request, response).map(({ detail }) => detail)).toEqual(details)
 })
+
+test('the audit of transaction markers reads each failed partition once', () => {
+  const partitions = Array.from({ length: 500 }, (_, index) => index)
+  let readCount = 0
+  const failed = partitions.slice(1).map((partition) => ({
+    producerId: 9,
+    topic: 'orders',
+    get partition() {
+      readCount += 1
+      return partition
+    },
+  }))
+  const markers = [{ producerId: 9, isCommit: false, topics: [{ topic: 'orders', partitions }] }]
+  expect(eventsOf('write-transaction-markers', { markers }, { failed })).toHaveLength(1)
+  expect(readCount).toBe(failed.length)
+})
