@@ -170,7 +170,8 @@ export class ClassicMembers {
     const sessions = this.all().map((member) =>
       isWaiting(member) ? Infinity : member.aliveUntilMs,
     )
-    return Math.min(Infinity, ...this.#promisedIds.values(), ...sessions)
+    // Pending member IDs are too many to pass as arguments when a client joins again and again.
+    return [...this.#promisedIds.values(), ...sessions].reduce((min, ms) => Math.min(min, ms), Infinity)
   }
 
   /** Forgets promised ids whose time is up, and returns the members whose sessions have ended. */
