@@ -141,7 +141,9 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   // The requests of coordinators do not come here: the audit leaves out all that nodes ask.
   'write-transaction-markers': ({ request, response }) => {
     const failed = new Set(
-      response.failed.map(({ producerId, topic, partition }) => `${producerId} ${partition} ${topic}`),
+      response.failed.map(
+        ({ producerId, topic, partition }) => `${producerId} ${partition} ${topic}`,
+      ),
     )
     return request.markers.flatMap(({ producerId, isCommit, topics }) => {
       const what = `transaction of producer ${producerId} ${isCommit ? 'committed' : 'aborted'}`

@@ -47,6 +47,7 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
   'delete-groups': ({ groupIds }) => rejectCount(groupIds.length, 'IDs', idCountMax),
   'describe-transactions': ({ transactionalIds }) => rejectIds(transactionalIds),
   'describe-producers': ({ partitions }) => rejectRepeats(partitions, partitionKeyOf),
+  'claim-share-state': ({ partitions }) => rejectRepeats(partitions, partitionKeyOf),
   'fetch-offsets': ({ partitions }) =>
     partitions === 'all' ? undefined : rejectRepeats(partitions, partitionKeyOf),
 }

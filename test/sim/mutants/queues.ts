@@ -71,8 +71,8 @@ export const queueMutants: readonly Mutant[] = [
     ...found,
     name: 'a new leader begins at the start of the log',
     file: states,
-    find: 'stored ?? this.#beginning(groupId, asked)',
-    replacement: 'this.#beginning(groupId, asked)',
+    find: 'stored ?? initialState(asked, firstCountOf(asked.topicId))',
+    replacement: 'initialState(asked, firstCountOf(asked.topicId))',
   },
   {
     ...found,

@@ -171,7 +171,10 @@ export class ClassicMembers {
       isWaiting(member) ? Infinity : member.aliveUntilMs,
     )
     // Pending member IDs are too many to pass as arguments when a client joins again and again.
-    return [...this.#promisedIds.values(), ...sessions].reduce((min, ms) => Math.min(min, ms), Infinity)
+    return [...this.#promisedIds.values(), ...sessions].reduce(
+      (min, ms) => Math.min(min, ms),
+      Infinity,
+    )
   }
 
   /** Forgets promised ids whose time is up, and returns the members whose sessions have ended. */

@@ -5,7 +5,10 @@
  * Invariants:
  * - A state is saved only under its newest claim, and a claim is never taken from a later leader by an earlier one.
  * - Under one claim, a save never replaces a later one.
+ *
+ * Decisions assert them. `replay` does not, because a stored log must load whatever it contains.
  */
+import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import {
   epoch,
@@ -81,18 +84,21 @@ export class ShareStates implements Machine<ShareStateRecord> {
     const { groupId, claimId } = request
     if (claimId === '') return refuse('INVALID_REQUEST', 'A claim needs an id.')
     const records: ShareStateRecord[] = []
+    let counts: ReadonlyMap<TopicId, number> | undefined
+    const firstCountOf = (id: TopicId): number | undefined =>
+      (counts ??= this.#firstPartitionCounts(groupId)).get(id)
     const partitions = request.partitions.map((asked) => {
       const { leaderEpoch } = asked
       const place = { topicId: asked.topicId, partition: asked.partition }
       const stored = this.#find(groupId, place)
       if (stored !== undefined && stored.leaderEpoch > leaderEpoch)
         return { ...place, error: fenced, state: new Uint8Array(0) }
-      const { partitionCount, state } = stored ?? this.#beginning(groupId, asked)
+      const { partitionCount, state } = stored ?? initialState(asked, firstCountOf(asked.topicId))
       const value = { leaderEpoch, claimId, sequence: 0, partitionCount, state }
       records.push({ groupId, ...place, value })
       return { ...place, state }
     })
-    return decided(records, { partitions })
+    return this.#write('claim', records, { partitions })
   }
 
   decideSave(request: SaveShareStateRequest): StateDecision<SaveShareStateResponse> {
@@ -102,12 +108,13 @@ export class ShareStates implements Machine<ShareStateRecord> {
     const records: ShareStateRecord[] = []
     const partitions = request.partitions.map(({ claimId, sequence, state, ...place }) => {
       const stored = this.#find(groupId, place)
+      if (claimId === '') return { ...place, error: fenced }
       if (stored?.claimId !== claimId) return { ...place, error: fenced }
       if (sequence > stored.sequence)
         records.push({ groupId, ...place, value: { ...stored, sequence, state } })
       return place
     })
-    return decided(records, { partitions })
+    return this.#write('save', records, { partitions })
   }
 
   decideReset(request: ResetShareStateRequest): StateDecision<ResetShareStateResponse> {
@@ -123,7 +130,9 @@ export class ShareStates implements Machine<ShareStateRecord> {
     const partitions = before.map(({ topicId: id, partition, value: { leaderEpoch, state } }) => {
       return { topicId: id, partition, leaderEpoch, state }
     })
-    return decided(forgetsAll === true ? before.map(tombstoneOf) : records, { partitions })
+    return this.#write('reset', forgetsAll === true ? before.map(tombstoneOf) : records, {
+      partitions,
+    })
   }
 
   /** Forgets the states in topics that are gone. */
@@ -136,21 +145,59 @@ export class ShareStates implements Machine<ShareStateRecord> {
     return this.#groups.get(groupId)?.get(partitionKey(place))?.value
   }
 
-  /**
-   * A partition that was added while the group read the topic is read from its start: beginning at its end would pass
-   * over what was written before the first member heard of it.
-   */
-  #beginning(
-    groupId: string,
-    asked: ClaimShareStateRequest['partitions'][number],
-  ): Pick<StoredState, 'partitionCount' | 'state'> {
-    const { partitionCount, startOffset, logStartOffset } = asked
-    let isAdded = false
+  /** The smallest partition count that each topic had when the group began in one of its partitions. */
+  #firstPartitionCounts(groupId: string): ReadonlyMap<TopicId, number> {
+    const counts = new Map<TopicId, number>()
     for (const { topicId: id, value } of this.#groups.get(groupId)?.values() ?? [])
-      if (id === asked.topicId && value.partitionCount > 0)
-        isAdded ||= value.partitionCount <= asked.partition
-    return { partitionCount, state: encodeShare(shareFrom(isAdded ? logStartOffset : startOffset)) }
+      if (value.partitionCount > 0)
+        counts.set(id, Math.min(value.partitionCount, counts.get(id) ?? Infinity))
+    return counts
   }
+
+  /** The decision to write these records, each of which must be a valid successor of the stored state. */
+  #write<T>(
+    kind: 'claim' | 'save' | 'reset',
+    records: readonly ShareStateRecord[],
+    reply: T,
+  ): StateDecision<T> {
+    for (const record of records) {
+      const [before, after] = [this.#find(record.groupId, record), record.value]
+      if (after === undefined) {
+        assert(kind === 'reset', 'a claim or save deletes no share state')
+        continue
+      }
+      assert(
+        after.leaderEpoch >= (before?.leaderEpoch ?? after.leaderEpoch),
+        'the leader epoch of a share state never decreases',
+      )
+      assert(
+        (after.claimId === '') === (kind === 'reset'),
+        'only a reset leaves a share state unclaimed',
+      )
+      if (kind === 'claim')
+        assert(
+          before === undefined || before.state === after.state,
+          'a claim keeps the share state',
+        )
+      if (kind !== 'save') continue
+      assert(before?.claimId === after.claimId, 'a share state is saved under its newest claim')
+      assert(after.sequence > before.sequence, 'a save never replaces a later one')
+    }
+    return decided(records, reply)
+  }
+}
+
+/**
+ * A partition that was added while the group read the topic is read from its start: beginning at its end would skip
+ * what was written before the first member heard of it.
+ */
+function initialState(
+  asked: ClaimShareStateRequest['partitions'][number],
+  firstPartitionCount = Infinity,
+): Pick<StoredState, 'partitionCount' | 'state'> {
+  const { partitionCount, startOffset, logStartOffset } = asked
+  const isAdded = firstPartitionCount <= asked.partition
+  return { partitionCount, state: encodeShare(shareFrom(isAdded ? logStartOffset : startOffset)) }
 }
 
 function tombstoneOf({ groupId, topicId: id, partition }: Stored): ShareStateRecord {

@@ -175,7 +175,9 @@ function setQuotas(
   const isAbove = (holder: AssignedMember): boolean => holder.count + ownOf(holder).length > base
   const receivers = holders.filter((holder) => !isAbove(holder))
   const leastLag = (some: readonly AssignedMember[], wanted: readonly PlacedTask[]): number =>
-    some.flatMap(({ member }) => wanted.map((task) => lagOf(member.id, task))).reduce((min, lag) => Math.min(min, lag), Infinity)
+    some
+      .flatMap(({ member }) => wanted.map((task) => lagOf(member.id, task)))
+      .reduce((min, lag) => Math.min(min, lag), Infinity)
   const order = (holder: AssignedMember): readonly number[] => [
     holder.count > base ? 0 : 1,
     isAbove(holder) ? 0 : 1,

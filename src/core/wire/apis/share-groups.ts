@@ -180,13 +180,13 @@ export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
           request: { groupId, partitions },
           next: (outcome) => {
             if (!outcome.ok) return refused(outcome)
+            const failed = outcome.value.partitions.filter(({ error }) => error !== undefined)
+            const firstErrors = new Map(failed.toReversed().map((one) => [one.topicId, one.error]))
             const responses = known.value.topics.map(({ name, id }) => {
               const error =
                 id === undefined
                   ? unknownTopic(names, { name, topicId: noTopicId })
-                  : outcome.value.partitions.find(
-                      (one) => one.topicId === id && one.error !== undefined,
-                    )?.error
+                  : firstErrors.get(id)
               return { topicName: name, topicId: id ?? noTopicId, ...errorFields(error) }
             })
             return { response: { ...errorFields(undefined), responses } }

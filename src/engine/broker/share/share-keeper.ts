@@ -1,4 +1,5 @@
 /** Answers for the partitions of `__share_group_state` that this broker leads: `ShareStates` decides. */
+import { assert } from '../../../base/assert.ts'
 import { type TopicId } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
@@ -74,9 +75,12 @@ export class ShareKeeper {
       const [readVersion, expiresAtMs] = token?.split('@') ?? [version, Infinity]
       const isStale = !isDone && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
       added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenLifeMs}` }
-      return states.decideReset(
+      const decision = states.decideReset(
         isDone || isStale ? { groupId: request.groupId, partitions: [] } : request,
       )
+      const isWrite = decision.ok && decision.records.length > 0
+      assert(!isWrite || !(isDone || isStale), 'a repeated or stale reset writes no share state')
+      return decision
     })
     if (!outcome.ok) return outcome
     if (changeId !== undefined && added.isStale !== true) this.#changes.set(changeId, true)
