@@ -5,9 +5,11 @@
 import { concatBytes, MalformedBytesError } from './bytes.ts'
 import { int64At, setInt64 } from './fields.ts'
 
-/** Turns values into bytes and back. `undefined` stands for a null key or value. */
+/** Serializer and deserializer for keys or values. `undefined` represents a null key or value. */
 export interface Serde<T> {
+  /** Converts a value to bytes. Returns `undefined` to write null. */
   readonly serialize: (value: T) => Uint8Array | undefined
+  /** Converts bytes to a value. Receives `undefined` for null, and throws if the bytes are invalid. */
   readonly deserialize: (bytes: Uint8Array | undefined) => T
 }
 
@@ -79,10 +81,7 @@ export function isRehearsed(serde: object): boolean {
   return rehearsed.has(serde)
 }
 
-/**
- * A key within a window of time. The end of a session or a sliding window belongs to the window, the end of
- * any other does not.
- */
+/** A key with its time window. The end is inclusive for session and sliding windows, and exclusive for all others. */
 export interface Windowed<K> {
   readonly key: K
   readonly startMs: number

@@ -7,18 +7,21 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 
-/** Certificates and keys are the text of PEM files: `readFileSync('ca.pem')`. */
+/** TLS options. Certificates and keys are the contents of PEM files: `readFileSync('ca.pem')`. */
 export interface TlsOptions {
-  /** Authorities whose certificates are trusted. Default: those that Node.js trusts. */
+  /** Trusted CA certificates. Default: the CAs that Node.js trusts. */
   readonly ca?: string | Uint8Array
-  /** The client's own certificate, for brokers that ask for one (`ssl.client.auth`), with its `key`. */
+  /** Client certificate, for brokers that request one (`ssl.client.auth`). Requires `key`. */
   readonly cert?: string | Uint8Array
   readonly key?: string | Uint8Array
-  /** Password of the key. */
+  /** Passphrase of the private key. */
   readonly passphrase?: string
-  /** The name that the brokers' certificates must have. Default: the host that is connected to. */
+  /** Host name that broker certificates must match. Default: the host being connected to. */
   readonly serverName?: string
-  /** Whether they must have it. Without, whoever has any certificate of the authorities can pose as a broker. Default true. */
+  /**
+   * Enables host name verification. Without it, any certificate from a trusted CA can impersonate a broker. Default
+   * true.
+   */
   readonly checksHost?: boolean
 }
 

@@ -32,37 +32,39 @@ import { type KeyValueStores } from '../../engine/ports/key-value-store.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
 
-/** Gets the client's log lines. pino and loggers like it fit. */
+/** Receives the client's log entries. Compatible with pino and similar loggers. */
 export type Logger = Readonly<
   Record<LogLevel, (fields: Readonly<Record<string, unknown>>, event: string) => void>
 >
 
-/** The cluster to connect to, and how the client behaves. */
+/** Connection and behavior options of a client. */
 export interface SdkClientOptions extends ClientOptions {
   /**
-   * Default: no log lines. Then only what a program should know is a warning of its process, once: why it
-   * waits for long, or that its records expire at once.
+   * Default: no logging. Without a logger, important conditions, such as a long wait or records that expire
+   * immediately, are emitted once as process warnings.
    */
   readonly logger?: Logger
-  /** Encrypts the connections; `true` trusts the authorities that Node.js trusts. Default: plain connections. */
+  /** Enables TLS. `true` trusts the CAs that Node.js trusts. Default: plaintext connections. */
   readonly tls?: boolean | TlsOptions
   /**
-   * Logs in: with a password by SCRAM, which never sends it, or with an access token (OAUTHBEARER). A function is asked for the
-   * token at every login, so it can give a new one before the old one ends. Default: no login.
+   * SASL credentials: a username and password (SCRAM, which never transmits the password) or an access token
+   * (OAUTHBEARER). Default: no authentication.
    */
   readonly sasl?:
     | { readonly username: string; readonly password: string }
-    | { readonly token: string | (() => string | Promise<string>) }
+    | {
+        /** An access token, or a function that returns one. It is called at each authentication, so it can refresh the token. */
+        readonly token: string | (() => string | Promise<string>)
+      }
 }
 
 /**
- * A client of one cluster. It connects with its first call, follows leader changes and reconnects by itself.
- * Its producers and consumers share its connections. Close it when done; a program that does not close it
- * still ends when it has nothing left to wait for.
+ * A client for one cluster. It connects on the first call, follows leader changes and reconnects automatically. Its
+ * producers and consumers share its connections. Close it when done; an idle client does not keep the process alive.
  *
- * Every call that waits takes `signal` and `timeoutMs` and rejects with `SluiceError`: match on `code`;
- * `isRetriable` says whether the same call may succeed later, `outcome` whether a failed call certainly did
- * nothing (`refused`) or may have (`unknown`).
+ * Every asynchronous call accepts `signal` and `timeoutMs` and rejects with `SluiceError`. Match on its `code`.
+ * `isRetriable` indicates whether the same call may succeed later, and `outcome` whether the failed call had no effect
+ * (`refused`) or may have had one (`unknown`).
  *
  * @example
  * await using client = new Client({ bootstrap: '127.0.0.1:7092', clientId: 'app' })
@@ -72,13 +74,13 @@ export interface SdkClientOptions extends ClientOptions {
  * await producer.send(orders, { key: 'k', value: order })
  */
 export class Client {
-  /** For topics, configs, offsets, the cluster and its quorum. */
+  /** Administers topics, configuration, offsets, the cluster and its metadata quorum. */
   readonly admin: Admin
   readonly #client: ClusterClient
 
   /**
-   * Throws `INVALID_ARGUMENT` when the bootstrap list makes no sense. `ports` are for the testkit, whose
-   * clusters are not on a real network.
+   * Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. `ports` is for the testkit, whose clusters use a
+   * simulated network.
    */
   constructor(options: SdkClientOptions = {}, ports?: Omit<ClientPorts, 'telemetry'>) {
     useNativeCrc32c()
@@ -103,8 +105,7 @@ export class Client {
   }
 
   /**
-   * A topic by its name, with serdes for its keys and values. Sends no request. Without serdes, keys and
-   * values are plain bytes.
+   * Returns a topic handle with key and value serdes. Sends no request. Without serdes, keys and values are raw bytes.
    */
   topic<K = Uint8Array, V = Uint8Array | undefined>(
     name: string,
@@ -113,17 +114,14 @@ export class Client {
     return this.#client.topic(name, serdes)
   }
 
-  /**
-   * Makes a producer; see `ProducerOptions` for its defaults. Throws `INVALID_ARGUMENT` for options out of
-   * bounds.
-   */
+  /** Creates a producer; see `ProducerOptions` for defaults. Throws `INVALID_ARGUMENT` if an option is out of range. */
   producer(options: ProducerOptions = {}): Producer {
     return this.#client.producer(options)
   }
 
   /**
-   * Makes a consumer; see `ConsumerOptions` for its defaults. It reads nothing until it is told what to read.
-   * With `group` it shares topics with the group's other members.
+   * Creates a consumer; see `ConsumerOptions` for defaults. It fetches nothing until it subscribes. With `group`, it
+   * shares partitions with the other members of that consumer group.
    */
   consumer(options: GroupConsumerOptions): GroupConsumer
   consumer(options?: ConsumerOptions): Consumer
@@ -133,8 +131,8 @@ export class Client {
   }
 
   /**
-   * A topic as a queue: any number of workers of a share group take its records one by one, in no order. Sends no request
-   * before `run`. Throws `INVALID_ARGUMENT` without a `group`.
+   * Opens a topic as a queue: any number of workers in a share group process individual records, without ordering.
+   * Sends no request before `run`. Throws `INVALID_ARGUMENT` without a `group`.
    */
   queue<K = Uint8Array, V = Uint8Array | undefined>(
     jobs: TopicHandle<K, V> | string,
@@ -144,16 +142,16 @@ export class Client {
     return this.#client.queue(jobs, options)
   }
 
-  /** The connections that all parts of this client share. `StreamsApp` uses them too. */
+  /** The connections shared by all parts of this client and by `StreamsApp`. */
   connection(): ClusterView {
     return this.#client.connection()
   }
 
   /**
-   * Closes the producers, which first send their remaining records, then the consumers and the connections. A
-   * second call waits too. Records that are not acknowledged after `timeoutMs` fail with `CLOSED` (default:
-   * when none was acknowledged for 10 s), also when `signal` aborts; `close` then rejects with the first
-   * reason. From inside a handler of a `run` it returns at once, since the handler is waited for.
+   * Flushes and closes the producers, then closes the consumers and connections. A second call also waits. Records
+   * still unacknowledged after `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts fail
+   * with `CLOSED`, and `close` rejects with the first error. Inside a `run` handler it returns immediately, because
+   * closing waits for that handler.
    */
   async close(options: CallOptions = {}): Promise<void> {
     await this.#client.close(options)

@@ -1,11 +1,11 @@
 /** The TypeScript type of the values of a schema that is written as a literal, or `as const`. Any other schema gives `unknown`. */
 
-/** The values of an Avro schema. `Long` is the type of its longs. */
+/** The value type of an Avro schema. `Long` is the type used for Avro longs. */
 export type AvroValue<S, Long = number> = unknown extends S
   ? unknown
   : Avro<S, Definitions<S>, Long>
 
-/** The values of a JSON Schema. */
+/** The value type of a JSON Schema. */
 export type JsonSchemaValue<S> = S extends { readonly const: infer Only }
   ? Only
   : S extends { readonly enum: readonly (infer One)[] }

@@ -32,7 +32,10 @@ export const compatibilityLevels = [
   'FULL',
   'FULL_TRANSITIVE',
 ] as const
-/** `BACKWARD`: a new schema reads the records of the latest version. `FORWARD`: the other way round. `TRANSITIVE`: of all versions. */
+/**
+ * Schema compatibility level. `BACKWARD`: a new schema can read records written with the latest version. `FORWARD`: the
+ * reverse. `TRANSITIVE` levels check against all versions.
+ */
 export type CompatibilityLevel = (typeof compatibilityLevels)[number]
 
 export const schemaModes = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT'] as const
@@ -53,7 +56,7 @@ const reference = shape({
   subject: text,
   version,
 })
-/** Names the schema that defines something which another one uses. */
+/** A reference to another registered schema that defines a type used by this one. */
 export type SchemaReference = Value<typeof reference>
 
 const schemaText = shape({ type: word(schemaTypes), text, references: list(reference) })
@@ -82,7 +85,7 @@ const settings = shape({
   normalize: optional(flag),
   mode: optional(word(schemaModes)),
 })
-/** The settings of a subject, or of all subjects. */
+/** Settings of one subject, or the global settings. */
 export type SchemaSettings = Value<typeof settings>
 
 /** Set by the broker that passes a request on: the next one does not pass it on again. */

@@ -8,29 +8,29 @@ import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 
-/** How a topic is made; absent numbers take the cluster's defaults. */
+/** Options for creating a topic. Omitted counts use the cluster's defaults. */
 export interface NewTopicOptions extends CallOptions {
   readonly partitions?: number
   readonly replicationFactor?: number
-  /** By Kafka's names, such as `retention.ms` or `min.insync.replicas`; `flush`: `ack` or `interval`. */
+  /** Topic configuration with Kafka's keys, such as `retention.ms`. `flush` is `ack` or `interval`. */
   readonly config?: Readonly<Record<string, string>>
-  /** Replicas of partition 0, 1, …, instead of the two numbers; the first of each is preferred to lead. */
+  /** Replicas of partition 0, 1, …, instead of the two counts. The first of each is the preferred leader. */
   readonly assignments?: readonly (readonly number[])[]
-  /** A topic of that name is fine, whatever its shape. Default false. */
+  /** Succeeds if the topic already exists, whatever its settings. Default false. */
   readonly ifNotExists?: boolean
-  /** Checks everything, creates nothing. Default false. */
+  /** Validates the request without creating the topic. Default false. */
   readonly validateOnly?: boolean
 }
 
-/** A topic that was created, or was there. */
+/** The result of `createTopic`. */
 export interface CreatedTopic {
   readonly name: string
   readonly id: TopicId | undefined
-  /** False when `ifNotExists` found it there. */
+  /** False if `ifNotExists` was set and the topic already existed. */
   readonly isNew: boolean
 }
 
-/** One line of a list of topics. */
+/** An entry in the result of `listTopics`. */
 export interface TopicSummary {
   readonly name: string
   readonly id: TopicId | undefined
@@ -38,53 +38,53 @@ export interface TopicSummary {
   readonly replicationFactor: number
 }
 
-/** A partition with its end; undefined while nobody leads it. */
+/** A partition with its end offset, which is undefined while the partition has no leader. */
 export interface PartitionDetail extends PartitionDescription {
   readonly highWatermark: Offset | undefined
 }
 
-/** A topic with everything known about it. */
+/** The result of `describeTopic`. */
 export interface TopicDetail {
   readonly name: string
   readonly id: TopicId
-  /** The settings of the topic itself, without defaults. */
+  /** Topic-level configuration overrides, without defaults. */
   readonly config: Readonly<Record<string, string>>
   readonly partitions: readonly PartitionDetail[]
 }
 
-/** Which controller is meant, beyond its node id. */
+/** Options that identify a controller in addition to its node ID. */
 export interface VoterOptions extends CallOptions {
-  /** Id of the directory of its metadata log. Default: the only one that fits. */
+  /** Directory ID of its metadata log. Default: the only matching one. */
   readonly directoryId?: string
 }
 
-/** Which offsets are asked for. */
+/** Options of `listOffsets`. */
 export interface ListOffsetsOptions extends CallOptions {
-  /** Default: all. */
+  /** Partitions to query. Default: all. */
   readonly partitions?: readonly number[]
-  /** Readers whose end is `latest`. Default `uncommitted`: those who see records of open transactions, too. */
+  /** Isolation level used for `latest`. Default `uncommitted`, which includes records of open transactions. */
   readonly isolation?: Isolation
 }
 
-/** The end, start or an offset by time of one partition; undefined offset: no record is that late. */
+/** The result of an offset lookup in one partition. The offset is undefined if no record is at or after the timestamp. */
 export interface PartitionOffset {
   readonly partition: PartitionIndex
   readonly offset: Offset | undefined
-  /** Timestamp of the record at that offset, in ms since the Unix epoch, when it was looked for by time. */
+  /** For a lookup by time, the timestamp of the record at that offset, in ms since the Unix epoch. */
   readonly timestampMs: number | undefined
 }
 
-/** Where to cut the start of one partition off. */
+/** The records to delete from the start of one partition. */
 export interface RecordDeletion {
   readonly partition: number
-  /** Records below this offset go; `end`: all that readers see when the leader gets the call. */
+  /** Deletes records below this offset. `end`: all records visible to consumers when the leader receives the request. */
   readonly before: number | 'end'
 }
 
 /** A partition whose records were deleted. */
 export interface DeletedPartition {
   readonly partition: PartitionIndex
-  /** No in-sync replica has anything below it; it may be higher than what was asked for. */
+  /** No in-sync replica has records below this offset. It may be higher than the requested offset. */
   readonly lowWatermark: Offset
 }
 
@@ -112,7 +112,7 @@ export function electionOf(
   }
 }
 
-/** A partition whose leadership was asked for. */
+/** The result of a leader election for one partition. */
 export interface ElectedPartition {
   readonly topic: string
   readonly partition: PartitionIndex

@@ -60,30 +60,30 @@ const attemptMs = 10_000
 const deletionWaitShare = 0.8
 
 /**
- * Made by its client as `client.admin`. Every call takes `signal` and `timeoutMs` (default: the
- * client's `requestTimeoutMs`) and rejects with `SluiceError`. Semantics: Kafka's Admin.
+ * The admin API, available as `client.admin`. Every call accepts `signal` and `timeoutMs` (default: the client's
+ * `requestTimeoutMs`) and rejects with `SluiceError`. Follows the semantics of Kafka's Admin.
  *
  * @example
  * await client.admin.createTopic('orders', { partitions: 6, replicationFactor: 3 })
  */
 export class Admin {
-  /** Transactions of producers. */
+  /** Producer transactions. */
   readonly transactions: TransactionAdmin
-  /** Groups of consumers: members, lag, offsets. */
+  /** Consumer groups: members, lag and offsets. */
   readonly groups: GroupAdmin
-  /** Moves of partitions to other brokers. */
+  /** Partition reassignments. */
   readonly reassignments: ReassignmentAdmin
-  /** Topics of other clusters that continue here. */
+  /** Mirroring of topics from other clusters. */
   readonly mirrors: MirrorAdmin
   /** Access control lists. */
   readonly acls: AclAdmin
-  /** Users that can log in. */
+  /** SCRAM users. */
   readonly users: UserAdmin
-  /** Limits for users, client ids and addresses, on each broker. */
+  /** Per-broker quotas for users, client IDs and IP addresses. */
   readonly quotas: QuotaAdmin
-  /** Records that wait for their time. */
+  /** Scheduled records (delayed messages). */
   readonly scheduled: ScheduledAdmin
-  /** Records that were set aside, with a way back. */
+  /** Dead-letter records: list, retry and delete. */
   readonly deadLetters: DeadLetterAdmin
   /** The schema registry. */
   readonly schemas: SchemaAdmin
@@ -130,7 +130,7 @@ export class Admin {
     return { name, id: answer?.topicId, isNew: true }
   }
 
-  /** Names and shapes of all topics, by name; those that keep the state of coordinators only with `internal`. */
+  /** Lists topics, sorted by name. Internal topics are included only with `internal`. */
   async listTopics(
     options: CallOptions & { readonly internal?: boolean } = {},
   ): Promise<readonly TopicSummary[]> {
@@ -146,7 +146,7 @@ export class Admin {
       .toSorted((left, right) => (left.name < right.name ? -1 : 1))
   }
 
-  /** A topic's partitions with leaders, replicas, ISR and ends, and its own config. `UNKNOWN_TOPIC_OR_PARTITION`. */
+  /** Describes a topic: leaders, replicas, ISR, end offsets and config overrides. `UNKNOWN_TOPIC_OR_PARTITION`. */
   async describeTopic(given: NamedTopic, options: CallOptions = {}): Promise<TopicDetail> {
     const deadline = this.#deadline(options)
     return this.#withTopic(given, async (name) => {
@@ -176,7 +176,7 @@ export class Admin {
     throwItem(value.topics[0]?.error)
   }
 
-  /** Raises a topic's partition count. Keys may change their partition. `INVALID_PARTITIONS`. */
+  /** Increases a topic's partition count. Keys may then map to other partitions. `INVALID_PARTITIONS`. */
   async createPartitions(
     topic: NamedTopic,
     partitionCount: number,
@@ -187,7 +187,7 @@ export class Admin {
     throwItem(value.topics[0]?.error)
   }
 
-  /** Settings in force for a topic, a broker or the cluster, each with its source. */
+  /** Returns the effective configuration of a topic, a broker or the cluster, with the source of each value. */
   async describeConfig(
     resource: ConfigResource,
     options: CallOptions = {},
@@ -199,8 +199,8 @@ export class Admin {
   }
 
   /**
-   * The quotas of every client id that has some. Those of `''` hold for all clients without their own. `quotas.list` has those of users
-   * and addresses, too.
+   * Returns quotas by client ID. The entry `''` is the default for all other clients. `quotas.list` also returns user
+   * and IP quotas.
    */
   async describeClientQuotas(
     options: CallOptions = {},
@@ -208,12 +208,12 @@ export class Admin {
     return this.quotas.ofClients(options)
   }
 
-  /** The features whose levels the cluster agrees on, with the levels that all brokers support. */
+  /** Returns the finalized feature levels and the levels that all brokers support. */
   async describeFeatures(options: CallOptions = {}): Promise<readonly FeatureDescription[]> {
     return (await this.#ask('describe-features', {}, options)).features
   }
 
-  /** Sets levels of features, all or none. A lower level than the present one needs `mayLower`. `INVALID_REQUEST`. */
+  /** Updates feature levels atomically. A downgrade requires `mayLower`. `INVALID_REQUEST`. */
   async updateFeatures(
     levels: Readonly<Record<string, number>>,
     options: CallOptions & { readonly mayLower?: boolean } = {},
@@ -223,7 +223,7 @@ export class Admin {
     await this.#ask('update-features', { updates, validateOnly: false }, options)
   }
 
-  /** Sets keys, and unsets those that are undefined; all or nothing. `INVALID_CONFIG`. */
+  /** Updates configuration atomically. A key whose value is undefined is unset. `INVALID_CONFIG`. */
   async alterConfig(
     resource: ConfigResource,
     changes: Readonly<Record<string, string | undefined>>,
@@ -235,7 +235,7 @@ export class Admin {
     throwItem(value.resources[0]?.error)
   }
 
-  /** Brokers, controller and, on request, all topics, as one broker knows them. */
+  /** Returns one broker's view of the brokers, the controller and, optionally, all topics. */
   async describeCluster(
     options: CallOptions & { readonly topics?: 'all' | 'none' } = {},
   ): Promise<MetadataResponse> {
@@ -246,8 +246,8 @@ export class Admin {
   }
 
   /**
-   * Forgets a broker that has stopped for good and has no partitions left. `BROKER_ID_NOT_REGISTERED`, and
-   * `INVALID_REQUEST` while it is in service or still has replicas.
+   * Unregisters a permanently stopped broker that has no replicas. `BROKER_ID_NOT_REGISTERED`, or `INVALID_REQUEST`
+   * while it is active or still has replicas.
    */
   async unregisterBroker(broker: number, options: CallOptions = {}): Promise<void> {
     checkSelector('unregisterBroker', options)
@@ -255,7 +255,7 @@ export class Admin {
     await asked.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
   }
 
-  /** Log directories of a broker, with the logs in them. */
+  /** Describes a broker's log directories and the logs in them. */
   async describeLogDirs(
     broker: number,
     options: CallOptions & { readonly topics?: readonly NamedTopic[] } = {},
@@ -266,8 +266,8 @@ export class Admin {
   }
 
   /**
-   * Moves a replica to another log directory of its broker, in the background; to where it is: gives a move
-   * up. `INVALID_REQUEST`, `UNKNOWN_TOPIC_OR_PARTITION`, `KAFKA_STORAGE_ERROR`.
+   * Moves a replica to another log directory of its broker in the background. Naming its current directory cancels a
+   * move. `INVALID_REQUEST`, `UNKNOWN_TOPIC_OR_PARTITION`, `KAFKA_STORAGE_ERROR`.
    */
   async moveReplica(
     move: NamedPlace & { readonly broker: number; readonly path: string },
@@ -279,9 +279,8 @@ export class Admin {
   }
 
   /**
-   * Explains what happened lately to a topic, a broker, the controller, a group or a transactional id: the
-   * newest events, in order. `UNKNOWN_TOPIC_OR_PARTITION`, `BROKER_NOT_AVAILABLE`, `GROUP_ID_NOT_FOUND`,
-   * `TRANSACTIONAL_ID_NOT_FOUND`.
+   * Returns the recent events of a topic, a broker, the controller, a group or a transactional ID, in order.
+   * `UNKNOWN_TOPIC_OR_PARTITION`, `BROKER_NOT_AVAILABLE`, `GROUP_ID_NOT_FOUND`, `TRANSACTIONAL_ID_NOT_FOUND`.
    *
    * @example
    * for (const { atMs, what, why } of await admin.explain({ type: 'group', name: 'billing' })) console.log(atMs, what, why)
@@ -301,31 +300,31 @@ export class Admin {
     throw errorOfRefusal(outcome)
   }
 
-  /** The metadata quorum as its leader sees it. */
+  /** Describes the metadata quorum, as seen by its leader. */
   async describeQuorum(options: CallOptions = {}): Promise<DescribeQuorumResponse> {
     return this.#ask('describe-quorum', {}, options)
   }
 
   /**
-   * Makes a controller that follows the metadata log a voter of the quorum. Resolves with all voters once that
-   * is committed. `directoryId` is needed only while two nodes of this id run.
+   * Promotes an observer controller to a quorum voter. Resolves with all voters once the change is committed.
+   * `directoryId` is required only while two nodes with this ID are running.
    */
   async addVoter(id: number, options: VoterOptions = {}): Promise<readonly ReplicaKey[]> {
     return (await this.#ask('add-voter', voterRequest(id, options), options)).voters
   }
 
   /**
-   * Takes a voter out of the quorum, for good. Resolves with those that are left once that is committed.
-   * Refused when they could not go on now.
+   * Permanently removes a voter from the quorum. Resolves with the remaining voters once the change is committed.
+   * Rejects if they could not currently form a majority.
    */
   async removeVoter(id: number, options: VoterOptions = {}): Promise<readonly ReplicaKey[]> {
     return (await this.#ask('remove-voter', voterRequest(id, options), options)).voters
   }
 
   /**
-   * Offsets of all partitions of a topic or of those in `partitions`, in order: start, end for readers, first
-   * record at or after a time, or first of the records with the greatest timestamp (KIP-734). Rejects when one
-   * of them has no leader for so long: `await admin.listOffsets('orders', { type: 'max-timestamp' })`.
+   * Looks up an offset in each partition (default: all), in order: the earliest, the latest, the first at or after a
+   * timestamp, or the first with the largest timestamp (KIP-734). Rejects if a partition has no leader until the
+   * timeout. For example: `await admin.listOffsets('orders', { type: 'max-timestamp' })`.
    */
   async listOffsets(
     given: NamedTopic,
@@ -354,10 +353,10 @@ export class Admin {
   }
 
   /**
-   * Deletes records from the start of partitions (KIP-107), durably on every replica that may lead when it
-   * resolves. `OFFSET_OUT_OF_RANGE` beyond the end for readers of any partition: then nothing is deleted. Else
-   * not atomic: when it rejects, other partitions may be done. `POLICY_VIOLATION` on a topic that is only
-   * compacted, `REQUEST_TIMED_OUT` and `UNKNOWN_OUTCOME` when it may have happened, `INVALID_ARGUMENT`,
+   * Deletes records from the start of partitions (KIP-107). On success, the deletion is durable on every replica that
+   * can become leader. If any offset is beyond the end offset, it rejects with `OFFSET_OUT_OF_RANGE` and deletes
+   * nothing. Other failures are not atomic across partitions: `POLICY_VIOLATION` (compact-only topic),
+   * `REQUEST_TIMED_OUT` and `UNKNOWN_OUTCOME` (may have been applied), `INVALID_ARGUMENT`,
    * `UNKNOWN_TOPIC_OR_PARTITION`.
    *
    * @example
@@ -412,7 +411,7 @@ export class Admin {
     }
   }
 
-  /** Moves leadership to the preferred replicas of some partitions (default: of all), or elects `unclean` leaders. */
+  /** Runs a preferred or `unclean` leader election for the given partitions (default: all). */
   async electLeaders(
     partitions?: readonly NamedPlace[],
     options: CallOptions & ElectLeadersOptions = {},

@@ -21,17 +21,17 @@ const attemptMs = 2000
 const pauseMs = 200
 const askedAtOnceMax = 8
 
-/** A broker that is part of the cluster and gave no answer, or that is down while no other one can take its place. */
+/** A registered broker that did not respond, or that is down with no other broker able to take over. */
 export interface SilentBroker {
   readonly id: number
   readonly error: SluiceError
 }
 
-/** Options of a list of which every broker has a part. */
+/** Options for a listing that is collected from all brokers. */
 export interface ListOptions extends CallOptions {
   /**
-   * Told of each broker that gave no answer: the list is without its part. Absent: such a list is refused
-   * with that broker's error.
+   * Called for each broker that did not respond, whose entries are then omitted. Without this callback, the call
+   * rejects with that broker's error.
    */
   readonly onSilentBroker?: (broker: SilentBroker) => void
 }

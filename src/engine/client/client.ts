@@ -27,15 +27,18 @@ import { handleOf, topic, type TopicHandle, type TopicSerdes } from './topic-han
 
 /** Which cluster, and how the client introduces itself. */
 export interface ClientOptions {
-  /** `host:port` of some brokers, with commas or as a list; IPv6 in brackets. Default `127.0.0.1:7092`. */
+  /** Bootstrap brokers as `host:port`, comma-separated or in an array; IPv6 in brackets. Default `127.0.0.1:7092`. */
   readonly bootstrap?: string | readonly string[]
-  /** Shown in the brokers' logs. Default `sluice`. */
+  /** Client ID, shown in broker logs. Default `sluice`. */
   readonly clientId?: string
-  /** How long the first contact with the cluster may take, in ms. Default 10 000. */
+  /** Timeout for the initial connection to the cluster, in ms. Default 10 000. */
   readonly connectTimeoutMs?: number
-  /** How long nobody may listen at any of the addresses before the first contact fails, in ms. Default: as long as it may take. */
+  /**
+   * Fails the initial connection once all addresses have refused connections for this long, in ms. Default: the connect
+   * timeout.
+   */
   readonly refusedTimeoutMs?: number
-  /** Default limit of admin calls, in ms. Default 30 000. */
+  /** Default timeout of admin calls, in ms. Default 30 000. */
   readonly requestTimeoutMs?: number
 }
 
@@ -53,7 +56,7 @@ export class ClusterClient {
   readonly #open = new Set<Part>()
   #isClosing = false
 
-  /** Throws `INVALID_ARGUMENT` when the bootstrap list makes no sense. Connects with the first call. */
+  /** Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. Connects on the first call. */
   constructor(ports: ClientPorts, options: ClientOptions = {}) {
     const full = withDefaults<ClientOptions>(clientDefaults, options)
     const bootstrap = parseAddresses(full.bootstrap)
@@ -67,7 +70,7 @@ export class ClusterClient {
     this.admin = new Admin(this.#cluster, full.requestTimeoutMs)
   }
 
-  /** A topic by name with its serdes; asks nobody. Absent serdes mean plain bytes. */
+  /** Returns a topic handle. Sends no request. Without serdes, keys and values are raw bytes. */
   topic<K = Uint8Array, V = Uint8Array | undefined>(
     name: string,
     serdes: TopicSerdes<K, V> = {},
@@ -113,7 +116,7 @@ export class ClusterClient {
     return this.#keep(new Consumer(this.#cluster, full))
   }
 
-  /** A topic as a queue: any number of workers of a share group take its records one by one. */
+  /** Opens a topic as a queue, processed by any number of workers in a share group. */
   queue<K = Uint8Array, V = Uint8Array | undefined>(
     jobs: TopicHandle<K, V> | string,
     options: QueueOptions,

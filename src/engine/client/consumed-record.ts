@@ -41,19 +41,19 @@ async function commitWork(owner: RecordOwner | undefined, to: number): Promise<b
 }
 
 /**
- * One record. `key` and `value` are decoded anew each time they are read: keep them if they are
- * needed twice. Keeping the record keeps the whole answer it came in (up to 1 MiB) in memory.
+ * A consumed record. `key` and `value` are deserialized on every access, so store them if you need them twice.
+ * Retaining the record retains its whole fetch response (up to 1 MiB).
  *
- * `console.log` shows all of it. To compare with a plain object, or to hand it to a worker or `structuredClone`, take
- * its `toJSON()`.
+ * `console.log` shows all fields. Use `toJSON()` to compare it with a plain object, or to pass it to a worker or
+ * `structuredClone`.
  */
 export class ConsumedRecord<K, V> {
   declare readonly offset: Offset
-  /** Milliseconds since the Unix epoch: the producer's time, or the broker's by the topic's config; -1 for none. */
+  /** Timestamp in ms since the Unix epoch: create time or log append time, depending on the topic. -1 if absent. */
   declare readonly timestampMs: number
   /**
-   * Differs between records of different topics, partitions or contents, so that `deepStrictEqual` and
-   * `toEqual`, which look at fields and not at getters, tell them apart. The same each time a record is read.
+   * A stable hash of the topic, partition and content. It lets `deepStrictEqual` and `toEqual`, which compare fields
+   * but not getters, distinguish records.
    */
   declare readonly fingerprint: number
   /** Where it lies, in fields of its own: an object for them, or more of them, slows all reading down. */
@@ -100,7 +100,7 @@ export class ConsumedRecord<K, V> {
     return this.#source.partition
   }
 
-  /** The key, or undefined when it has none. Throws `DESERIALIZATION_FAILED` when the serde refuses it. */
+  /** The key, or undefined if it is null. Throws `DESERIALIZATION_FAILED` if the serde rejects it. */
   get key(): K | undefined {
     if (this.#keyBytes < 0) return undefined
     const key = this.#bytes.part(this.#keyAt, this.#keyBytes)
@@ -108,8 +108,8 @@ export class ConsumedRecord<K, V> {
   }
 
   /**
-   * The value. Throws `DESERIALIZATION_FAILED` when the serde refuses it. Plain bytes are a part of the
-   * answer that they came in, and keep all of it (up to 1 MiB) in memory: keep `value.slice()` instead.
+   * The value. Throws `DESERIALIZATION_FAILED` if the serde rejects it. Raw bytes are a view that retains the whole
+   * fetch response (up to 1 MiB), so store `value.slice()` instead.
    */
   get value(): V {
     const value =
@@ -127,12 +127,12 @@ export class ConsumedRecord<K, V> {
     )
   }
 
-  /** Bytes of the value, 0 when it is null: for sizes without decoding. */
+  /** Size of the serialized value in bytes, or 0 if it is null. */
   get valueBytes(): number {
     return Math.max(0, this.#valueBytes)
   }
 
-  /** Key and value as they are in the log, undefined for null: no serde is asked. */
+  /** Returns the key and value without deserializing them. Null is returned as undefined. */
   raw(): { readonly key: Uint8Array | undefined; readonly value: Uint8Array | undefined } {
     const part = (at: number, size: number): Uint8Array | undefined =>
       size < 0 ? undefined : this.#bytes.part(at, size)
@@ -143,22 +143,23 @@ export class ConsumedRecord<K, V> {
   }
 
   /**
-   * In a group: the record is dealt with. It is committed with others, once all before it in the partition
-   * are done too. After `tx.commitOffsets`, it and `commit` count only if that transaction commits.
+   * Marks the record as processed (consumer groups only). Its offset is committed once all earlier records of the
+   * partition are processed too. After `tx.commitOffsets`, `done` and `commit` take effect only if that transaction
+   * commits.
    */
   done(): void {
     this.#source.owner?.done(this.offset, offset(this.offset + 1))
   }
 
   /**
-   * In a group: this record and all before it in the partition are done, and that is safe now. `false` when the
-   * partition has moved on to another member, which reads them again.
+   * Commits this record and all earlier records of the partition (consumer groups only). Resolves with `false` if the
+   * partition was reassigned to another member, which consumes them again.
    */
   async commit(): Promise<boolean> {
     return commitWork(this.#source.owner, this.offset + 1)
   }
 
-  /** For `JSON.stringify` and logs: all of it, key and value as their serdes make them. */
+  /** Returns a plain object with the deserialized key and value, for `JSON.stringify` and logging. */
   toJSON(): {
     readonly topic: string
     readonly partition: PartitionIndex
@@ -252,11 +253,11 @@ function copyOfBatch({ stored, plain }: OpenedBatch): OpenedBatch {
  * for await (const batch of consumer.batches(orders)) for (const record of batch) bill(record.value)
  */
 export class RecordBatch<K, V> {
-  /** Offset of the first record, or of where it was if compaction removed it. */
+  /** Offset of the first record, even if compaction has removed it. */
   readonly baseOffset: Offset
-  /** Where the next batch of the partition starts. */
+  /** Offset at which the next batch of the partition starts. */
   readonly nextOffset: Offset
-  /** As `ConsumedRecord.fingerprint`: tells batches of other contents apart. */
+  /** Like `ConsumedRecord.fingerprint`: distinguishes batches with different content. */
   readonly fingerprint: number
   readonly #source: RecordSource<K, V>
   readonly #parts: readonly OpenedBatch[]
@@ -288,12 +289,12 @@ export class RecordBatch<K, V> {
     return this.#source.partition
   }
 
-  /** As `ConsumedRecord.done`, for all records of the batch. */
+  /** Like `ConsumedRecord.done`, for all records of the batch. */
   done(): void {
     this.#source.owner?.done(this.baseOffset, this.nextOffset)
   }
 
-  /** As `ConsumedRecord.commit`, for all records of the batch. */
+  /** Like `ConsumedRecord.commit`, for all records of the batch. */
   async commit(): Promise<boolean> {
     return commitWork(this.#source.owner, this.nextOffset)
   }

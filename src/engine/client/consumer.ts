@@ -30,8 +30,8 @@ import { awaitTopic } from './topic-lookup.ts'
 import { eitherOf, type EitherSignal } from './waiting.ts'
 
 /**
- * Where to begin: `earliest` (also `beginning`), `latest` (also `end`), an offset, or the first record
- * at or after a time (whole ms since the Unix epoch).
+ * A start position: `earliest` (alias `beginning`), `latest` (alias `end`), an offset, or the first record at or after
+ * a timestamp (integer ms since the Unix epoch).
  */
 export type StartFrom =
   | 'earliest'
@@ -41,43 +41,44 @@ export type StartFrom =
   | number
   | { readonly timestampMs: number }
 
-/** How a consumer works. Every field has a default. */
+/** Consumer options. Every field has a default. */
 export interface ConsumerOptions {
-  /** Where partitions begin that say nothing else. Default `latest`, as in Kafka. */
+  /** Start position for partitions that have no other position. Default `latest`, as in Kafka. */
   readonly from?: StartFrom
-  /** `committed` leaves out records of open and aborted transactions. Default `committed`. */
+  /** Isolation level. `committed` excludes records of open and aborted transactions. Default `committed`. */
   readonly isolation?: Isolation
-  /** Where to go on when the offset is not in the log any more. Default `earliest`, with a line in the log. */
+  /** Reset policy for an offset that is out of range. Default `earliest`; the reset is logged. */
   readonly outOfRange?: 'earliest' | 'latest' | 'fail'
-  /** Most bytes of one answer of a broker; a larger batch comes whole. Default 1 048 576. */
+  /** Maximum size of a fetch response, in bytes. A larger batch is still returned whole. Default 1 048 576. */
   readonly fetchBytesMax?: number
-  /** Memory for records fetched and not handed over. Default 33 554 432. */
+  /** Buffer size for records fetched but not yet delivered, in bytes. Default 33 554 432. */
   readonly bufferBytesMax?: number
-  /** How long a broker may park a fetch that finds nothing, in ms. Default 500. */
+  /** Maximum time that a broker holds a fetch while no records are available, in ms. Default 500. */
   readonly fetchWaitMsMax?: number
-  /** How long a broker may take to answer, in ms, parking apart. Default 30 000. */
+  /** Request timeout, in ms, excluding the fetch wait time. Default 30 000. */
   readonly requestTimeoutMs?: number
 }
 
+/** Options of `Consumer.subscribe`: which partitions to consume, and where to start and stop. */
 export interface SubscribeOptions {
-  /** Default: all partitions, those added later too. */
+  /** Partitions to consume. Default: all, including partitions added later. */
   readonly partitions?: readonly number[]
   /**
-   * One start for all partitions, or a function that tells the start of each. Default: where the consumer is in the
-   * partition, else its option `from`. Partitions that are added later are read from their beginning.
+   * Start position for all partitions, or a function that returns one per partition. Default: the consumer's current
+   * position, or else its `from` option. Partitions added later are consumed from the beginning.
    */
   readonly from?: StartFrom | ((place: TopicPartition) => StartFrom)
   /** Ends the iteration with `CANCELLED`. */
   readonly signal?: AbortSignal
-  /** `end`: the iteration ends when it has read what was there when it began. Default: it waits for more. */
+  /** `end`: stop at the end offsets as of the start of the iteration. Default: wait for new records. */
   readonly until?: 'end'
 }
 
-/** How batches are cut. */
+/** Options of `batches`. */
 export interface BatchOptions extends SubscribeOptions {
-  /** Most records of a batch. Default: what is there. Compressed records are inflated up to `bufferBytesMax` at a time. */
+  /** Maximum records per batch. Default: all available. At most `bufferBytesMax` is decompressed at a time. */
   readonly recordCountMax?: number
-  /** How long to wait for `recordCountMax` records of a partition before fewer are handed over, in ms. Default 0. */
+  /** Maximum wait for `recordCountMax` records of a partition before a smaller batch is delivered, in ms. Default 0. */
   readonly waitMsMax?: number
 }
 
@@ -94,12 +95,11 @@ interface Subscription {
 }
 
 /**
- * Reads records. Made by `client.consumer`; close it when done.
+ * Consumes records without a consumer group. Create it with `client.consumer` and close it when done.
  *
- * It reads the partitions that it is told to (with the option `group` consumers share them out), and only
- * what is replicated. Errors carry `code`: `UNKNOWN_TOPIC_OR_PARTITION`, `OFFSET_OUT_OF_RANGE`,
- * `CORRUPT_MESSAGE`, `DESERIALIZATION_FAILED`, `CANCELLED`, …; after one, iterating again goes on at
- * `position`. Leader changes and reconnection never show.
+ * It reads the specified partitions up to the high watermark. Leader changes and reconnections are handled
+ * automatically. Error codes include `UNKNOWN_TOPIC_OR_PARTITION`, `OFFSET_OUT_OF_RANGE`, `CORRUPT_MESSAGE`,
+ * `DESERIALIZATION_FAILED` and `CANCELLED`. After an error, a new iteration resumes at `position`.
  *
  * @example
  * await using consumer = client.consumer({ from: 'earliest' })
@@ -130,8 +130,8 @@ export class Consumer {
   }
 
   /**
-   * Reads topics record by record, in offset order within a partition, partitions taking turns. Topics that
-   * were read before and are not among these are read no more.
+   * Iterates over records, in offset order within each partition and alternating between partitions. Replaces the
+   * previous subscription.
    */
   subscribe<K = Uint8Array, V = Uint8Array | undefined>(
     topics: TopicHandle<K, V> | string | readonly (TopicHandle<K, V> | string)[],
@@ -160,7 +160,7 @@ export class Consumer {
     })
   }
 
-  /** As `subscribe`, in batches: the fastest way. A batch counts as handed over at once. */
+  /** Like `subscribe`, but yields batches, which is fastest. The position advances by a whole batch at a time. */
   async *batches<K = Uint8Array, V = Uint8Array | undefined>(
     topics: TopicHandle<K, V> | string | readonly (TopicHandle<K, V> | string)[],
     options: BatchOptions = {},
@@ -180,20 +180,20 @@ export class Consumer {
     }
   }
 
-  /** The partitions that are read now. */
+  /** Returns the currently assigned partitions. */
   assignment(): readonly TopicPartition[] {
     return this.#reading.readers.map(({ topic, partition }) => ({ topic, partition }))
   }
 
   /**
-   * Hands over nothing of these partitions until `resume`. Without partitions it pauses the consumer: nothing is
-   * handed over, whatever it reads now or later.
+   * Pauses the given partitions until `resume`. Without an argument, pauses the whole consumer, including partitions
+   * assigned later.
    */
   pause(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, true)
   }
 
-  /** Undoes `pause`: for these partitions, or for all. */
+  /** Resumes the given partitions, or all partitions. */
   resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
     this.#reading.fetcher.reconsider()
@@ -206,24 +206,24 @@ export class Consumer {
     for (const reader of readers) reader.isPaused = isPaused
   }
 
-  /** Goes on elsewhere in a partition that is read. */
+  /** Sets the position in an assigned partition. */
   seek(place: NamedPlace, to: StartFrom): void {
     this.#reading.fetcher.start(this.#reader(place), questionOf(to))
   }
 
-  /** The offset after the last record handed over; undefined while the beginning is being looked up. */
+  /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
   position(place: NamedPlace): Offset | undefined {
     return this.#reader(place).position
   }
 
-  /** Records between the position and the end of the partition as last heard; undefined before the first answer. */
+  /** Returns the lag between the position and the last known end offset, or undefined before the first fetch response. */
   lag(place: NamedPlace): number | undefined {
     const { highWatermark, position } = this.#reader(place)
     if (highWatermark === undefined || position === undefined) return undefined
     return Math.max(0, highWatermark - position)
   }
 
-  /** Ends every iteration and request. A second call waits as well. */
+  /** Ends all iterations and requests. A second call also waits. */
   async close(): Promise<void> {
     const isFirst = !this.#lifecycle.isClosing
     const work = this.#lifecycle.close()

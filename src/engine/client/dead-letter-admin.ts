@@ -19,30 +19,30 @@ import { deadlineOf, type Deadline } from './waiting.ts'
 
 export { type DeadLetterChoice } from './dead-letter-selection.ts'
 
-/** A record that was set aside. */
+/** A dead-letter record. */
 export interface DeadLetter {
-  /** The `scheduleId` of a record for later, `2-1517`; or partition and offset in a topic of dead letters, `0@17`. */
+  /** The `scheduleId` of a scheduled record (`2-1517`), or the partition and offset in a dead-letter topic (`0@17`). */
   readonly id: string
   readonly reason: string
-  /** Its timestamp in a topic of dead letters; for a record for later, when it became one. In ms since the Unix epoch. */
+  /** When the record was dead-lettered (in a dead-letter topic, its timestamp), in ms since the Unix epoch. */
   readonly atMs: number
-  /** The topic into which `retry` puts it. */
+  /** The topic to which `retry` writes it. */
   readonly topic: string
-  /** The group or application that gave it up; undefined for a record for later. */
+  /** The group or application that dead-lettered it. Undefined for a scheduled record. */
   readonly group: string | undefined
-  /** Key and value are cut after 1024 bytes. */
+  /** The key and value are truncated to 1024 bytes. */
   readonly key: Uint8Array | undefined
   readonly value: Uint8Array | undefined
-  /** Length of the whole value. */
+  /** Size of the untruncated value, in bytes. */
   readonly valueBytes: number
 }
 
-/** The dead letters of a topic. */
+/** The dead-letter records of a topic. */
 export interface DeadLetterList {
   readonly count: number
-  /** The most frequent first. Of more than 1000 different reasons, the later ones count as `(other reasons)`. */
+  /** Counts by reason, most frequent first. Reasons beyond the first 1000 are counted as `(other reasons)`. */
   readonly reasons: readonly { readonly reason: string; readonly count: number }[]
-  /** The first `countMax` that were found. */
+  /** The first `countMax` matching records. */
   readonly letters: readonly DeadLetter[]
   /**
    * An opaque string. Pass it to `retry` or `delete` with the same selection to change only the records that this list
@@ -54,7 +54,7 @@ export interface DeadLetterList {
 /** The result of `retry`. */
 export interface RetriedLetters {
   readonly count: number
-  /** Letters that stay: they were too large for their topic and have only the place of their record, not its bytes. */
+  /** Records not retried because they were too large for the dead-letter topic, which holds only their original location. */
   readonly incompleteCount: number
 }
 
@@ -77,8 +77,8 @@ const pieceCountMax = 1000
 const pieceBytesMax = 4 * 1024 * 1024
 
 /**
- * Made by its client as `client.admin.deadLetters`. Every call takes `signal`, and `timeoutMs` for each of its
- * requests; it needs the right to read the topic, and rejects with `SluiceError`.
+ * Manages dead-letter records. Available as `client.admin.deadLetters`. Every call accepts `signal` and a per-request
+ * `timeoutMs`, requires read permission on the topic, and rejects with `SluiceError`.
  *
  * @example
  * const { reasons } = await client.admin.deadLetters.list('jobs.dead')
@@ -95,7 +95,7 @@ export class DeadLetterAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Counts the dead letters of a topic by reason, and shows `countMax` of them, by default 100. It reads all of them. */
+  /** Scans all dead-letter records of a topic, counts them by reason and returns up to `countMax` (default 100). */
   async list(
     topic: NamedTopic,
     options: DeadLetterChoice & CallOptions = {},
@@ -125,10 +125,10 @@ export class DeadLetterAdmin {
   }
 
   /**
-   * Puts dead letters back into the topics that they came from or were meant for, with their keys, values and own
-   * headers. Every group that reads such a topic gets them. A record for later arrives once, unless its reason says
-   * that a try may have arrived. A letter of a topic is written first and then noted as settled:
-   * if the call ends between the two, the next one writes it again.
+   * Writes dead-letter records back to their original or target topics, with their keys, values and original headers.
+   * Every group that consumes such a topic receives them. A scheduled record is delivered once, unless its reason
+   * states that an earlier attempt may have succeeded. A record from a dead-letter topic is written before it is marked
+   * as handled, so the next call duplicates it if this call is interrupted in between.
    */
   async retry(
     topic: NamedTopic,
@@ -137,7 +137,10 @@ export class DeadLetterAdmin {
     return this.#change(nameOf(topic), 'retry', options)
   }
 
-  /** Gives dead letters up, and resolves with their number. Those of a topic stay in its log until its retention takes them. */
+  /**
+   * Discards dead-letter records and resolves with their count. Records in a dead-letter topic remain in its log until
+   * retention deletes them.
+   */
   async delete(topic: NamedTopic, options: DeadLetterChoice & CallOptions = {}): Promise<number> {
     return (await this.#change(nameOf(topic), 'cancel', options)).count
   }

@@ -33,7 +33,7 @@ export class SluiceError extends Error {
   readonly code: SluiceErrorCode
   /** Whether the same call may succeed later. */
   readonly isRetriable: boolean
-  /** `refused`: nothing happened; `unknown`: it may have happened, now or later. */
+  /** `refused`: the operation had no effect. `unknown`: it may have taken effect, or still may. */
   readonly outcome: 'refused' | 'unknown'
 
   constructor(code: SluiceErrorCode, message: string, facts: SluiceErrorFacts = {}) {

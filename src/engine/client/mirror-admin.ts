@@ -17,51 +17,57 @@ import { unlessDoneBefore } from './lost-answer.ts'
 import { type CallOptions } from './records.ts'
 import { type Deadline, deadlineOf, leftMs } from './waiting.ts'
 
-/** A mirror to start. Patterns match whole names, and may have commas between them: `orders,audit\..*`. */
+/** Settings of a mirror. Patterns match whole names and may be comma-separated: `orders,audit\..*`. */
 export interface NewMirror {
-  /** Brokers of the source: `host:port`, with commas between. */
+  /** Bootstrap brokers of the source cluster, as comma-separated `host:port`. */
   readonly from: string
-  /** Pattern of the topics to copy; those that the source gets later come along. */
+  /** Pattern of the topics to mirror, including matching topics created later. */
   readonly topics: string
-  /** Pattern of those of them that are left out. */
+  /** Pattern of the topics to exclude. */
   readonly except?: string
-  /** Pattern of the groups whose offsets are copied. Default: all; empty: none. */
+  /** Pattern of the groups whose offsets are mirrored. Default: all. An empty string selects none. */
   readonly groups?: string
-  /** Whether access entries are copied. Default true. */
+  /** Whether ACLs are mirrored. Default true. */
   readonly copiesAcls?: boolean
-  /** For all brokers together. Default: no limit. */
+  /** Throughput limit across all brokers, in bytes per second. Default: no limit. */
   readonly bytesPerSecondMax?: number
-  /** The pause between two looks at the source's topics, groups and access entries. Default 5000. */
+  /** Interval between scans of the source's topics, groups and ACLs, in ms. Default 5000. */
   readonly syncMs?: number
   /**
    * SASL credentials. Default: none. A literal `password` is stored in the metadata log in clear text. To avoid that, give a reference
    * that each broker resolves: `${env:NAME}`, `${file:PATH}` or `${file:PATH:KEY}`, within the brokers' `mirror.secrets.*` settings.
    */
   readonly login?: SourceLogin
-  /** Texts of PEM files; `{}` trusts the authorities that Node.js trusts. Each string can be a reference, as in `login`. Default: plain connections. */
+  /**
+   * TLS settings, as PEM strings. `{}` trusts the CAs that Node.js trusts. Each string can be a reference, as in
+   * `login`. Default: plaintext connections.
+   */
   readonly tls?: Partial<SourceTls>
 }
 
-/** Which mirror a call is about. */
+/** Selects a mirror. */
 export interface MirrorChoice extends CallOptions {
-  /** The address that it was started with, or its source's cluster id. Not needed while there is one mirror. */
+  /** The mirror's bootstrap address or source cluster ID. Optional if there is only one mirror. */
   readonly from?: string
 }
 
-/** How topics are promoted. */
+/** Options of `promote`. */
 export interface PromoteOptions extends MirrorChoice {
-  /** Pattern of the topics. Default: all, and then the mirror ends. */
+  /** Pattern of the topics to promote. Default: all, which ends the mirror. */
   readonly topics?: string
-  /** Waits for nothing: what is not copied stays behind, and open transactions are aborted. */
+  /** Promotes immediately: records not yet mirrored are left behind, and open transactions are aborted. */
   readonly now?: boolean
-  /** Told again and again what the call waits for. */
+  /** Called periodically with the reason that the promotion is waiting. */
   readonly onWaiting?: (reason: string) => void
 }
 
 const lookAgainMs = 1000
 const promotedAgainMs = 200
 
-/** Made by its client as `client.admin.mirrors`. Every call takes `signal` and `timeoutMs`, and rejects with `SluiceError`. */
+/**
+ * Manages mirrors. Available as `client.admin.mirrors`. Every call accepts `signal` and `timeoutMs`, and rejects with
+ * `SluiceError`.
+ */
 export class MirrorAdmin {
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
@@ -72,9 +78,9 @@ export class MirrorAdmin {
   }
 
   /**
-   * Makes the source's topics here, read-only, and has the brokers copy their records at the same offsets until they are promoted.
-   * For a source that has a mirror, it replaces the settings. `INVALID_CONFIG` when the source cannot be asked or no topic matches,
-   * `TOPIC_ALREADY_EXISTS` when one of the names is taken here.
+   * Creates read-only mirror topics and replicates the source's records, preserving offsets, until the topics are
+   * promoted. If the source already has a mirror, replaces its settings. `INVALID_CONFIG` if the source cannot be
+   * queried or no topic matches; `TOPIC_ALREADY_EXISTS` if a topic name is in use in this cluster.
    *
    * @example
    * await client.admin.mirrors.start({ from: 'kafka:9092', topics: 'orders.*' })
@@ -87,21 +93,22 @@ export class MirrorAdmin {
     return askAnyBroker(this.#cluster, 'start-mirror', { settings }, { deadline })
   }
 
-  /** The mirrors, with the state of each partition as its leader and the source tell it now. */
+  /** Lists the mirrors, with the current state of each partition as reported by its leader and the source. */
   async list(options: CallOptions = {}): Promise<readonly MirrorStatus[]> {
     return this.#describe(this.#deadline(options))
   }
 
-  /** One mirror. `RESOURCE_NOT_FOUND` when there is none. */
+  /** Describes one mirror. `RESOURCE_NOT_FOUND` if it does not exist. */
   async describe(choice: MirrorChoice = {}): Promise<MirrorStatus> {
     return chosenMirror(await this.list(choice), choice.from)
   }
 
   /**
-   * Makes copies ordinary topics. Stop the source's writers and readers first: it waits until nothing is behind, no transaction is
-   * open and the source's ends have stood still for a second, without `timeoutMs` as long as that takes. The cluster then reads the
-   * source's settings, ACLs and committed offsets once more, applies them and compares both sides. `differences` in the result lists
-   * whatever differs or could not be compared. Calling it again returns the same list. `INVALID_REQUEST` for a stopped partition.
+   * Promotes mirror topics to regular topics. Stop the source's producers and consumers first. The call waits until
+   * there is no lag, no transaction is open and the source's end offsets have been stable for one second; without
+   * `timeoutMs` it waits indefinitely. The cluster then applies the source's settings, ACLs and committed offsets once
+   * more and compares both sides. `differences` in the result lists everything that differs or could not be compared. A
+   * repeated call returns the same list. `INVALID_REQUEST` for a stopped partition.
    */
   async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
     const { now = false, topics: pattern, signal } = options
@@ -142,14 +149,20 @@ export class MirrorAdmin {
     return promotionResult({ ...promoted, topics: own }, ready.problems)
   }
 
-  /** Deletes the copies of the topics that a pattern names; the mirror then makes them anew, from the source's start. Gives their names. */
+  /**
+   * Deletes the mirror topics that match a pattern and returns their names. The mirror recreates them from the source's
+   * earliest offsets.
+   */
   async restart(topics: string, choice: MirrorChoice = {}): Promise<readonly string[]> {
     const mirror = narrowed(await this.describe(choice), topics)
     const names = mirror.topics.map(({ name }) => name)
     return this.#alter({ sourceId: mirror.sourceId, action: 'restart', topics: names }, choice)
   }
 
-  /** Ends the copying, and has the cluster forget the source's login. Copies stay read-only, and `start` goes on where they end. */
+  /**
+   * Stops mirroring and deletes the stored source credentials. Mirror topics stay read-only, and `start` resumes from
+   * their end offsets.
+   */
   async stop(choice: MirrorChoice = {}): Promise<void> {
     const { sourceId } = await this.describe(choice)
     // A mirror without topics is gone once it has stopped.

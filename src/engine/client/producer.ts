@@ -52,13 +52,13 @@ const keepDelivery = (resolve: Delivery['resolve'], reject: Delivery['reject']):
 }
 
 /**
- * Sends records. Made by `client.producer`; close it when done: closing sends what is left.
+ * Produces records. Create it with `client.producer` and close it when done; closing flushes buffered records.
  *
- * A record's partition follows from its key (Kafka's murmur2), or it goes with others of its time. Up to five runs of
- * batches per partition are in flight, and retries neither duplicate nor reorder records (`idempotent`; without it one
- * run is in flight, and retries may duplicate). Errors carry `code`: `UNKNOWN_TOPIC_OR_PARTITION`, `MESSAGE_TOO_LARGE`,
- * `NOT_ENOUGH_REPLICAS`, `TIMED_OUT`, …; their `outcome` says whether the record may have been written. Semantics: Kafka's
- * producer, KIP-480.
+ * Keyed records are partitioned with Kafka's murmur2, and others with sticky partitioning (KIP-480). With `idempotent`,
+ * up to five requests per partition are in flight, and retries neither duplicate nor reorder records. Without it, one
+ * request is in flight, and retries may duplicate records. Error codes include `UNKNOWN_TOPIC_OR_PARTITION`,
+ * `MESSAGE_TOO_LARGE`, `NOT_ENOUGH_REPLICAS` and `TIMED_OUT`. An error's `outcome` indicates whether the record may
+ * have been written.
  *
  * @example
  * await using producer = client.producer({ acks: 'all' })
@@ -129,12 +129,12 @@ export class Producer {
     return this.#closing !== undefined
   }
 
-  /** The id under which it writes transactions; undefined for a producer without them. */
+  /** The transactional ID, or undefined for a non-transactional producer. */
   get transactionalId(): string | undefined {
     return this.#options.transactionalId
   }
 
-  /** How long one of its transactions may take, in ms. */
+  /** The transaction timeout, in ms. */
   get transactionTimeoutMs(): number {
     return this.#options.transactionTimeoutMs
   }
@@ -145,13 +145,13 @@ export class Producer {
   }
 
   /**
-   * Sends one record; resolves with its place when it is acknowledged. Calls of one turn of the
-   * event loop share batches, so many sends may be under way at once. To a topic given by its name, keys
-   * and values are bytes or text. With `deliverAtMs` or `delayMs` the record is for later: the call resolves when
-   * the cluster keeps it, with its `scheduleId`.
+   * Sends one record and resolves with its partition and offset once it is acknowledged. Calls in the same event loop
+   * turn are batched, so many sends can be in flight. If the topic is given by name, keys and values are bytes or
+   * strings. With `deliverAtMs` or `delayMs`, the record is scheduled: the call resolves with its `scheduleId` once the
+   * cluster has stored it.
    *
-   * @throws SluiceError as the class says; after `signal` aborts or `timeoutMs` (default
-   * `deliveryTimeoutMs`) the record may still be written.
+   * @throws SluiceError See `Producer`. The record may still be written after `signal` aborts or `timeoutMs` (default
+   * `deliveryTimeoutMs`) elapses.
    */
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
@@ -184,10 +184,9 @@ export class Producer {
   }
 
   /**
-   * Hands over many records with one promise, which pends while `bufferBytesMax` is in use and
-   * resolves when all are accepted. They are acknowledged later: `flush` waits for that. If any
-   * of them fails in the end, the next `sendMany`, `flush` or `close` rejects with the first failure.
-   * Records that make no sense are left out: the call takes all others, then rejects with the first reason.
+   * Buffers many records and resolves when all are accepted, waiting while `bufferBytesMax` is exhausted. Use `flush`
+   * to wait for acknowledgements. If a record fails later, the next `sendMany`, `flush` or `close` rejects with the
+   * first failure. Invalid records are skipped: the call accepts the others, then rejects with the first error.
    *
    * @example
    * for (const chunk of chunks) await producer.sendMany(orders, chunk)
@@ -241,9 +240,9 @@ export class Producer {
   }
 
   /**
-   * Runs `work` and commits what it wrote when it is done; when it throws, or a record could not be written,
-   * all of it is aborted and the call rejects. Needs the option `transactionalId`; one transaction at a time.
-   * `PRODUCER_FENCED`: a newer instance has the ID, which is permanent; if `isRetriable`, a timeout or an operator's abort.
+   * Runs `work` in a transaction and commits it. If `work` throws or a write fails, the transaction is aborted and the
+   * call rejects. Requires `transactionalId`; one transaction can be open at a time. `PRODUCER_FENCED` means that a
+   * newer producer has the ID (permanent) or, if `isRetriable`, that a timeout or an operator aborted the transaction.
    *
    * @example
    * await producer.transaction(async (tx) => {
@@ -263,9 +262,8 @@ export class Producer {
   }
 
   /**
-   * Waits until everything handed over before is acknowledged, and holds nothing back meanwhile.
-   * Rejects with the first failure of records given to `sendMany`, and with `TIMED_OUT` after
-   * `timeoutMs` (default: when every record has its fate, `deliveryTimeoutMs` and a request later).
+   * Sends buffered records immediately and waits for their acknowledgement. Rejects with the first failure of a
+   * `sendMany` record, or with `TIMED_OUT` after `timeoutMs` (default: `deliveryTimeoutMs` plus one request timeout).
    */
   async flush(options: CallOptions = {}): Promise<void> {
     await this.#flush(options, Infinity)
@@ -307,9 +305,9 @@ export class Producer {
   }
 
   /**
-   * Sends what is left, then ends; later calls fail with `CLOSED`. After `timeoutMs` (default: when nothing
-   * was acknowledged for 10 s) or at the abort of `signal`, what is not acknowledged fails with `CLOSED`.
-   * A second call waits for the first. Rejects as `flush` does.
+   * Flushes and closes the producer; later calls fail with `CLOSED`. Unacknowledged records fail with `CLOSED` when
+   * `signal` aborts or after `timeoutMs` (default: 10 s without any acknowledgement). A second call waits for the
+   * first. Rejects like `flush`.
    */
   async close(options: CallOptions = {}): Promise<void> {
     if (this.#closing !== undefined) {

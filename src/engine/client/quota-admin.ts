@@ -9,10 +9,7 @@ import { checkFields, checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
 
-/**
- * Somebody who has quotas: a user, a client id, a user together with a client id, or an address. An empty text stands for all who have
- * none of their own.
- */
+/** A quota entity: a user, a client ID, both, or an IP address. An empty string selects the default entity. */
 export interface QuotaOwner {
   readonly user?: string
   readonly clientId?: string
@@ -20,18 +17,18 @@ export interface QuotaOwner {
 }
 
 /**
- * Quotas under Kafka's names. Users and client ids have `producer_byte_rate` and `consumer_byte_rate` (bytes a second),
- * `request_percentage` (100: all the time of a broker) and `controller_mutation_rate` (partitions made and deleted a second), addresses
- * have `connection_creation_rate`. Each broker counts for itself.
+ * Quotas by their Kafka names, enforced per broker. Users and client IDs have `producer_byte_rate` and
+ * `consumer_byte_rate` (bytes per second), `request_percentage` (100 is all of a broker's time) and
+ * `controller_mutation_rate` (partitions created or deleted per second). IP addresses have `connection_creation_rate`.
  */
 export type Quotas = Readonly<Partial<Record<QuotaKey, number>>>
 
-/** Somebody with the quotas that were set. */
+/** A quota entity with its configured quotas. */
 export interface OwnedQuotas extends QuotaOwner {
   readonly quotas: Quotas
 }
 
-/** Made by its client as `client.admin.quotas`. Every call takes `signal` and `timeoutMs`. Semantics: Kafka's client quotas. */
+/** Manages Kafka-style client quotas. Available as `client.admin.quotas`. Every call accepts `signal` and `timeoutMs`. */
 export class QuotaAdmin {
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
@@ -41,7 +38,7 @@ export class QuotaAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Everybody who has quotas. */
+  /** Lists all entities that have quotas. */
   async list(options: CallOptions = {}): Promise<readonly OwnedQuotas[]> {
     const described = await this.#describe(options)
     return described.map(({ resource, entries }) => {
@@ -52,7 +49,7 @@ export class QuotaAdmin {
   }
 
   /**
-   * Sets quotas, and removes those that are undefined; all or nothing. Each broker learns of them a moment later.
+   * Updates quotas atomically; an undefined value removes a quota. Brokers apply the change asynchronously.
    * `INVALID_CONFIG`, `INVALID_REQUEST`.
    *
    * @example
@@ -76,7 +73,7 @@ export class QuotaAdmin {
     throwItem(answer.resources[0]?.error)
   }
 
-  /** The answer of `Admin.describeClientQuotas`. */
+  /** Implements `Admin.describeClientQuotas`. */
   async ofClients(options: CallOptions): Promise<ReadonlyMap<string, readonly ConfigEntry[]>> {
     const clients = (await this.#describe(options)).filter(
       ({ resource }) => resource.type === 'client',

@@ -10,25 +10,25 @@ import { type CallOptions } from './records.ts'
 import { type NamedPlace, placeOf } from './topic-handle.ts'
 import { deadlineOf } from './waiting.ts'
 
-/** A move that is under way. */
+/** A partition reassignment in progress. */
 export interface Reassignment {
   readonly topic: string
   readonly partition: PartitionIndex
-  /** All replicas that there are now: those that stay, those on their way in, and those on their way out. */
+  /** All current replicas, including those being added or removed. */
   readonly replicas: readonly NodeId[]
   readonly addingReplicas: readonly NodeId[]
   readonly removingReplicas: readonly NodeId[]
 }
 
-/** Where a partition is to go. */
+/** The target replicas of a partition. */
 export interface PartitionMove {
   readonly topic: string
   readonly partition: number
-  /** Ids of the brokers that are to have it; the first is preferred to lead. */
+  /** IDs of the target brokers. The first is the preferred leader. */
   readonly replicas: readonly number[]
 }
 
-/** A partition that was to move, or to stay. Without `error` it does. */
+/** The result of starting or cancelling one partition's reassignment. It succeeded if `error` is absent. */
 export interface MovedPartition {
   readonly topic: string
   readonly partition: number
@@ -36,8 +36,8 @@ export interface MovedPartition {
 }
 
 /**
- * Made by its client as `client.admin.reassignments`. Every call takes `signal` and `timeoutMs`, and rejects
- * with `SluiceError`. Semantics: KIP-455.
+ * Manages partition reassignments (KIP-455). Available as `client.admin.reassignments`. Every call accepts `signal` and
+ * `timeoutMs`, and rejects with `SluiceError`.
  */
 export class ReassignmentAdmin {
   readonly #cluster: ClusterView
@@ -49,9 +49,9 @@ export class ReassignmentAdmin {
   }
 
   /**
-   * Begins to move partitions; `list` tells when they have arrived. Each gets its new replicas first, and gives the old
-   * ones up when all new ones are in sync: readers and writers go on. A new move takes the place of one under way.
-   * Each partition has its own `error`: `INVALID_REPLICA_ASSIGNMENT`, `UNKNOWN_TOPIC_OR_PARTITION`.
+   * Starts reassignments; use `list` to track them. Old replicas are removed once all new replicas are in sync, so
+   * partitions stay available. A new reassignment replaces one in progress. Each partition has its own `error`:
+   * `INVALID_REPLICA_ASSIGNMENT`, `UNKNOWN_TOPIC_OR_PARTITION`.
    *
    * @example
    * await client.admin.reassignments.start([{ topic: 'orders', partition: 0, replicas: [4, 2, 3] }])
@@ -68,7 +68,7 @@ export class ReassignmentAdmin {
     return this.#alter(partitions, options)
   }
 
-  /** Sends partitions back to where they came from. `error` of each: `NO_REASSIGNMENT_IN_PROGRESS`. */
+  /** Cancels reassignments and restores the original replicas. Per-partition `error`: `NO_REASSIGNMENT_IN_PROGRESS`. */
   async cancel(
     partitions: readonly NamedPlace[],
     options: CallOptions = {},
@@ -77,7 +77,7 @@ export class ReassignmentAdmin {
     return this.#alter(partitions.map(placeOf), options)
   }
 
-  /** The partitions that are on their way to other brokers. */
+  /** Lists the reassignments in progress. */
   async list(options: CallOptions = {}): Promise<readonly Reassignment[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const answer = await askAnyBroker(this.#cluster, 'list-reassignments', {}, { deadline })

@@ -22,34 +22,34 @@ import { nameOf, type NamedTopic } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
 
-/** How many records for later the cluster keeps for a topic. */
+/** Counts of the scheduled records for one topic. */
 export interface ScheduledCounts {
   readonly topic: string
-  /** Records that wait for their time. Those of open transactions are not counted. */
+  /** Records awaiting delivery, excluding those of open transactions. */
   readonly waitingCount: number
-  /** Records that could not be delivered: `admin.deadLetters` has them. */
+  /** Records that could not be delivered. See `admin.deadLetters`. */
   readonly deadCount: number
 }
 
-/** A record that waits for its time. */
+/** A scheduled record awaiting delivery. */
 export interface ScheduledRecord {
   readonly scheduleId: string
   readonly topic: string
   readonly partition: number
   /** When it is due, in ms since the Unix epoch. */
   readonly deliverAtMs: number
-  /** Who sent it. */
+  /** The principal that sent it. */
   readonly principal: string
-  /** Key and value are cut after 1024 bytes. */
+  /** The key and value are truncated to 1024 bytes. */
   readonly key: Uint8Array | undefined
   readonly value: Uint8Array | undefined
-  /** Length of the whole value. */
+  /** Size of the untruncated value, in bytes. */
   readonly valueBytes: number
 }
 
-/** Options of a call that changes a record for later. */
+/** Options of a call that changes a scheduled record. */
 export interface ChangeOptions extends CallOptions {
-  /** A record for another topic is left alone: a guard against ids that were mistyped. */
+  /** Changes the record only if it targets this topic, which guards against mistyped IDs. */
   readonly topic?: NamedTopic
 }
 
@@ -59,8 +59,8 @@ const attemptMs = 5000
 const listedCountDefault = 100
 
 /**
- * Made by its client as `client.admin.scheduled`. Every call takes `signal` and `timeoutMs`, and rejects with
- * `SluiceError`.
+ * Manages scheduled records. Available as `client.admin.scheduled`. Every call accepts `signal` and `timeoutMs`, and
+ * rejects with `SluiceError`.
  *
  * @example
  * const { scheduleId } = await producer.send(reminders, { value, delayMs: 3_600_000 })
@@ -73,7 +73,7 @@ export class ScheduledAdmin {
     this.#calls = calls
   }
 
-  /** The topics for which records wait or are dead letters, by name. */
+  /** Returns the counts of pending and dead-lettered scheduled records per topic, sorted by name. */
   async counts(options: CallOptions = {}): Promise<readonly ScheduledCounts[]> {
     const lists = await this.#calls.listAll({ isDead: false, countMax: 0 }, options)
     const sums = new Map<string, ScheduledTopicCounts>()
@@ -88,7 +88,7 @@ export class ScheduledAdmin {
     return [...sums.values()].sort((left, right) => (left.topic < right.topic ? -1 : 1))
   }
 
-  /** The records of a topic that are due next: `countMax` of them, by default 100, at most 1000. Needs the right to read it. */
+  /** Lists the next `countMax` records due for a topic (default 100, maximum 1000). Requires read permission on it. */
   async list(
     of: NamedTopic,
     options: CallOptions & { readonly countMax?: number } = {},
@@ -120,11 +120,11 @@ export class ScheduledAdmin {
   }
 
   /**
-   * Deletes a record that waits, or its dead letter. True: it will never arrive. False: it is too late, the record
-   * was delivered or cancelled before. Its sender may do this, and whoever has the right to delete on its topic.
+   * Cancels a pending or dead-lettered scheduled record. Resolves with true if it will never be delivered, and false if
+   * it was already delivered or cancelled. The caller must be its sender or have delete permission on its topic.
    *
-   * @throws SluiceError `UNKNOWN_OUTCOME` when the record is gone and a try without an answer may have cancelled it;
-   * and for a dead letter that may have arrived, which stays.
+   * @throws SluiceError `UNKNOWN_OUTCOME` if the record is gone and an attempt whose response was lost may have
+   * cancelled it, or if a dead-lettered record may have been delivered (it is then kept).
    */
   async cancel(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
     checkSelector('scheduled.cancel', options, ['topic'])
@@ -138,7 +138,10 @@ export class ScheduledAdmin {
     throw new SluiceError('UNKNOWN_OUTCOME', message, { isRetriable: false })
   }
 
-  /** Makes a record due now, with the caller's rights; false when it waits no more, or is a dead letter that may have arrived. */
+  /**
+   * Makes a record due immediately, with the caller's permissions. Resolves with false if it is no longer pending, or
+   * is dead-lettered and may have been delivered.
+   */
   async deliverNow(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
     checkSelector('scheduled.deliverNow', options, ['topic'])
     const { doneCount } = await this.#calls.change(

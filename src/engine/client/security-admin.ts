@@ -17,12 +17,12 @@ import { checkFields, checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
 
-/** An access control entry; what is left out is `literal`, every host and `allow`. */
+/** An ACL to add. Omitted fields default to a `literal` pattern, any host and `allow`. */
 export type NewAcl = Pick<Acl, 'resourceType' | 'name' | 'principal' | 'operation'> & Partial<Acl>
 
 /**
- * Made by its client as `client.admin.acls`. Every call takes `signal` and `timeoutMs`, and rejects with
- * `SluiceError`: `SECURITY_DISABLED` where `authorizer.class.name` is not set. Semantics: Kafka's ACLs.
+ * Manages Kafka-style ACLs. Available as `client.admin.acls`. Every call accepts `signal` and `timeoutMs`, and rejects
+ * with `SluiceError`: `SECURITY_DISABLED` if `authorizer.class.name` is not set.
  */
 export class AclAdmin {
   readonly #cluster: ClusterView
@@ -33,7 +33,7 @@ export class AclAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** The entries that a filter selects; without one, all. */
+  /** Lists the ACLs that match a filter, or all ACLs. */
   async list(filter: AclFilter = {}, options: CallOptions = {}): Promise<readonly Acl[]> {
     checkFilter('acls.list', filter)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
@@ -41,9 +41,8 @@ export class AclAdmin {
   }
 
   /**
-   * Adds entries. Each broker learns of them from its copy of the metadata log, a moment after the call has
-   * resolved, and decides without them until then. One that is there already stays. Rejects with the first
-   * error; the others are added.
+   * Adds ACLs; existing ones are unchanged. Brokers apply them asynchronously from the metadata log, shortly after the
+   * call resolves. If some fail, the others are still added and the call rejects with the first error.
    *
    * @example
    * await client.admin.acls.add([
@@ -67,7 +66,7 @@ export class AclAdmin {
     throwFirst(results)
   }
 
-  /** Removes the entries that a filter selects, and returns them. They count on each broker for a moment longer. */
+  /** Removes and returns the ACLs that match a filter. Brokers apply the removal asynchronously. */
   async remove(filter: AclFilter, options: CallOptions = {}): Promise<readonly Acl[]> {
     checkFilter('acls.remove', filter)
     checkSelector('acls.remove', options)
@@ -106,7 +105,7 @@ function checkFilter(method: string, filter: AclFilter): void {
 
 const saltBytes = 16
 
-/** Made by its client as `client.admin.users`: who can log in. Every call takes `signal` and `timeoutMs`. */
+/** Manages SCRAM users. Available as `client.admin.users`. Every call accepts `signal` and `timeoutMs`. */
 export class UserAdmin {
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
@@ -116,15 +115,15 @@ export class UserAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Every user, with the mechanisms by which it can log in. */
+  /** Lists all users with their SCRAM mechanisms. */
   async list(options: CallOptions = {}): Promise<readonly UserDescription[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     return (await askAnyBroker(this.#cluster, 'describe-users', {}, { deadline })).users
   }
 
   /**
-   * Makes a user, or gives it another password; connections that are open stay. The password does not leave this
-   * process. `iterations` (default 4096, at most 16 384): how often it is hashed.
+   * Creates a user or changes its password. Open connections are unaffected. The password never leaves this process.
+   * `iterations` is the hash iteration count (default 4096, maximum 16 384).
    */
   async set(
     name: string,
@@ -146,7 +145,7 @@ export class UserAdmin {
     throwFirst((await askAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })).users)
   }
 
-  /** Takes a user away: nobody can log in by this name any more. `RESOURCE_NOT_FOUND` when there is none. */
+  /** Deletes a user, which can then no longer authenticate. `RESOURCE_NOT_FOUND` if it does not exist. */
   async remove(name: string, options: CallOptions = {}): Promise<void> {
     checkSelector('users.remove', options)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)

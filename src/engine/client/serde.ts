@@ -18,9 +18,10 @@ import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
 import { SluiceError } from './errors.ts'
 import { jsonTextOf } from './json-text.ts'
 
-/** The part of a Standard Schema (v1) that is used. Validators that answer with a promise are refused. */
+/** The subset of Standard Schema (v1) that the SDK uses. Asynchronous validators are rejected. */
 export interface StandardSchema<T> {
   readonly '~standard': {
+    /** Validates a value synchronously. Returns `{ value }` on success or `{ issues }` on failure. */
     readonly validate: (value: unknown) => unknown
     readonly types?: { readonly input: unknown; readonly output: T } | undefined
   }

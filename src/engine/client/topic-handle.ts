@@ -4,7 +4,7 @@ import { type Serde } from '../../base/serde.ts'
 import { SluiceError } from './errors.ts'
 import { bytesOfText, serde } from './serde.ts'
 
-/** Made by `topic` or `client.topic`. Holds no state and no connection; the topic need not exist yet. */
+/** A topic name with serdes, created by `topic` or `client.topic`. It is stateless, and the topic need not exist yet. */
 export interface TopicHandle<K, V> {
   readonly name: string
   readonly key: Serde<K>
@@ -14,14 +14,14 @@ export interface TopicHandle<K, V> {
 /** A topic whose keys and values are plain bytes; a null value reads as undefined. */
 export type BytesTopic = TopicHandle<Uint8Array, Uint8Array | undefined>
 
-/** How a topic's keys and values are written; an absent one is plain bytes. */
+/** The key and value serdes of a topic. An omitted serde means raw bytes. */
 export interface TopicSerdes<K, V> {
   readonly key?: Serde<K>
   readonly value?: Serde<V>
 }
 
 /**
- * A topic by name with its serdes; asks nobody. Absent serdes mean plain bytes.
+ * Returns a topic handle. Sends no request. Without serdes, keys and values are raw bytes.
  *
  * @example
  * export const orders = topic('orders', { key: serde.string, value: serde.json<Order>() })

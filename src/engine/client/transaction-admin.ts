@@ -16,8 +16,8 @@ import { deadlineOf, type Deadline } from './waiting.ts'
 export type ListedTransaction = Apis['list-transactions']['response']['transactions'][number]
 
 /**
- * Made by its client as `client.admin.transactions`. Every call takes `signal` and `timeoutMs`, and rejects
- * with `SluiceError`.
+ * Manages transactions. Available as `client.admin.transactions`. Every call accepts `signal` and `timeoutMs`, and
+ * rejects with `SluiceError`.
  */
 export class TransactionAdmin {
   readonly #cluster: ClusterView
@@ -29,8 +29,8 @@ export class TransactionAdmin {
   }
 
   /**
-   * Transactional ids, by name; of those that match all filters given. With `onSilentBroker` also while a
-   * broker gives no answer.
+   * Lists the transactional IDs that match all filters, sorted by name. With `onSilentBroker`, tolerates brokers that
+   * do not respond.
    */
   async list(
     filters: ListTransactionsRequest = {},
@@ -42,7 +42,7 @@ export class TransactionAdmin {
     return all.toSorted((left, right) => (left.transactionalId < right.transactionalId ? -1 : 1))
   }
 
-  /** One transactional id with its partitions. `TRANSACTIONAL_ID_NOT_FOUND`. */
+  /** Describes a transactional ID and its partitions. `TRANSACTIONAL_ID_NOT_FOUND`. */
   async describe(
     transactionalId: string,
     options: CallOptions = {},

@@ -25,7 +25,7 @@ import {
 import { checkDeadline, deadlineOf, type Deadline } from './waiting.ts'
 import { type WritingProducer } from './writing-producer.ts'
 
-/** A consumer of a group. */
+/** A group consumer whose offsets a transaction can commit. */
 export interface OffsetSource {
   /** The records that were handed over and are not done. */
   readonly forTransaction: () => TransactionalOffsets
@@ -49,7 +49,7 @@ export interface TransactionWriter {
   readonly close: (options: CallOptions) => Promise<void>
 }
 
-/** One transaction. */
+/** An open transaction, passed to the callback of `producer.transaction`. */
 export class Transaction {
   /**
    * Set if the coordinator had already ended the transaction when the producer tried to abort it.
@@ -68,12 +68,15 @@ export class Transaction {
     this.#producer = producer
   }
 
-  /** True once something was written. */
+  /** True once the transaction has written anything. */
   get isUsed(): boolean {
     return this.#isUsed
   }
 
-  /** As `Producer.send`; nobody but readers of uncommitted records sees it before the transaction commits. A record for later comes only if it does. */
+  /**
+   * Like `Producer.send`. Until the commit, the record is visible only with `uncommitted` isolation. A scheduled record
+   * is delivered only if the transaction commits.
+   */
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
     record: LaterRecord<NotInferred<K>, NotInferred<V>>,
@@ -95,7 +98,7 @@ export class Transaction {
     return sent
   }
 
-  /** As `Producer.sendMany`. */
+  /** Like `Producer.sendMany`. */
   async sendMany<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
     records: Iterable<ProducerRecord<NotInferred<K>, NotInferred<V>>>,
@@ -108,9 +111,9 @@ export class Transaction {
   }
 
   /**
-   * The records that a consumer of a group has handed over are done when the transaction commits, and are
-   * handed over again when it does not. Call it first: from then on, `done()` and `commit()` of a record
-   * commit nothing outside the transaction.
+   * Commits the offsets of the records that a group consumer has delivered as part of this transaction. If it aborts,
+   * they are redelivered. Call this first: afterwards, a record's `done()` and `commit()` commit nothing outside the
+   * transaction.
    *
    * @example
    * for await (const batch of consumer.batches(orders)) {
@@ -141,19 +144,19 @@ export class Transaction {
     for (const release of this.#releases.splice(0)) release()
   }
 
-  /** The consumers whose records it takes along. */
+  /** The consumers whose offsets this transaction commits. */
   consumers(): readonly OffsetSource[] {
     return [...this.#consumers]
   }
 
-  /** Resolves when all is written; rejects with the first failure, also of a call that nobody waited for. */
+  /** Resolves when all writes complete. Rejects with the first failure, even of a call that was not awaited. */
   async settled(options: CallOptions): Promise<void> {
     await this.#producer.flush(options)
     await Promise.all(this.#sent)
     this.#sent = []
   }
 
-  /** Nothing more is taken: whatever came later would miss the commit, or land in the next transaction. */
+  /** Rejects further writes, which would otherwise miss the commit or land in the next transaction. */
   end(why = new SluiceError('CLOSED', 'the transaction is over: await what you do in it')): void {
     this.#over ??= why
   }

@@ -3,15 +3,15 @@
 /** Headers that a tool adds to a record. */
 export type AddedHeaders = Record<string, string | Uint8Array>
 
-/** A record that is being sent, as its sender gave it. */
+/** Diagnostics message for a record being sent, as passed to the producer. */
 export interface SendMessage {
   readonly topic: string
   readonly record: object
-  /** Put headers here, such as `traceparent`; those that the record has itself stay as they are. */
+  /** Add headers here, such as `traceparent`. The record's own headers are not overwritten. */
   readonly headers: AddedHeaders
 }
 
-/** A record in the hands of a handler of `consumer.run`. */
+/** Diagnostics message for a record being processed by a `consumer.run` handler. */
 export interface HandleMessage {
   readonly group: string
   readonly record: object

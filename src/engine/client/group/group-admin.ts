@@ -25,37 +25,37 @@ import { type Deadline, deadlineOf } from '../waiting.ts'
 import { checkReset } from './check-reset.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
 
-/** How far a group is in one partition. */
+/** A group's progress in one partition. */
 export interface GroupProgress extends TopicPartition {
-  /** Where it goes on; absent where it has committed nothing. */
+  /** The committed offset. Absent if the group has not committed one. */
   readonly committed?: Offset
-  /** The end for readers. */
+  /** The end offset visible to consumers. */
   readonly end: Offset
-  /** Records between the two; without a commit, all that the partition holds. */
+  /** Records between the committed offset and the end offset. Without a commit, all records in the partition. */
   readonly lag: number
-  /** Id of the member that reads it now. */
+  /** ID of the member to which the partition is assigned. */
   readonly memberId?: string
-  /** Set in share groups, where `committed` is the first record that is not done, and `lag` counts all such records. */
+  /** Set for share groups, where `committed` is the first unprocessed record and `lag` counts all unprocessed records. */
   readonly shared?: SharedProgress
 }
 
-/** The records of a partition that a share group has handed out. */
+/** A share group's delivery state in one partition. */
 export interface SharedProgress {
-  /** Records that workers hold. */
+  /** Records currently acquired by workers. */
   readonly inFlight: number
-  /** Records that failed and wait for their next try. They count in `lag`, as those in flight do. */
+  /** Failed records awaiting another attempt. Like in-flight records, they count toward `lag`. */
   readonly retrying: number
-  /** Records that were given up since the group began or was reset, with a dead letter or without. */
+  /** Records dead-lettered or discarded since the group was created or reset. */
   readonly dead: number
 }
 
-/** A member and what it reads. */
+/** A group member and its assignment. */
 export interface GroupMember extends Pick<
   DescribedMember,
   'memberId' | 'instanceId' | 'clientId' | 'host'
 > {
   readonly assignment: readonly TopicPartition[]
-  /** Set in groups of applications that process streams. */
+  /** Set for groups of stream-processing applications. */
   readonly tasks?: readonly GroupTask[]
 }
 
@@ -67,7 +67,7 @@ export interface GroupTask {
   readonly role: 'active' | 'standby' | 'warmup'
 }
 
-/** A group. */
+/** The description of a group. */
 export interface GroupDetail {
   readonly group: string
   readonly type: GroupType
@@ -78,7 +78,7 @@ export interface GroupDetail {
   readonly partitions: readonly GroupProgress[]
 }
 
-/** Where a group is to go on; `shift` counts records from where it is, backwards when negative. */
+/** The target of an offset reset. `shift` is relative to the committed offset and may be negative. */
 export type GroupOffsetTarget =
   | 'earliest'
   | 'latest'
@@ -88,17 +88,17 @@ export type GroupOffsetTarget =
   | { readonly timestampMs: number }
   | { readonly shift: number }
 
-/** How offsets are set. */
+/** Options of `resetOffsets`. */
 export interface ResetOffsetsOptions extends CallOptions {
-  /** Default: every topic that the group has committed offsets of. */
+  /** The topic to reset. Default: every topic for which the group has committed offsets. */
   readonly topic?: NamedTopic
-  /** The partitions of `topic` to reset; they need `topic`. Default: all. */
+  /** The partitions to reset. Requires `topic`. Default: all. */
   readonly partitions?: readonly number[]
-  /** Only says what would be done. */
+  /** Returns the planned changes without applying them. */
   readonly dryRun?: boolean
 }
 
-/** The change in one partition. */
+/** The offset change in one partition. */
 export interface ResetOffset extends TopicPartition {
   readonly from?: Offset
   readonly to: Offset
@@ -130,7 +130,7 @@ export interface GroupAdminParts {
   ) => Promise<readonly { readonly partition: number; readonly offset?: Offset | undefined }[]>
 }
 
-/** Made by its client as `client.admin.groups`. Every call takes `signal` and `timeoutMs`. */
+/** Manages groups. Available as `client.admin.groups`. Every call accepts `signal` and `timeoutMs`. */
 export class GroupAdmin {
   readonly #parts: GroupAdminParts
 
@@ -138,7 +138,7 @@ export class GroupAdmin {
     this.#parts = parts
   }
 
-  /** All groups of the cluster, by name; with `onSilentBroker` also while a broker gives no answer. */
+  /** Lists all groups, sorted by name. With `onSilentBroker`, tolerates brokers that do not respond. */
   async list(options: ListOptions = {}): Promise<readonly ListedGroup[]> {
     const asking = { deadline: this.#deadline(options), options }
     const request = { knowsShareGroups: true } as const
@@ -149,7 +149,7 @@ export class GroupAdmin {
     return [...groups.values()].sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
   }
 
-  /** Members, and how far the group is in each partition. `GROUP_ID_NOT_FOUND`. */
+  /** Describes a group's members, committed offsets and lag. `GROUP_ID_NOT_FOUND`. */
   async describe(group: string, options: CallOptions = {}): Promise<GroupDetail> {
     const deadline = this.#deadline(options)
     const described = await this.#describe(group, deadline)
@@ -181,7 +181,7 @@ export class GroupAdmin {
     return { group, type, state, protocol, members, partitions }
   }
 
-  /** Sets where a group without members goes on, and says what changed. `NON_EMPTY_GROUP` while it has members. */
+  /** Resets the committed offsets of an inactive group and returns the changes. `NON_EMPTY_GROUP` if it has members. */
   async resetOffsets(
     group: string,
     to: GroupOffsetTarget,
@@ -238,7 +238,7 @@ export class GroupAdmin {
     )
   }
 
-  /** Forgets a group without members, with its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
+  /** Deletes an inactive group and its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('groups.delete', options)
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
@@ -248,7 +248,7 @@ export class GroupAdmin {
     if (error?.code !== 'GROUP_ID_NOT_FOUND' || !calls.mayHaveHappened()) throwItem(error)
   }
 
-  /** Forgets the offsets of a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member reads it. */
+  /** Deletes a group's offsets for a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member subscribes to it. */
   async deleteOffsets(group: string, given: NamedTopic, options: CallOptions = {}): Promise<void> {
     checkSelector('groups.deleteOffsets', options)
     const topic = nameOf(given)

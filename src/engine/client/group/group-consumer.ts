@@ -37,19 +37,18 @@ import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
 
 type Topics<K, V> = TopicHandle<K, V> | string | readonly (TopicHandle<K, V> | string)[]
 
-/** A signal that ends the iteration. */
+/** Options of `GroupConsumer.subscribe`: a signal that ends the iteration. */
 export type GroupSubscribeOptions = Pick<BatchOptions, 'signal'>
 
-/** How batches are cut. */
+/** Options of `GroupConsumer.batches`. */
 export type GroupBatchOptions = Omit<BatchOptions, 'partitions' | 'from' | 'until'>
 
 /**
- * Reads records as a member of a group: the partitions are shared out among the members, and each goes
- * on where the group stopped. Made by `client.consumer({ group })`; close it when done, then the others
- * take over at once.
+ * Consumes records as a member of a consumer group. Partitions are assigned among the members and resume from the
+ * committed offsets. Create it with `client.consumer({ group })`. Closing it triggers an immediate rebalance.
  *
- * Nothing is committed before it is done, and asking for the next record commits nothing. Heartbeats do
- * not depend on how long a record takes.
+ * Only records marked as done are committed; requesting the next record commits nothing. Heartbeats are independent of
+ * processing time.
  *
  * @example
  * await using consumer = client.consumer({ group: 'billing', from: 'earliest' })
@@ -83,8 +82,8 @@ export class GroupConsumer {
   }
 
   /**
-   * Reads topics record by record, in offset order within a partition. Leaving the loop keeps the partitions
-   * until `close`.
+   * Iterates over records, in offset order within each partition. After the loop exits, partitions stay assigned until
+   * `close`.
    */
   subscribe<K = Uint8Array, V = Uint8Array | undefined>(
     topics: Topics<K, V>,
@@ -115,7 +114,7 @@ export class GroupConsumer {
     })
   }
 
-  /** As `subscribe`, in batches: the fastest way. `batch.commit()` says that all of it is done. */
+  /** Like `subscribe`, but yields batches, which is fastest. `batch.commit()` commits the whole batch. */
   async *batches<K = Uint8Array, V = Uint8Array | undefined>(
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
@@ -141,10 +140,10 @@ export class GroupConsumer {
   }
 
   /**
-   * The usual way: hands each record to `handler`, and commits what is done. Resolves after `signal` or
-   * `close`, when handlers have ended and what is done is committed. Rejects when a record finally fails and
-   * nothing says what to do with it; that record is read again. A cluster that is not there yet is waited for, with a
-   * warning.
+   * Calls `handler` for each record and commits processed offsets. This is the recommended way to consume. After
+   * `signal` aborts or `close` is called, it resolves once handlers have finished and offsets are committed. It rejects
+   * if a record fails its last attempt and no failure policy applies; that record is redelivered. If the cluster is not
+   * yet reachable, it logs a warning and waits.
    *
    * @example
    * await consumer.run(orders, async ({ value }) => bill(value), { signal, concurrency: { by: 'key' }, deadLetter: 'orders.dlq' })
@@ -278,20 +277,20 @@ export class GroupConsumer {
     }
   }
 
-  /** The partitions that this member reads, or is about to: where the group is in them may still be looked up. */
+  /** Returns this member's assigned partitions, including those whose committed offsets are still being fetched. */
   assignment(): readonly TopicPartition[] {
     return this.#session.assigned().map(({ reader }) => topicPartitionOf(reader))
   }
 
   /**
-   * Hands over nothing of these partitions until `resume`; they stay this member's. Without partitions it pauses the
-   * consumer: nothing is handed over, whatever it reads now or later.
+   * Pauses the given partitions until `resume`; they stay assigned. Without an argument, pauses the whole consumer,
+   * including partitions assigned later.
    */
   pause(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, true)
   }
 
-  /** Undoes `pause`: for these partitions, or for all. */
+  /** Resumes the given partitions, or all partitions. */
   resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
     this.#session.reading.fetcher.reconsider()
@@ -305,7 +304,7 @@ export class GroupConsumer {
       reader.isPaused = isPaused
   }
 
-  /** Goes on elsewhere in a partition of this member; the group goes on from there, too, once that is committed. */
+  /** Sets the position in an assigned partition. It applies to the group once it is committed. */
   seek(place: NamedPlace, to: StartFrom): void {
     const partition = this.#partition(place)
     const question = questionOf(to)
@@ -314,19 +313,18 @@ export class GroupConsumer {
     else this.#session.reading.fetcher.start(partition.reader, question)
   }
 
-  /** The offset after the last record handed over; undefined while the beginning is being looked up. */
+  /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
   position(place: NamedPlace): Offset | undefined {
     return this.#partition(place).reader.position
   }
 
-  /** Where the group would go on if this member stopped now; undefined before the first commit. */
+  /** Returns the committed offset, or undefined before the first commit. */
   committed(place: NamedPlace): Offset | undefined {
     return this.#partition(place).committed
   }
 
   /**
-   * Records between what is committed and the end of the partition as last heard; undefined before the first
-   * answer.
+   * Returns the lag between the committed offset and the last known end offset, or undefined before the first response.
    */
   lag(place: NamedPlace): number | undefined {
     const { reader, committed } = this.#partition(place)
@@ -336,12 +334,12 @@ export class GroupConsumer {
     return Math.max(0, highWatermark - from)
   }
 
-  /** Commits all that is done. Resolves when it is safe. */
+  /** Commits the offsets of all records marked as done. Resolves when the commit is durable. */
   async commit(): Promise<void> {
     await this.#session.commits.flush()
   }
 
-  /** For `Transaction.commitOffsets`: what was handed over and is not done. */
+  /** For `Transaction.commitOffsets`: the offsets of records delivered but not yet done. */
   forTransaction(): TransactionalOffsets {
     return this.#session.forTransaction()
   }
@@ -355,16 +353,16 @@ export class GroupConsumer {
     return this.#session.commits.deferMarks()
   }
 
-  /** Whether the call that is being made comes from a handler of `run`. */
+  /** Whether the current call comes from a `run` handler. */
   isCalledByHandler(): boolean {
     return this.#session.isCalledByHandler()
   }
 
   /**
-   * Waits for records under way, commits what is done, and leaves the group. A second call waits as well. From
-   * inside a handler of `run` it returns at once: `run` resolves when all of that has happened. Where some records were
-   * marked as done, those that were not count as under way, for `rebalanceTimeoutMs` at most; the one at which a loop was
-   * left, for a second.
+   * Waits for in-flight records, commits processed offsets and leaves the group. A second call also waits. Inside a
+   * `run` handler it returns immediately, and `run` resolves when closing completes. If some records were marked as
+   * done, unmarked records count as in flight for up to `rebalanceTimeoutMs`; the record at which a loop exited counts
+   * for one second.
    */
   async close(): Promise<void> {
     await this.#session.close()

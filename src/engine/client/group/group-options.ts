@@ -1,41 +1,41 @@
 /** How a consumer of a group works, and what it tells about the group. */
 import { type ConsumerOptions, type TopicPartition } from '../consumer.ts'
 
-/** Something that happened to a consumer of a group. */
+/** A rebalance or progress event of a group consumer. */
 export type GroupEvent = {
   readonly partitions: readonly TopicPartition[]
-  /** The likely cause, in a sentence for people. */
+  /** The likely cause, as a human-readable sentence. */
   readonly cause: string
 } & {
   /**
-   * `assigned`: these partitions are read here now. `revoked`: no more, and what was done is committed.
-   * `lost`: others may have read them already, and read again what was not committed. `stuck`: records wait
-   * in them, and the group has not got on for `stuckAfterMs`; told once each time. Without partitions, the member itself
-   * waits: another one has its `instanceId`.
+   * `assigned`: the partitions were assigned to this member. `revoked`: they were revoked, and processed offsets were
+   * committed. `lost`: other members may already own them and will reprocess uncommitted records. `stuck`: they have
+   * pending records but made no progress for `stuckAfterMs`; emitted once per stall. `stuck` without partitions means
+   * that this member cannot join because another member has its `instanceId`.
    */
   readonly type: 'assigned' | 'revoked' | 'lost' | 'stuck'
 }
 
-/** Options of a consumer that shares topics with others. */
+/** Options of a consumer that belongs to a consumer group. */
 export interface GroupConsumerOptions extends ConsumerOptions {
-  /** Name of the group: its members share out the partitions, and it goes on where it stopped. */
+  /** The group ID. Members share the partitions and resume from the group's committed offsets. */
   readonly group: string
   /**
-   * Makes the consumer static (KIP-345): when a process comes back with it within the session, it has its partitions
-   * again, and nobody else had to take them. Default: none.
+   * Enables static membership (KIP-345): a process that rejoins with this ID within the session timeout keeps its
+   * partitions without a rebalance. Default: none.
    */
   readonly instanceId?: string
-  /** `uniform` evens out partitions, `range` keeps those of equal number together. Default: as the group decides. */
+  /** `uniform` balances partitions evenly; `range` co-locates equal partition numbers. Default: chosen by the group. */
   readonly assignor?: 'uniform' | 'range'
-  /** Pause between two commits of what is done, in ms. Default 1000. */
+  /** Interval between commits of processed offsets, in ms. Default 1000. */
   readonly commitIntervalMs?: number
   /**
-   * How long handlers may go on when their partition is taken away or `run` is to end, in ms; then their signal
-   * aborts. Default 30 000.
+   * Time that handlers have to finish after a revocation or a stop request before their signal aborts, in ms. Default
+   * 30 000.
    */
   readonly rebalanceTimeoutMs?: number
-  /** After so long without progress `onEvent` is told that the group is `stuck`, in ms. Default 60 000. */
+  /** Time without progress before `onEvent` receives a `stuck` event, in ms. Default 60 000. */
   readonly stuckAfterMs?: number
-  /** Is told of changes in the group. */
+  /** Called for each `GroupEvent`. */
   readonly onEvent?: (event: GroupEvent) => void
 }

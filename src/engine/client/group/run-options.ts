@@ -9,8 +9,8 @@ import { type NamedTopic } from '../topic-handle.ts'
 import { type Transaction } from '../transaction.ts'
 
 /**
- * A record as a handler gets it, its key and value decoded once. A plain object with these fields fits, for
- * tests of handlers.
+ * A record passed to a handler, with its key and value already deserialized. Tests can pass a plain object with these
+ * fields.
  */
 export interface HandledRecord<K, V> {
   readonly topic: string
@@ -23,77 +23,68 @@ export interface HandledRecord<K, V> {
   readonly headers: readonly RecordHeader[]
 }
 
-/** The arguments of a handler besides the record. */
+/** The second argument of a record handler. */
 export interface HandlerContext {
-  /**
-   * Aborted when the partition has to go to another member, or `run` is to end, and the consumer's
-   * `rebalanceTimeoutMs` is over.
-   */
+  /** Aborts when `rebalanceTimeoutMs` has elapsed after the partition was revoked or `run` was asked to stop. */
   readonly signal: AbortSignal
-  /** 1 at first. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number
 }
 
-/** Deals with a record. When it returns, or its promise resolves, the record is done. */
+/** Processes a record. The record is done when the handler returns or its promise resolves. */
 export type RecordHandler<K, V> = (record: HandledRecord<K, V>, context: HandlerContext) => unknown
 
-/**
- * Deals with a record in a transaction: what it writes with `tx` counts together with the record being done,
- * or not at all.
- */
+/** Processes a record in a transaction. Writes made with `tx` are committed atomically with the record's offset. */
 export type TransactionalHandler<K, V> = (
   record: HandledRecord<K, V>,
   context: HandlerContext & { readonly tx: Transaction },
 ) => unknown
 
-/** The answer to a record that finally failed in `run`. `stop` ends it with the error, and the record is read again. */
+/** What `run` does when a record's last attempt fails. `stop` rejects with the error, and the record is redelivered. */
 export type FailureAction = 'dead-letter' | 'skip' | 'stop'
 
-/** Every field has a default. */
+/** Options of `consumer.run`. Every field has a default. */
 export interface RunOptions<K = unknown, V = unknown> {
   /**
-   * Ends the run: no handler begins, those under way end, and what is done is committed. A record that waits for its turn
-   * or for another try is read again.
+   * Stops the run: no new handler starts, running handlers finish, and processed offsets are committed. Records that
+   * are queued or awaiting a retry are redelivered.
    */
   readonly signal?: AbortSignal
   /**
-   * `partition`: records of a partition one after the other, partitions side by side. `key`: records of a key one after
-   * the other. `max`: how many handlers work at once. Default: by partition, 64.
+   * `by` sets the unit of ordering: records with the same `partition` or `key` are processed sequentially, others
+   * concurrently. `max` limits the number of concurrent handlers. Default: by partition, 64.
    */
   readonly concurrency?: { readonly by: 'key' | 'partition'; readonly max?: number }
-  /**
-   * Default: a record is tried once. Tries that met an error which passes by itself, as in an outage of the cluster, do
-   * not count.
-   */
+  /** Retry policy. Default: one attempt. Transient errors, such as a cluster outage, do not use up attempts. */
   readonly retry?: {
-    /** How often it is tried, the first time included. */
+    /** Maximum number of attempts, including the first. */
     readonly attempts: number
-    /** Default: from 200 to 30 000 ms. */
+    /** Backoff between attempts. Default: from 200 to 30 000 ms. */
     readonly backoff?: { readonly initialMs: number; readonly maxMs: number }
-    /** Which errors are worth another try. Default: all. */
+    /** Selects the errors to retry. Default: all. */
     readonly when?: (error: unknown) => boolean
   }
   /**
-   * Topic for records that finally failed, which has to exist and is none that the run reads: its name or its handle. Their headers say why, from
-   * where and after how many tries. No record goes there for an error that the next one would meet as well, such as a
-   * missing right: that ends the run.
+   * Dead-letter topic (name or handle) for records whose last attempt failed. It must exist and must not be consumed by
+   * this run. Headers record the reason, origin and attempt count. An error that would affect every record, such as a
+   * missing ACL, ends the run instead.
    */
   readonly deadLetter?: NamedTopic
-  /** Default: `dead-letter` when there is a topic for it, else `stop`. */
+  /** Chooses the action after the last failed attempt. Default: `dead-letter` if `deadLetter` is set, otherwise `stop`. */
   readonly onFailure?: (error: unknown, record: Partial<HandledRecord<K, V>>) => FailureAction
 }
 
 /**
- * As for `run`, but all handlers run one after the other. A failed try undoes its transaction, also what others of its
- * handlers wrote with `tx`: those run again. What handlers do elsewhere is not undone.
+ * Options of a transactional `run`, whose handlers run sequentially. A failed attempt aborts the whole transaction, so
+ * the other handlers in it run again. Side effects outside `tx` are not rolled back.
  */
 export interface TransactionalRunOptions<K = unknown, V = unknown> extends Omit<
   RunOptions<K, V>,
   'concurrency'
 > {
-  /** A producer with a `transactionalId`, which does nothing else meanwhile. */
+  /** A producer with a `transactionalId`, used exclusively by this run. */
   readonly transaction: Producer
-  /** Records of a transaction at most. Default: as many as come together and are worked on in about a second. */
+  /** Maximum records per transaction. Default: the available records that can be processed in about one second. */
   readonly recordCountMax?: number
 }
 

@@ -5,58 +5,58 @@ import { type HandledRecord, type RunOptions } from '../group/run-options.ts'
 import { checkIsObject, checkNames } from '../option-names.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
-/** Which share group works on a topic. */
+/** Options of `client.queue`. */
 export interface QueueOptions {
-  /** Name of the share group. Each record goes to one of its workers, however many there are. */
+  /** The share group ID. Each record is delivered to one of the group's workers. */
   readonly group: string
-  /** Where a new group begins. Default `earliest`: records that were sent before the first worker started are worked on. */
+  /** Start position of a new group. Default `earliest`, which includes records sent before the first worker started. */
   readonly from?: 'earliest' | 'latest'
-  /** `committed` leaves out records of open and aborted transactions. Default `committed`. */
+  /** Isolation level. `committed` excludes records of open and aborted transactions. Default `committed`. */
   readonly isolation?: Isolation
   /**
-   * How long a worker may be silent before others get its records, in ms. It renews its locks by itself, so this bounds
-   * a blocked event loop and a lost machine, not a handler. Default 15 000.
+   * Lock duration: how long a worker may be unresponsive before its records are redelivered, in ms. Locks are renewed
+   * automatically, so this covers a blocked event loop or a failed host and does not limit handlers. Default 15 000.
    */
   readonly lockMs?: number
-  /** How long handlers may go on when `run` is to end, in ms; then their signal aborts. Default 30 000. */
+  /** Time that handlers have to finish after a stop request before their signal aborts, in ms. Default 30 000. */
   readonly stopTimeoutMs?: number
-  /** A handler that has run for so long, in ms, is named in a warning. It goes on, and keeps its record. Default 600 000. */
+  /** Logs a warning when a handler has run this long, in ms. The handler continues and keeps its record. Default 600 000. */
   readonly stuckAfterMs?: number
 }
 
-/** A record as the handler of a queue gets it. */
+/** A record passed to a queue handler. */
 export interface QueuedRecord<K, V> extends HandledRecord<K, V> {
-  /** The same in all tries of the record, and in no other record: a handler can tell by it that it has done the work before. */
+  /** Unique record ID that is stable across attempts. Use it as an idempotency key. */
   readonly id: string
 }
 
-/** The arguments of a queue's handler besides the record. */
+/** The second argument of a queue handler. */
 export interface QueueContext {
-  /** Aborted when the worker has lost the record to another one, or `run` is to end and `stopTimeoutMs` is over. */
+  /** Aborts when the worker loses the record's lock, or when `stopTimeoutMs` has elapsed after a stop request. */
   readonly signal: AbortSignal
-  /** 1 at first. The tries of all workers count, and so does the death of a worker that had the record. */
+  /** The attempt number, starting at 1. It counts attempts by all workers, including workers that crashed. */
   readonly attempt: number
 }
 
-/** Deals with a record. When it returns, or its promise resolves, the record is done. */
+/** Processes a record. The record is done when the handler returns or its promise resolves. */
 export type QueueHandler<K, V> = (record: QueuedRecord<K, V>, context: QueueContext) => unknown
 
-/** Every field has a default. */
+/** Options of `queue.run`. Every field has a default. */
 export interface QueueRunOptions<K = unknown, V = unknown> {
-  /** Ends the run: no handler begins, those under way end, and records that were not begun go to other workers. */
+  /** Stops the run: no new handler starts, running handlers finish, and unstarted records are released to other workers. */
   readonly signal?: AbortSignal
-  /** How many handlers work at once. Default 1. */
+  /** Maximum number of concurrent handlers. Default 1. */
   readonly concurrency?: number
-  /** As for `consumer.run`, but the default is 5 attempts, and any worker may make the next one. */
+  /** Retry policy, as in `consumer.run`, but the default is 5 attempts and any worker may make the next attempt. */
   readonly retry?: Partial<NonNullable<RunOptions['retry']>> & {
     /** Keeps records that wait for longer than a minute; made when needed. Default: `TOPIC.GROUP.retry`. */
     readonly topic?: NamedTopic
   }
-  /** As for `consumer.run`: the topic for records that finally failed, which has to exist. */
+  /** Dead-letter topic for records whose last attempt failed, as in `consumer.run`. It must exist. */
   readonly deadLetter?: NamedTopic
   /**
-   * Default: `dead-letter` when there is a topic for it, else `skip` with a warning; `stop` for an error that each
-   * record would meet, such as a missing right.
+   * Chooses the action after the last failed attempt. Default: `dead-letter` if `deadLetter` is set, otherwise `skip`
+   * with a warning; `stop` for an error that would affect every record, such as a missing ACL.
    */
   readonly onFailure?: NonNullable<RunOptions<K, V>['onFailure']>
 }

@@ -22,8 +22,8 @@ import { ShareMember } from './share-member.ts'
 import { ReadingSchemas } from '../schemas/reading.ts'
 
 /**
- * Works on the records of a topic as one of any number of workers (a share group, KIP-932). Each record goes to one worker
- * at a time, at least once, in no order. Made by `client.queue(topic, { group })`.
+ * Processes a topic as a worker in a share group (KIP-932). Each record is delivered at least once, to one worker at a
+ * time, without ordering. Create it with `client.queue(topic, { group })`.
  *
  * @example
  * await client.queue(jobs, { group: 'resize' }).run(async ({ value }) => resize(value), { concurrency: 32, deadLetter: 'jobs.dead', signal })
@@ -54,10 +54,10 @@ export class Queue<K, V> {
   }
 
   /**
-   * Hands records to `handler` until `signal` aborts or the queue is closed, and resolves when the handlers have ended and
-   * the brokers know what is done. A record whose handler fails is tried again after a pause, while others go on. Rejects
-   * with `HANDLER_FAILED` when `onFailure` says `stop`, with `GROUP_ID_NOT_FOUND` when consumers have the group's name, and
-   * when a topic or a right is missing. A cluster that is not there yet is waited for, with a warning.
+   * Calls `handler` for each record until `signal` aborts or the queue is closed. Resolves once handlers have finished
+   * and their records are acknowledged. A failed record is retried after a backoff without blocking others. Rejects
+   * with `HANDLER_FAILED` if `onFailure` returns `stop`, with `GROUP_ID_NOT_FOUND` if a consumer group has the same ID,
+   * and if a topic or ACL is missing. If the cluster is not yet reachable, it logs a warning and waits.
    */
   async run(handler: QueueHandler<K, V>, options: QueueRunOptions<K, V> = {}): Promise<void> {
     checkQueueRun(handler, options)
@@ -82,12 +82,12 @@ export class Queue<K, V> {
     }
   }
 
-  /** Whether the call that is being made comes from a handler of `run`. */
+  /** Whether the current call comes from a `run` handler. */
   isCalledByHandler(): boolean {
     return this.#cluster.ports.origins?.current().has(this) === true
   }
 
-  /** Ends each `run` as its signal would, and waits for that. From inside a handler it returns at once. */
+  /** Stops every `run` as its signal would, and waits for it. Inside a handler it returns immediately. */
   async close(): Promise<void> {
     this.#isClosed = true
     for (const ending of this.#runs.keys()) ending.abort()

@@ -26,25 +26,25 @@ export interface NewSchema {
   /** Default `AVRO`. */
   readonly type?: SchemaType
   readonly text: string
-  /** The version -1 is the latest. */
+  /** Referenced schemas. Version -1 means the latest. */
   readonly references?: readonly SchemaReference[]
 }
 
 /** The state of the registry, or the settings of one subject. */
 export interface SchemaRegistryDescription {
-  /** The settings that were set. */
+  /** The explicitly configured settings. */
   readonly own: SchemaSettings
-  /** The settings that hold. */
+  /** The effective settings. */
   readonly inForce: SchemaSettings
-  /** Sentences on what is wrong in the records of another registry, such as an id with two schemas. */
+  /** Problems found in records written by another registry, such as one ID with two schemas. */
   readonly findings: readonly string[]
   readonly subjectCount: number
   readonly schemaCount: number
 }
 
 /**
- * Made by its client as `client.admin.schemas`. Every call takes `signal` and `timeoutMs`, and fails with
- * `SCHEMA_REGISTRY_OFF` before `takeOver`. Semantics: Confluent's Schema Registry.
+ * Manages the Confluent-compatible schema registry. Available as `client.admin.schemas`. Every call accepts `signal`
+ * and `timeoutMs`, and fails with `SCHEMA_REGISTRY_OFF` before `takeOver`.
  *
  * @example
  * const { id } = await client.admin.schemas.register('orders-value', { text: await readFile('order.avsc', 'utf8') })
@@ -58,18 +58,18 @@ export class SchemaAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Turns the registry on, with the schemas that `_schemas` has. From then on only the cluster writes that topic. */
+  /** Enables the registry with the schemas stored in `_schemas`. Only the cluster can then write to that topic. */
   async takeOver(options: CallOptions = {}): Promise<SchemaRegistryDescription> {
     await this.#ask('take-over-schemas', { isUndone: false }, options)
     return this.describe(options)
   }
 
-  /** Turns the registry off again, so that another one can write `_schemas`. The schemas stay. */
+  /** Disables the registry so that another registry can write to `_schemas`. The schemas are kept. */
   async undoTakeOver(options: CallOptions = {}): Promise<void> {
     await this.#ask('take-over-schemas', { isUndone: true }, options)
   }
 
-  /** The settings of the registry or of a subject. */
+  /** Returns the settings of the registry or of a subject. */
   async describe(
     options: CallOptions & { readonly subject?: string } = {},
   ): Promise<SchemaRegistryDescription> {
@@ -77,7 +77,7 @@ export class SchemaAdmin {
     return this.#ask('describe-schema-registry', subject === undefined ? {} : { subject }, options)
   }
 
-  /** Changes settings of all subjects, or of one. Those that are absent stay. */
+  /** Updates the global settings or those of one subject. Omitted settings are unchanged. */
   async configure(
     settings: SchemaSettings,
     options: CallOptions & { readonly subject?: string; readonly force?: boolean } = {},
@@ -89,7 +89,7 @@ export class SchemaAdmin {
     await this.#ask('configure-schemas', request, options)
   }
 
-  /** The latest version of each subject, or all versions of one. Their texts are empty. `SUBJECT_NOT_FOUND`. */
+  /** Lists the latest version of each subject, or all versions of one, without schema text. `SUBJECT_NOT_FOUND`. */
   async list(
     options: CallOptions & { readonly subject?: string; readonly withDeleted?: boolean } = {},
   ): Promise<readonly SubjectVersion[]> {
@@ -100,7 +100,7 @@ export class SchemaAdmin {
     ).versions
   }
 
-  /** One version of a subject with its text; default: the latest. `SUBJECT_NOT_FOUND`, `SCHEMA_VERSION_NOT_FOUND`. */
+  /** Returns one version of a subject (default: the latest). `SUBJECT_NOT_FOUND`, `SCHEMA_VERSION_NOT_FOUND`. */
   async version(
     subject: string,
     options: CallOptions & { readonly version?: number } = {},
@@ -119,13 +119,16 @@ export class SchemaAdmin {
     return found
   }
 
-  /** The schema with an id, also after a soft deletion. `SCHEMA_NOT_FOUND`. */
+  /** Returns a schema by ID, even after a soft delete. `SCHEMA_NOT_FOUND`. */
   async get(id: number, options: CallOptions = {}): Promise<SchemaText> {
     const request = { id: checkedNumber('an id', id, 0), asDescriptors: false }
     return (await this.#ask('get-schema', request, options)).schema
   }
 
-  /** Adds a version, unless the subject has this schema. `INCOMPATIBLE_SCHEMA` names the fields; `INVALID_SCHEMA`. */
+  /**
+   * Registers a new version unless the subject already has this schema. `INCOMPATIBLE_SCHEMA` (names the fields),
+   * `INVALID_SCHEMA`.
+   */
   async register(
     subject: string,
     schema: NewSchema,
@@ -135,7 +138,7 @@ export class SchemaAdmin {
     return (await this.#ask('register-schema', request, options)).registered
   }
 
-  /** The version that a schema has in a subject. `SUBJECT_NOT_FOUND`, `SCHEMA_NOT_FOUND`. */
+  /** Looks up the version of a schema in a subject. `SUBJECT_NOT_FOUND`, `SCHEMA_NOT_FOUND`. */
   async lookUp(
     subject: string,
     schema: NewSchema,
@@ -145,7 +148,7 @@ export class SchemaAdmin {
     return (await this.#ask('look-up-schema', { ...request, withDeleted: false }, options)).found
   }
 
-  /** Why `register` would refuse the schema as incompatible, a sentence for each field; none when it would not. */
+  /** Checks compatibility without registering. Returns one message per incompatible field, or none if compatible. */
   async check(
     subject: string,
     schema: NewSchema,
@@ -155,8 +158,8 @@ export class SchemaAdmin {
   }
 
   /**
-   * Deletes a subject or one version, and gives the versions. Their records can still be read, until they are deleted a
-   * second time with `permanent`. `SCHEMA_IS_REFERENCED`.
+   * Soft-deletes a subject or one version and returns the deleted versions. Their records stay readable until a second
+   * delete with `permanent`. `SCHEMA_IS_REFERENCED`.
    */
   async delete(
     subject: string,

@@ -9,11 +9,11 @@ import { type SchemaCodec } from '../../ports/schema-codec.ts'
 import { SluiceError } from '../errors.ts'
 import { type KnownSchemas } from './known-schemas.ts'
 
-/** How a serde uses the registry. */
+/** Schema registry options of a serde. */
 export interface RegistryOptions {
-  /** False: the schema is only looked up, and a send fails if nobody has registered it. Default true. */
+  /** Registers the schema automatically. If false, a send fails unless it is already registered. Default true. */
   readonly register?: boolean
-  /** Default: `TOPIC-key` or `TOPIC-value`. */
+  /** The subject name. Default: `TOPIC-key` or `TOPIC-value`. */
   readonly subject?: string | ((topic: string) => string)
 }
 
