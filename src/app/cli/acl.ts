@@ -29,8 +29,8 @@ interface AclOptions {
 
 const help = `
 Operations: ${operationNames.join(', ')}.
-A right to read, write, delete or alter also allows to describe. A denial wins over all that is allowed.
-Access control lists count where authorizer.class.name is set on every node.
+Allowing read, write, delete or alter also allows describe. A deny ACL overrides any allow ACL.
+ACLs are enforced only when authorizer.class.name is set on every node.
 
 Examples:
   sluice acl list
@@ -45,33 +45,33 @@ Examples:
 export function addCommand(program: Command): void {
   const acl = program
     .command('acl')
-    .description('Access control lists: who may do what.')
+    .description('Manage access control lists (ACLs).')
     .addHelpText('after', help)
-  withFilter(acl.command('list').description('entries, all or some')).action(list)
-  withFilter(acl.command('add').description('allows or denies something'))
-    .option('--producer', 'all that a producer needs on the topic')
-    .option('--consumer', 'all that a consumer needs on the topic and the group')
+  withFilter(acl.command('list').description('List ACLs, optionally filtered')).action(list)
+  withFilter(acl.command('add').description('Add allow or deny ACLs'))
+    .option('--producer', 'add the ACLs that a producer needs on the topic')
+    .option('--consumer', 'add the ACLs that a consumer needs on the topic and the group')
     .action(add)
-  withFilter(acl.command('remove').description('removes entries, all that fit')).action(remove)
+  withFilter(acl.command('remove').description('Remove all matching ACLs')).action(remove)
   acl
     .command('suggest')
-    .description('the rights that were refused of late, as commands; needs audit.log.topic')
-    .option('--principal <User:name>', 'of one principal only')
-    .option('--since <duration>', 'how far to look back', '1h')
+    .description('Suggest ACLs for recently denied requests (requires audit.log.topic)')
+    .option('--principal <User:name>', 'only this principal')
+    .option('--since <duration>', 'how far back to read the audit log', '1h')
     .action(suggest)
 }
 
 function withFilter(command: Command): Command {
   return command
-    .option('--principal <User:name>', 'who; User:* for everybody')
-    .option('--operation <operation>', 'what (repeatable)', collect)
-    .option('--topic <name>', 'on a topic; * for all')
-    .option('--group <name>', 'on a consumer group; * for all')
-    .option('--transactional-id <id>', 'on a transactional id; * for all')
-    .option('--cluster', 'on the cluster')
-    .option('--prefixed', 'on all whose names begin with the name')
-    .option('--host <address>', 'from one address only')
-    .option('--deny', 'entries that deny')
+    .option('--principal <User:name>', 'principal; User:* means any user')
+    .option('--operation <operation>', 'operation (repeatable)', collect)
+    .option('--topic <name>', 'topic resource; * means any topic')
+    .option('--group <name>', 'group resource; * means any group')
+    .option('--transactional-id <id>', 'transactional ID resource; * means any ID')
+    .option('--cluster', 'cluster resource')
+    .option('--prefixed', 'treat the resource name as a prefix')
+    .option('--host <address>', 'client IP address that the ACL applies to')
+    .option('--deny', 'deny ACLs instead of allow ACLs')
 }
 
 async function list(options: AclOptions, command: Command): Promise<void> {

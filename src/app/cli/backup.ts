@@ -20,9 +20,9 @@ import { collect, Shell } from './shell.ts'
 const skewMsMax = 60_000
 
 const help = `
-The store holds the topics that have remote.storage.enable=true. Credentials come from the AWS SDK's default chain, such
-as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. An interrupted restore resumes when you run it again. A restore lists
-what it could not bring back, such as compacted topics, Streams state and queue state (notRestored with --json).
+The object store holds the topics that have remote.storage.enable=true. Credentials come from the AWS SDK's default chain,
+such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. An interrupted restore resumes when you run it again. A restore lists
+what it could not restore, such as compacted topics, Streams state and queue state (notRestored with --json).
 
 Examples:
   sluice backup list --store s3://records/main
@@ -32,30 +32,23 @@ Examples:
 export function addCommand(program: Command): void {
   const backup = program
     .command('backup')
-    .description('Topics in an object store.')
+    .description('List and restore topic backups in an object store.')
     .addHelpText('after', help)
   withStore(backup.command('list'))
-    .description('topics in the store, and how old their newest records are; needs no cluster')
+    .description('List the backups and the age of their newest records; needs no running cluster')
     .action(list)
   withStore(backup.command('restore [topics...]'))
-    .description('make topics again, by name or id, with offsets, settings, groups and schemas')
-    .option('--all', 'every topic that was not deleted, and that the cluster lacks')
-    .option('--as <name>', 'another name for the one topic')
+    .description('Restore topics by name or ID, with their offsets, settings, groups and schemas')
+    .option('--all', 'restore every topic that was not deleted and is missing from the cluster')
+    .option('--as <name>', 'restore a single topic under this name')
     .option(
       '--replication-factor <n>',
-      'default: as it was, or the number of machines if they are fewer',
+      'replication factor (default: the original, limited to the number of hosts)',
     )
-    .option(
-      '--config <key=value>',
-      'a setting that is to be other than it was (repeatable)',
-      collect,
-    )
-    .option('--set-aside', 'as it was before a leader that lacked records took over')
-    .option(
-      '--skip-damaged',
-      'go on without objects that are damaged or gone, and name their offsets',
-    )
-    .option('--no-schemas', 'leave the schema registry as it is')
+    .option('--config <key=value>', 'override a topic setting (repeatable)', collect)
+    .option('--set-aside', 'restore the log as it was before an unclean leader election')
+    .option('--skip-damaged', 'skip corrupt or missing objects, and report their offsets')
+    .option('--no-schemas', 'do not restore the schema registry')
     .action(restore)
 }
 
@@ -63,14 +56,14 @@ function withStore(command: Command): Command {
   return command
     .option(
       '--store <url>',
-      's3://BUCKET/PREFIX or file:///FOLDER (env SLUICE_REMOTE_LOG_STORAGE_URL)',
+      'object store URL: s3://BUCKET/PREFIX or file:///DIRECTORY (env SLUICE_REMOTE_LOG_STORAGE_URL)',
     )
     .option(
       '--endpoint <url>',
-      'of a store that is not Amazon’s (env SLUICE_REMOTE_LOG_STORAGE_ENDPOINT)',
+      'endpoint of an S3-compatible store (env SLUICE_REMOTE_LOG_STORAGE_ENDPOINT)',
     )
-    .option('--region <name>', 'of the bucket (env AWS_REGION)')
-    .option('--node-config <file>', 'take these three from the file of a node')
+    .option('--region <name>', 'region of the bucket (env AWS_REGION)')
+    .option('--node-config <file>', 'read the URL, endpoint and region from a node configuration')
     .option('--cluster <id>', 'only the topics of this cluster')
 }
 

@@ -18,43 +18,45 @@ const inFlightCountMax = 20_000
 const mib = 1024 * 1024
 
 const help = `
+The benchmarks write records to the topic that you name.
+
 Examples:
   sluice topic create bench --partitions 6
   sluice bench produce bench --records 1000000 --size 100
   sluice bench consume bench --records 1000000
-  sluice bench latency bench                          one record after the other, acknowledged by all replicas
+  sluice bench latency bench
   sluice topic delete bench`
 
 export function addCommand(program: Command): void {
   const bench = program
     .command('bench')
-    .description('Measure a cluster from this machine. Writes records into the topic you name.')
+    .description('Measure throughput and latency.')
     .addHelpText('after', help)
-  const codec = new Option('--compression <codec>', 'of batches')
+  const codec = new Option('--compression <codec>', 'batch compression codec')
     .choices([...compressionNames])
     .default('none')
   bench
     .command('produce <topic>')
-    .description('how many records a second the cluster takes')
-    .option('--records <n>', 'how many', '1000000')
-    .option('--size <bytes>', 'of each value', '100')
+    .description('Measure producer throughput')
+    .option('--records <n>', 'number of records', '1000000')
+    .option('--size <bytes>', 'size of each value', '100')
     .addOption(codec)
     .action(async (topic: string, options: BenchOptions, command: Command) => {
       await write(topic, { options, command, countMax: inFlightCountMax })
     })
   bench
     .command('latency <topic>')
-    .description('how long a record takes until all replicas in sync have it')
-    .option('--records <n>', 'how many, one after the other', '1000')
-    .option('--size <bytes>', 'of each value', '100')
+    .description('Measure produce latency with acks=all, one record at a time')
+    .option('--records <n>', 'number of records', '1000')
+    .option('--size <bytes>', 'size of each value', '100')
     .addOption(codec)
     .action(async (topic: string, options: BenchOptions, command: Command) => {
       await write(topic, { options, command, countMax: 0 })
     })
   bench
     .command('consume <topic>')
-    .description('how many records a second a consumer gets, from the beginning')
-    .option('--records <n>', 'how many at most', '1000000')
+    .description('Measure consumer throughput from the earliest offset')
+    .option('--records <n>', 'maximum number of records', '1000000')
     .action(read)
 }
 

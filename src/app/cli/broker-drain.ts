@@ -22,14 +22,17 @@ const markKey = 'cordoned.log.dirs'
 export function addDrainCommands(broker: Command): void {
   broker
     .command('drain <id>')
-    .description('move every partition off a broker, and give it no new ones')
-    .option('--no-wait', 'do not wait until it is empty')
+    .description('Move all replicas off a broker, and assign it no new ones')
+    .option('--no-wait', 'do not wait until the broker is empty')
     .option(...throttleOption)
     .action(drain)
-  broker.command('undrain <id>').description('let a broker get partitions again').action(undrain)
+  broker
+    .command('undrain <id>')
+    .description('Allow replicas on a drained broker again')
+    .action(undrain)
   broker
     .command('decommission <id>')
-    .description('drain a broker, wait until it has stopped, and forget it')
+    .description('Drain a broker, wait until it stops, and unregister it')
     .option(...throttleOption)
     .action(decommission)
 }

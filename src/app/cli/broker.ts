@@ -13,25 +13,29 @@ import { tell } from './findings.ts'
 import { Shell, wholeNumber } from './shell.ts'
 
 const help = `
-Where a node runs several brokers (broker.processes), its id means all of them for safe-to-stop, drain, undrain and decommission.
+If a node runs several brokers (broker.processes), safe-to-stop, drain, undrain and decommission with its ID apply to all of them.
 
 Examples:
   sluice broker list
   sluice broker describe 2 --json
   sluice broker safe-to-stop 2 && systemctl restart sluice
-  sluice broker drain 2           before its machine is worked on for long
-  sluice broker decommission 2    before it goes for good`
+  sluice broker drain 2           # before long maintenance
+  sluice broker undrain 2
+  sluice broker decommission 2    # before permanent removal`
 
 export function addCommand(program: Command): void {
-  const broker = program.command('broker').description('Brokers.').addHelpText('after', help)
-  broker.command('list').description('registered brokers').action(list)
+  const broker = program
+    .command('broker')
+    .description('Inspect, drain or decommission brokers.')
+    .addHelpText('after', help)
+  broker.command('list').description('List the registered brokers').action(list)
   broker
     .command('describe <id>')
-    .description('one broker: endpoints, state, the partitions it leads and holds')
+    .description('Show the endpoints, state and partitions of a broker')
     .action(describe)
   broker
     .command('safe-to-stop <id>')
-    .description('what would stop if this broker ended now; status 1 when something would')
+    .description('Check whether a broker can stop without an outage; exit status 1 if not')
     .action(safeToStop)
   addDrainCommands(broker)
 }

@@ -16,33 +16,33 @@ interface CertOptions {
 }
 
 const help = `
-The authority's key has no password, and no certificate can be revoked: where that matters, use the authority of your organisation.
+The CA key is not encrypted, and certificates cannot be revoked. In production, use your organisation's CA.
 
 Examples:
-  sluice cert authority                                  # certs/ca.pem, certs/ca.key
+  sluice cert authority                                  # writes certs/ca.pem and certs/ca.key
   sluice cert issue node-1 --host 10.0.0.1 --host node-1.example.com
-  sluice cert issue ann                                  # for a client, which is User:CN=ann then`
+  sluice cert issue ann                                  # client certificate for User:CN=ann`
 
 const dayMs = 86_400_000
 
 export function addCommand(program: Command): void {
   const cert = program
     .command('cert')
-    .description('An authority and certificates, for trying out encryption and for tests.')
+    .description('Create TLS certificates for development and tests.')
     .addHelpText('after', help)
   cert
     .command('authority')
-    .description('makes ca.pem, which everybody trusts, and ca.key, which signs')
-    .option('--dir <folder>', 'where they go', 'certs')
-    .option('--name <text>', 'its name', 'Sluice authority')
-    .option('--days <count>', 'how long it is valid', '3650')
+    .description('Create a certificate authority (CA): certificate ca.pem and signing key ca.key')
+    .option('--dir <dir>', 'output directory', 'certs')
+    .option('--name <text>', 'common name of the CA', 'Sluice authority')
+    .option('--days <count>', 'validity period in days', '3650')
     .action(authority)
   cert
     .command('issue <name>')
-    .description('makes or renews NAME.pem, with a certificate and its key')
-    .option('--dir <folder>', 'where the authority is, and the file goes', 'certs')
-    .option('--host <name>', 'a name or address at which the node is called (repeatable)', collect)
-    .option('--days <count>', 'how long it is valid', '365')
+    .description('Create or renew NAME.pem, which holds a certificate and its key')
+    .option('--dir <dir>', 'directory of the CA and of the new file', 'certs')
+    .option('--host <name>', 'host name or IP address of the node (repeatable)', collect)
+    .option('--days <count>', 'validity period in days', '365')
     .action(issue)
 }
 

@@ -26,36 +26,52 @@ const defaultDir = '.sluice/cluster'
 const readinessMsMax = 5000
 
 const help = `
+Each node is a background process that keeps running after the shell exits.
+
 Examples:
-  sluice cluster up                    three nodes, data kept in ${defaultDir}
+  sluice cluster up                    # three nodes, with data in ${defaultDir}
   sluice cluster up --nodes 1 --ports auto --dir /tmp/one
-  sluice cluster kill 2                as a crash; then: sluice cluster start 2
-  sluice cluster logs 2`
+  sluice cluster status
+  sluice cluster logs 2
+  sluice cluster stop 2
+  sluice cluster start 2
+  sluice cluster restart 2
+  sluice cluster kill 2                # simulate a crash
+  sluice cluster pause 2               # simulate a hang
+  sluice cluster resume 2
+  sluice cluster down
+  sluice cluster wipe --yes`
 
 export function addCommand(program: Command): void {
   const cluster = program
     .command('cluster')
-    .description('A local cluster of real processes that survives the shell.')
+    .description('Run a local cluster of background processes.')
     .addHelpText('after', help)
-  sub(cluster, 'up', 'start every node, formatting a new directory; waits until all are ready')
-    .option('--nodes <n>', 'how many brokers (default: 3, or as the cluster is)')
-    .option('--processes <n>', 'brokers that each node of a new cluster runs, on free ports')
-    .option('--split-roles', 'three controllers beside the brokers, in processes of their own')
-    .option('--ports <default|auto>', 'default: 7092 + 100 × (i − 1) …; auto: free ones', 'default')
-    .option('--set <key=value>', 'a setting of every node of a new cluster (repeatable)', collect)
+  sub(cluster, 'up', 'Start all nodes, formatting them if new, and wait until they are ready')
+    .option('--nodes <n>', 'number of brokers (default: 3, or the size of the existing cluster)')
+    .option('--processes <n>', 'broker processes per node of a new cluster, on free ports')
+    .option('--split-roles', 'run three dedicated controllers in addition to the brokers')
+    .option(
+      '--ports <default|auto>',
+      'default: 7092, 7192, 7292, …; auto: any free ports',
+      'default',
+    )
+    .option('--set <key=value>', 'setting for every node of a new cluster (repeatable)', collect)
     .action(up)
-  sub(cluster, 'status', 'nodes, ports, processes and readiness').action(status)
-  sub(cluster, 'down', 'stop every node').action(down)
-  sub(cluster, 'wipe', 'kill every node and remove the directory')
-    .option('--yes', 'do not ask')
+  sub(cluster, 'status', 'Show the ports, process and readiness of each node').action(status)
+  sub(cluster, 'down', 'Stop all nodes and keep their data').action(down)
+  sub(cluster, 'wipe', 'Kill all nodes and delete the cluster directory')
+    .option('--yes', 'do not ask for confirmation')
     .action(wipe)
-  sub(cluster, 'logs <id>', 'print the log of a node').action(logs)
-  onNode(cluster, 'start', 'start a node', async (local, id) => local.start(id))
-  onNode(cluster, 'stop', 'stop a node in a controlled way', async (local, id) => local.stop(id))
-  onNode(cluster, 'kill', 'SIGKILL a node', async (local, id) => local.kill(id))
-  onNode(cluster, 'pause', 'SIGSTOP a node', async (local, id) => local.pause(id))
-  onNode(cluster, 'resume', 'SIGCONT a node', async (local, id) => local.resume(id))
-  onNode(cluster, 'restart', 'stop and start a node', async (local, id) => {
+  sub(cluster, 'logs <id>', 'Print the log of a node').action(logs)
+  onNode(cluster, 'start', 'Start a node', async (local, id) => local.start(id))
+  onNode(cluster, 'stop', 'Stop a node with a controlled shutdown', async (local, id) =>
+    local.stop(id),
+  )
+  onNode(cluster, 'kill', 'Kill a node (SIGKILL)', async (local, id) => local.kill(id))
+  onNode(cluster, 'pause', 'Pause a node (SIGSTOP)', async (local, id) => local.pause(id))
+  onNode(cluster, 'resume', 'Resume a paused node (SIGCONT)', async (local, id) => local.resume(id))
+  onNode(cluster, 'restart', 'Stop and start a node', async (local, id) => {
     await local.stop(id)
     return local.start(id)
   })

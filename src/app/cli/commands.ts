@@ -14,38 +14,38 @@ interface CommandEntry {
 /** Every command but `completion`, which describes them all, in the order of the help. */
 export const commands: Readonly<Record<string, CommandEntry>> = {
   dev: {
-    summary: 'a cluster to play with, in this process',
+    summary: 'Run a development cluster in this process',
     load: async () => import('./dev.ts'),
   },
-  start: { summary: 'run one node', load: async () => import('./start.ts') },
+  start: { summary: 'Run one node', load: async () => import('./start.ts') },
   format: {
-    summary: 'prepare the directories of a new node',
+    summary: 'Format the storage directories of a new node',
     load: async () => import('./format.ts'),
   },
   'random-uuid': {
-    summary: 'print a fresh id for a cluster or directory',
+    summary: 'Print a random cluster ID or directory ID',
     load: async () => import('./random-uuid.ts'),
   },
   config: {
-    summary: 'show, read and change settings',
+    summary: 'Show and change settings',
     load: async () => import('./config.ts'),
   },
   cluster: {
-    summary: 'a local cluster of real processes',
+    summary: 'Run a local cluster of background processes',
     load: async () => import('./cluster.ts'),
   },
   console: {
-    summary: 'open the console of a node in the browser',
+    summary: 'Open the web console in a browser',
     load: async () => import('./console.ts'),
   },
   topic: {
-    summary: 'create, list, describe, alter, delete topics',
+    summary: 'Create, list, describe, alter or delete topics',
     load: async () => import('./topic.ts'),
   },
-  produce: { summary: 'write lines to a topic', load: async () => import('./produce.ts') },
-  consume: { summary: 'read records of a topic', load: async () => import('./consume.ts') },
+  produce: { summary: 'Write lines or files to a topic', load: async () => import('./produce.ts') },
+  consume: { summary: 'Print the records of a topic', load: async () => import('./consume.ts') },
   group: {
-    summary: 'groups of consumers, their lag and offsets',
+    summary: 'Manage consumer groups and share groups',
     load: async () => import('./group.ts'),
   },
   scheduled: {
@@ -57,72 +57,75 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./dlq.ts'),
   },
   queue: {
-    summary: 'Older name for scheduled and dlq together',
+    summary: 'Manage scheduled and dead-letter records (older command)',
     load: async () => import('./queue.ts'),
   },
   schema: {
-    summary: 'the schema registry: add, check and show schemas',
+    summary: 'Manage the schema registry',
     load: async () => import('./schema.ts'),
   },
-  user: { summary: 'users who can log in', load: async () => import('./user.ts') },
-  acl: { summary: 'who may do what', load: async () => import('./acl.ts') },
+  user: { summary: 'Manage SASL/SCRAM users', load: async () => import('./user.ts') },
+  acl: { summary: 'Manage access control lists (ACLs)', load: async () => import('./acl.ts') },
   cert: {
-    summary: 'certificates for trying out encryption',
+    summary: 'Create TLS certificates for development and tests',
     load: async () => import('./cert.ts'),
   },
   quota: {
-    summary: 'how much users, clients and addresses may use',
+    summary: 'Manage quotas of users, client IDs and IP addresses',
     load: async () => import('./quota.ts'),
   },
-  broker: { summary: 'list and describe brokers', load: async () => import('./broker.ts') },
+  broker: {
+    summary: 'Inspect, drain or decommission brokers',
+    load: async () => import('./broker.ts'),
+  },
   quorum: {
-    summary: 'state of the metadata quorum',
+    summary: 'Inspect, change or recover the metadata quorum',
     load: async () => import('./quorum.ts'),
   },
   features: {
-    summary: 'features whose levels the cluster agrees on',
+    summary: 'Show, upgrade or downgrade feature levels',
     load: async () => import('./features.ts'),
   },
   metadata: {
-    summary: 'browse the cluster metadata as a tree',
+    summary: 'Browse the cluster metadata as a tree',
     load: async () => import('./metadata.ts'),
   },
   transaction: {
-    summary: 'transactions of producers: list, describe, abort',
+    summary: 'List, describe or abort transactions',
     load: async () => import('./transaction.ts'),
   },
   streams: {
-    summary: 'applications that process streams: describe, reset',
+    summary: 'Describe or reset stream-processing applications',
     load: async () => import('./streams.ts'),
   },
-  elect: { summary: 'move leadership', load: async () => import('./elect.ts') },
+  elect: { summary: 'Elect partition leaders', load: async () => import('./elect.ts') },
   reassign: {
-    summary: 'move partitions to other brokers',
+    summary: 'Reassign partitions to other brokers',
     load: async () => import('./reassign.ts'),
   },
   mirror: {
-    summary: 'topics of a Kafka cluster continue here',
+    summary: 'Mirror topics from a Kafka cluster, preserving offsets',
     load: async () => import('./mirror.ts'),
   },
   logdirs: {
-    summary: 'log directories of brokers, moves between them',
+    summary: 'List log directories and move replicas between them',
     load: async () => import('./logdirs.ts'),
   },
   backup: {
-    summary: 'topics in an object store: list, restore',
+    summary: 'List and restore topic backups in an object store',
     load: async () => import('./backup.ts'),
   },
   doctor: {
-    summary: 'what is wrong, and which setting to change',
+    summary: 'Diagnose problems and suggest fixes',
     load: async () => import('./doctor.ts'),
   },
   why: {
-    summary: 'what happened to a topic, broker or group, and why',
+    summary: 'Explain recent events of a topic, broker or group',
     load: async () => import('./why.ts'),
   },
-  log: { summary: 'look into log directories', load: async () => import('./log.ts') },
+  log: { summary: 'Dump or verify a log directory', load: async () => import('./log.ts') },
   bench: {
-    summary: 'how much a cluster takes and gives, and how soon',
+    summary: 'Measure throughput and latency',
     load: async () => import('./bench.ts'),
   },
 }

@@ -20,12 +20,12 @@ interface Word {
 }
 
 const help = `
+To enable completion permanently, add one of these lines to ~/.bashrc, ~/.zshrc or ~/.config/fish/config.fish.
+
 Examples:
   source <(sluice completion bash)
   source <(sluice completion zsh)
-  sluice completion fish | source
-
-To enable completion permanently, add the line to ~/.bashrc, ~/.zshrc or ~/.config/fish/config.fish.`
+  sluice completion fish | source`
 
 const scripts: Readonly<Record<string, (places: readonly KnownCommand[]) => string>> = {
   bash: bashScript,
@@ -37,7 +37,7 @@ const scripts: Readonly<Record<string, (places: readonly KnownCommand[]) => stri
 export function addCommand(program: Command): void {
   program
     .command('completion <bash|zsh|fish>')
-    .description('Print a script with which the shell completes commands and options.')
+    .description('Print a shell completion script.')
     .addHelpText('after', help)
     .action(async (shell: string) => {
       const script = ownEntry(scripts, shell)

@@ -12,6 +12,8 @@ import { noteIdleSettings } from './idle-settings.ts'
 import { collect, Shell, wholeNumber } from './shell.ts'
 
 const help = `
+show reads the configuration of a node without a cluster. get, set and unset act on a running cluster.
+
 Examples:
   sluice config show --source --config cluster/three-node/node-1.properties
   sluice config get topic orders
@@ -25,32 +27,30 @@ Examples:
 export function addCommand(program: Command): void {
   const config = program
     .command('config')
-    .description(
-      'Settings: of a node before it starts (show), of a running cluster (get, set, unset).',
-    )
+    .description('Show and change settings.')
     .addHelpText('after', help)
   config
     .command('show')
-    .description('every setting that a node would start with')
-    .option('-c, --config <file>', '.properties or YAML file')
-    .option('--set <key=value>', 'a setting (repeatable)', collect)
-    .option('--source', 'where each value came from')
+    .description('Show the settings that a node would start with')
+    .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+    .option('--set <key=value>', 'override a setting (repeatable)', collect)
+    .option('--source', 'show the source of each value')
     .action(show)
   config
     .command('get <type> [name] [key]')
     .description(
-      'settings in force: topic NAME, group NAME, broker ID, cluster, client ID, or clients',
+      'Show the effective settings of topic NAME, group NAME, broker ID, cluster, client ID or clients',
     )
     .action(get)
   config
     .command('set <type> [words...]')
     .description(
-      'topic NAME, group NAME, broker ID, cluster, client ID (its quotas) or clients, then key=value…',
+      'Set key=value pairs on topic NAME, group NAME, broker ID, cluster, client ID (quotas) or clients',
     )
     .action(set)
   config
     .command('unset <type> [words...]')
-    .description('topic NAME, group NAME, broker ID, cluster, client ID or clients, then key…')
+    .description('Unset keys on topic NAME, group NAME, broker ID, cluster, client ID or clients')
     .action(unset)
 }
 

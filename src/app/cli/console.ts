@@ -20,19 +20,19 @@ const localDirs = ['.sluice/cluster', '.sluice/dev']
 const askMs = 3000
 
 const help = `
-Without an address it takes a node of the local cluster, else port ${defaultPort} on the hosts of --bootstrap.
+The default address is a node of the local cluster, or else port ${defaultPort} on the hosts of --bootstrap.
 
 Examples:
   sluice console
-  sluice console --no-open                       only print the link
-  sluice console kafka-1.example.com:7080 --tls --user ann      the page opens logged in`
+  sluice console --no-open                                    # only print the URL
+  sluice console kafka-1.example.com:7080 --tls --user ann    # open it logged in as ann`
 
 export function addCommand(program: Command): void {
   program
     .command('console [address]')
-    .description('Open the console of a node in the browser.')
+    .description('Open the web console in a browser.')
     .option('--dir <dir>', 'directory of a local cluster')
-    .option('--no-open', 'print the link, and start no browser')
+    .option('--no-open', 'print the URL without opening a browser')
     .addHelpText('after', help)
     .action(async (address: string | undefined, options: ConsoleOptions, command: Command) => {
       const shell = Shell.of(command)

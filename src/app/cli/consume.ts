@@ -48,17 +48,18 @@ const lineFeed = Uint8Array.of(0x0a)
 const heldBytesMax = 1_048_576
 
 const help = `
-Without --follow, --until or --max it reads from the earliest record to the present end.
-Times are ISO 8601, in UTC unless they say another zone, or @ and milliseconds since 1970. A template holds {topic} {partition} {offset} {timestamp} {timestampMs} {key} {value} {headers}.
+Without --follow, --until or --max, the command reads from the earliest offset to the current end.
+A time is ISO 8601 (UTC by default), or @ followed by Unix time in milliseconds.
+Template fields: {topic} {partition} {offset} {timestamp} {timestampMs} {key} {value} {headers}.
 
 Examples:
   sluice consume orders
   sluice consume orders --from latest --follow --format '{partition} {offset} {key}={value}'
   sluice consume orders --from 2026-11-23T08:00:00Z --until end --format json
   sluice consume orders --partition 0 --from 1000 --max 10
-  sluice consume orders --from -10                            the last ten of each partition
-  sluice consume orders --group billing                       until Ctrl-C; --from counts where the group has read nothing
-  sluice consume jobs --share --group resize                  as one of any number of workers of a queue`
+  sluice consume orders --from -10              # the last 10 records of each partition
+  sluice consume orders --group billing         # until Ctrl-C; --from applies if no offset is committed
+  sluice consume jobs --share --group resize    # as a member of a share group`
 
 export function addCommand(program: Command): void {
   program
@@ -66,29 +67,20 @@ export function addCommand(program: Command): void {
     .description('Print the records of a topic.')
     .option(
       '--from <earliest|latest|OFFSET|-N|TIME>',
-      'where to start; default: earliest, with --follow latest',
+      'start position (default: earliest, or latest with --follow)',
     )
-    .option('--until <end|OFFSET|-N|TIME>', 'where to stop')
-    .option('--max <n>', 'stop after so many records')
+    .option('--until <end|OFFSET|-N|TIME>', 'end position')
+    .option('--max <n>', 'stop after this many records')
     .option('--partition <n>', 'only this partition')
-    .option('--follow', 'go on with what comes')
-    .option(
-      '--group <name>',
-      'share the topic with others of the group, and go on where it stopped',
-    )
-    .option(
-      '--share',
-      'with --group: take records one by one and in no order, as a worker of a queue',
-    )
-    .option(
-      '--format <value|json|TEMPLATE>',
-      'how a record is printed; default: value, with --json json',
-    )
-    .option('--no-schemas', 'with --format json, print records of registered schemas as bytes too')
-    .option('--raw', 'print control characters of records as they are on a terminal too')
+    .option('--follow', 'keep waiting for new records')
+    .option('--group <name>', 'join this consumer group and resume from its committed offsets')
+    .option('--share', 'with --group: join a share group, which delivers unordered records')
+    .option('--format <value|json|TEMPLATE>', 'output format (default: value, or json with --json)')
+    .option('--no-schemas', 'with --format json, do not decode records with their schemas')
+    .option('--raw', 'do not escape control characters on a terminal')
     .option(
       '--isolation <committed|uncommitted>',
-      'with or without records of open transactions',
+      'isolation level; uncommitted includes open and aborted transactions',
       'committed',
     )
     .addHelpText('after', help)

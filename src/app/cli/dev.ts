@@ -29,13 +29,13 @@ interface DevOptions {
 export function addCommand(program: Command): void {
   program
     .command('dev')
-    .description('A cluster to play with, in this process, until Ctrl-C.')
-    .option('--brokers <n>', 'how many nodes', '3')
-    .option('--dir <dir>', 'where data is kept', '.sluice/dev')
-    .option('--memory', 'keep nothing: data in RAM where the system can, removed in the end')
-    .option('--fresh', 'remove the cluster that an earlier run left')
-    .option('--ports <default|auto>', 'auto takes free ones', 'default')
-    .option('--set <key=value>', 'a setting of every node of a new cluster (repeatable)', collect)
+    .description('Run a development cluster in this process, until Ctrl-C.')
+    .option('--brokers <n>', 'number of nodes', '3')
+    .option('--dir <dir>', 'data directory', '.sluice/dev')
+    .option('--memory', 'use a temporary directory, in RAM if possible, and delete it on exit')
+    .option('--fresh', 'delete the data of an earlier run first')
+    .option('--ports <default|auto>', 'use the default ports, or any free ports', 'default')
+    .option('--set <key=value>', 'setting for every node of a new cluster (repeatable)', collect)
     .addHelpText('after', '\nExamples:\n  sluice dev\n  sluice dev --brokers 1 --memory')
     .action(async (options: DevOptions, command: Command) => {
       prepareProcess()

@@ -12,31 +12,31 @@ import { clientTls } from './tls.ts'
 
 const help = `
 Examples:
-  sluice doctor                                      the whole cluster
-  sluice doctor --no-loss orders --group billing     what could lose records, line by line
-  sluice doctor connect kafka.example.com:7092       from where the client runs
-  sluice doctor migrate --from kafka:9092            before sluice mirror start
+  sluice doctor                                      # check the whole cluster
+  sluice doctor --no-loss orders --group billing     # check what could lose records
+  sluice doctor connect kafka.example.com:7092       # run this on the client's host
+  sluice doctor migrate --from kafka:9092            # run this before mirroring
   sluice doctor connect localhost:9092 --json`
 
 export function addCommand(program: Command): void {
   const doctor = program
     .command('doctor')
-    .description('Says what is wrong, and which setting to change.')
+    .description('Diagnose problems and suggest fixes.')
     .addHelpText('after', help)
-    .option('--no-loss <topic>', 'hold a topic against the recipe for losing nothing')
-    .option('--group <name>', 'with a group that reads it')
+    .option('--no-loss <topic>', 'check a topic for settings that could lose records')
+    .option('--group <name>', 'with --no-loss: also check this consumer group')
     .action(diagnose)
   doctor
     .command('connect [address]')
-    .description('why clients here cannot reach a cluster of Sluice or Kafka; default: --bootstrap')
+    .description('Diagnose connections to a Sluice or Kafka cluster (default: --bootstrap)')
     .action(connect)
   doctor
     .command('migrate')
-    .description('what of a Kafka cluster would not work here, or would not come along')
-    .option('--from <host:port,…>', 'its brokers')
-    .option('--from-config <file>', 'how it is reached: the properties of one of its clients')
-    .option('--topics <pattern>', 'the topics that are to be copied', '.*')
-    .option('--except <pattern>', 'those of them to leave out')
+    .description('Check a Kafka cluster for anything that would not work or not migrate')
+    .option('--from <host:port,…>', 'bootstrap brokers of the source cluster')
+    .option('--from-config <file>', 'Kafka client properties for the source cluster')
+    .option('--topics <pattern>', 'topics to mirror', '.*')
+    .option('--except <pattern>', 'topics to exclude')
     .action(migrate)
 }
 

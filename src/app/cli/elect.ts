@@ -20,27 +20,27 @@ interface ElectOptions {
 export function addCommand(program: Command): void {
   const elect = program
     .command('elect')
-    .description('Move leadership.')
+    .description('Elect partition leaders.')
     .addHelpText(
       'after',
       '\nExamples:\n  sluice elect preferred\n  sluice elect preferred --topic orders --partition 0\n  sluice elect unclean --topic orders',
     )
   elect
     .command('preferred')
-    .description('let the first replica of each partition lead, where it is in sync')
+    .description('Make the preferred replica of each partition its leader, if it is in sync')
     .option('--topic <name>', 'only this topic')
-    .option('--partition <n>', 'only this partition of it')
+    .option('--partition <n>', 'only this partition of --topic')
     .action(preferred)
   elect
     .command('unclean')
     .description(
-      'elect the most complete online replica where there is no leader; may lose records',
+      'Elect the most complete online replica of each leaderless partition; may lose records',
     )
     .option('--topic <name>', 'only this topic')
-    .option('--partition <n>', 'only this partition of it')
+    .option('--partition <n>', 'only this partition of --topic')
     .option(
       '--force',
-      'also elect while replicas are offline; their additional records are erased when they return',
+      'elect even if replicas are offline; their extra records are truncated when they return',
     )
     .option('--yes', 'do not ask for confirmation')
     .action(unclean)

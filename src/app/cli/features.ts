@@ -15,8 +15,8 @@ import {
 import { Shell, wholeNumber } from './shell.ts'
 
 const help = `
-After an upgrade of all nodes, new features wait until you raise their levels. Nodes that are older than a level cannot join any more,
-so nothing is raised while one of them is in the cluster.
+After you upgrade all nodes, new features stay off until you raise their levels. A node that does not support
+a finalized level cannot join, so a level cannot be raised while such a node is in the cluster.
 
 Examples:
   sluice features describe
@@ -27,17 +27,20 @@ Examples:
 export function addCommand(program: Command): void {
   const features = program
     .command('features')
-    .description('Features whose levels the cluster agrees on.')
+    .description('Show, upgrade or downgrade feature levels.')
     .addHelpText('after', help)
   features
     .command('describe')
-    .description('levels in force, and those that all brokers support')
+    .description('Show the finalized levels and the levels that all brokers support')
     .action(describe)
   features
     .command('upgrade [features...]')
-    .description('raises NAME=LEVEL…, or all features to their newest levels')
+    .description('Raise the given features (NAME=LEVEL), or all features to their latest levels')
     .action(upgrade)
-  features.command('downgrade <features...>').description('lowers NAME=LEVEL…').action(downgrade)
+  features
+    .command('downgrade <features...>')
+    .description('Lower the given features (NAME=LEVEL)')
+    .action(downgrade)
 }
 
 async function describe(_: object, command: Command): Promise<void> {

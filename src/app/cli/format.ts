@@ -25,27 +25,28 @@ interface FormatOptions extends FirstQuorum {
 }
 
 const help = `
+Generate each ID with sluice random-uuid. Give every node the same --initial-controllers list.
+
 Examples:
   sluice format --config cluster/one-node/node-1.properties --standalone
   sluice format --config cluster/three-node/node-1.properties --cluster-id ID \\
-    --initial-controllers 1@127.0.0.1:7093:DIR1,2@127.0.0.1:7193:DIR2,3@127.0.0.1:7293:DIR3
-  sluice format --config node-1.properties --ignore-formatted   # after a directory was added to log.dirs
-  sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # one more controller, or an empty disk
-Make each id with sluice random-uuid; give every node the same list.`
+      --initial-controllers 1@127.0.0.1:7093:DIR1,2@127.0.0.1:7193:DIR2,3@127.0.0.1:7293:DIR3
+  sluice format --config node-1.properties --ignore-formatted   # after adding a directory to log.dirs
+  sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # new controller or empty disk`
 
 /** Adds those options to a command, which is `sluice format` or `sluice start`. */
 export function addFirstQuorum(command: Command): Command {
   return command
-    .option('--cluster-id <id>', 'id of the cluster, the same on every node; default: a fresh one')
-    .option('--initial-controllers <id@host:port:dirid,…>', 'voters of the first quorum')
+    .option('--cluster-id <id>', 'cluster ID, the same on every node (default: a random ID)')
+    .option('--initial-controllers <id@host:port:dirid,…>', 'initial voters of the metadata quorum')
     .option(
       '--no-initial-controllers',
-      'this controller joins a cluster that runs, and gets its vote later',
+      'join a running cluster as an observer, to be added as a voter later',
     )
-    .option('--standalone', 'this node alone is the quorum')
+    .option('--standalone', 'make this node the only voter')
     .option(
       '--add-scram <user>',
-      "first user: 'SCRAM-SHA-256=[name=admin,password=…]' (repeatable)",
+      "initial user: 'SCRAM-SHA-256=[name=admin,password=…]' (repeatable)",
       collect,
     )
 }
@@ -55,15 +56,12 @@ export function addCommand(program: Command): void {
     program
       .command('format')
       .description(
-        'Prepare the directories of a new node. Never touches a directory that is not empty.',
+        'Format the storage directories of a new node. Never changes a non-empty directory.',
       )
-      .option('-c, --config <file>', '.properties or YAML file')
-      .option('--set <key=value>', 'a setting (repeatable)', collect),
+      .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+      .option('--set <key=value>', 'override a setting (repeatable)', collect),
   )
-    .option(
-      '--ignore-formatted',
-      'leave what is formatted for this node alone: for a directory added to log.dirs',
-    )
+    .option('--ignore-formatted', 'skip directories that are already formatted for this node')
     .addHelpText('after', help)
     .action(async (options: FormatOptions, command: Command) => {
       await format(options, Shell.of(command))

@@ -18,6 +18,7 @@ Examples:
   sluice group lag billing --json
   sluice group reset-offsets billing --topic orders --to earliest --dry-run
   sluice group reset-offsets billing --to 2026-11-23T08:00:00Z
+  sluice group delete-offsets billing orders
   sluice group delete billing`
 
 interface ResetOptions {
@@ -31,30 +32,30 @@ interface ResetOptions {
 export function addCommand(program: Command): void {
   const group = program
     .command('group')
-    .description('Groups of consumers, and of the workers of queues.')
+    .description('Manage consumer groups and share groups.')
     .addHelpText('after', help)
-  group.command('list').description('names, types and states of all groups').action(list)
+  group.command('list').description('List all groups with their types and states').action(list)
   group
     .command('describe <group>')
-    .description('members, what they read, and how far the group is')
+    .description('Show the members, assignments and committed offsets of a group')
     .action(describe)
-  group.command('lag <group>').description('records that wait, by partition').action(lag)
+  group.command('lag <group>').description('Show the lag of a group by partition').action(lag)
   group
     .command('reset-offsets <group>')
-    .description('set where a group without members goes on')
-    .option('--topic <name>', 'default: every topic that it has read')
+    .description('Reset the committed offsets of an inactive group')
+    .option('--topic <name>', 'only this topic (default: all topics with committed offsets)')
     .option('--partition <n>', 'only this partition of --topic')
-    .option('--to <earliest|latest|OFFSET|TIME>', 'where it goes on')
-    .option('--shift <n>', 'so many records further, or back with -n')
+    .option('--to <earliest|latest|OFFSET|TIME>', 'position to reset to')
+    .option('--shift <n>', 'shift the offsets by N, which may be negative')
     .option('--dry-run', 'only show what would change')
     .action(reset)
   group
     .command('delete <group>')
-    .description('forget a group without members, with its offsets')
+    .description('Delete an inactive group and its committed offsets')
     .action(remove)
   group
     .command('delete-offsets <group> <topic>')
-    .description('forget where a group is in a topic that it does not read any more')
+    .description('Delete the committed offsets of a topic that the group no longer consumes')
     .action(removeOffsets)
 }
 

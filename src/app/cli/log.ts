@@ -6,13 +6,13 @@ import { Shell, wholeNumber } from './shell.ts'
 
 const metadataOption = [
   '--metadata <path>',
-  'the node’s metadata log (metadata.log.dir), which knows topics by name; default: metadata/ beside PATH',
+  'metadata log directory, used to resolve topic names (default: metadata/ next to PATH)',
 ] as const
 
 export function addCommand(program: Command): void {
   const log = program
     .command('log')
-    .description('Look into log directories.')
+    .description('Dump or verify a log directory.')
     .addHelpText(
       'after',
       '\nExamples:\n  sluice log verify .sluice/cluster/node-1/data\n  sluice log dump .sluice/cluster/node-1/data --json\n' +
@@ -20,16 +20,13 @@ export function addCommand(program: Command): void {
     )
   log
     .command('dump <path>')
-    .description('the rows of the segment table: logs, tails, segments, extents; works on a copy')
+    .description('Print the segment table (logs, tails, segments, extents), reading from a copy')
     .option(
       '--kafka-segment <file>',
-      'write one log as a segment of Apache Kafka instead; a folder gets a file named as Kafka does',
+      'export one log as an Apache Kafka segment; in a directory, the file gets its Kafka name',
     )
-    .option('--topic <topic>', 'which log, by the topic’s name or id', undefined)
-    .option(
-      '--partition <number>',
-      'which partition; default: all, with --kafka-segment 0 of the topic',
-    )
+    .option('--topic <topic>', 'only this topic, by name or ID', undefined)
+    .option('--partition <number>', 'only this partition (default: all, or 0 with --kafka-segment)')
     .option(...metadataOption)
     .action(async (path: string, options: DumpOptions, command: Command) => {
       const shell = Shell.of(command)
@@ -39,7 +36,7 @@ export function addCommand(program: Command): void {
   log
     .command('verify <path>')
     .description(
-      'check every row, file and batch, of further brokers too; status 1 and names when something is wrong',
+      'Verify all rows, files and batches, including those of additional broker processes; exit status 1 on errors',
     )
     .option(...metadataOption)
     .action(async (path: string, { metadata }: DumpOptions, command: Command) => {

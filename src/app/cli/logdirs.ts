@@ -20,28 +20,28 @@ interface MoveOptions {
 
 const help = `
 Examples:
-  sluice logdirs --topic orders
-  sluice logdirs --broker 2 --json
+  sluice logdirs list --topic orders
+  sluice logdirs list --broker 2 --json
   sluice logdirs move orders-0 --broker 2 --to /disk2/data`
 
 export function addCommand(program: Command): void {
   const logdirs = program
     .command('logdirs')
-    .description('Log directories of brokers: state, room, and the logs in them.')
+    .description('List log directories and move replicas between them.')
     .addHelpText('after', help)
   // `list` is a command of its own: as options of `logdirs` itself, --broker would not reach `move`.
   logdirs
     .command('list', { isDefault: true })
-    .description('all of them, as without a word behind logdirs')
-    .option('--broker <id>', 'of this broker alone')
-    .option('--topic <name>', 'logs of this topic alone')
-    .option('--internal', 'with the logs of topics that keep groups and transactions')
+    .description('List log directories with their state, free space and logs (default)')
+    .option('--broker <id>', 'only this broker')
+    .option('--topic <name>', 'only the logs of this topic')
+    .option('--internal', 'include internal topics')
     .action(list)
   logdirs
     .command('move <topic-partition>')
-    .description('move a replica to another directory of its broker, in the background')
-    .requiredOption('--broker <id>', 'which broker’s replica')
-    .requiredOption('--to <path>', 'a path of its log.dirs; where it is already: gives a move up')
+    .description('Move a replica to another log directory of its broker, in the background')
+    .requiredOption('--broker <id>', 'broker that hosts the replica')
+    .requiredOption('--to <path>', 'target path from log.dirs; the current path cancels a move')
     .action(move)
 }
 

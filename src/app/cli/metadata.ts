@@ -25,13 +25,13 @@ Examples:
 export function addCommand(program: Command): void {
   const metadata = program
     .command('metadata')
-    .description('Browse the metadata of a cluster as a tree.')
+    .description('Browse the cluster metadata as a tree.')
     .addHelpText('after', help)
-  sub(metadata, 'ls', 'names at a path', (shell, node) => {
+  sub(metadata, 'ls', 'List the entries at a path', (shell, node) => {
     const names = listNames(node)
     shell.answer(names, names.join('\n'))
   })
-  sub(metadata, 'cat', 'the value at a path', (shell, node, path) => {
+  sub(metadata, 'cat', 'Print the value at a path', (shell, node, path) => {
     if (node.value === undefined)
       throw new CommandError(
         'FAILED',
@@ -39,10 +39,10 @@ export function addCommand(program: Command): void {
       )
     shell.answer(node.value, printValue(node))
   })
-  sub(metadata, 'tree', 'everything below a path', (shell, node) => {
+  sub(metadata, 'tree', 'Print the tree below a path', (shell, node) => {
     shell.answer(jsonTree(node), drawTree(node).join('\n'))
   })
-  sub(metadata, 'find', 'every path below a path, one a line', (shell, node, path) => {
+  sub(metadata, 'find', 'List all paths below a path, one per line', (shell, node, path) => {
     const paths = pathsBelow(node, path === '/' ? '' : path.replace(/\/$/, ''))
     shell.answer(paths, paths.join('\n'))
   })
@@ -59,7 +59,7 @@ function sub(
     .description(summary)
     .option(
       '--offline <path>',
-      'read a metadata log directory, or one snapshot file, instead of asking a cluster',
+      'read a metadata log directory or snapshot file instead of a running cluster',
     )
     .action(async (path: string | undefined, options: Options, command: Command) => {
       const shell = Shell.of(command)

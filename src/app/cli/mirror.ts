@@ -21,14 +21,16 @@ A mirror topic is read-only until it is promoted. Patterns are comma-separated r
 In --from-config, a password or a PEM value can be a reference that the brokers resolve: \${env:NAME} or \${file:PATH}.
 
 Examples:
-  sluice doctor migrate --from kafka:9092                 check what would not work here
+  sluice doctor migrate --from kafka:9092        # check compatibility first
   sluice mirror start --from kafka:9092 --topics 'orders.*'
   sluice mirror start --from kafka:9093 --from-config client.properties --topics '.*' --throttle 50MB
   sluice mirror status
-  sluice mirror promote                                   after the source's producers and consumers have stopped
-  sluice mirror promote --now --topics orders             when the source is gone`
+  sluice mirror promote                          # after the source's producers and consumers have stopped
+  sluice mirror promote --now --topics orders    # if the source is unavailable
+  sluice mirror restart --topics orders
+  sluice mirror stop`
 
-const whichOption = ['--from <host:port>', 'which mirror, if there are several'] as const
+const whichOption = ['--from <host:port>', 'source of the mirror, if there are several'] as const
 
 interface StartOptions extends SourceOptions {
   readonly topics: string
@@ -46,50 +48,46 @@ interface ChoiceOptions {
 export function addCommand(program: Command): void {
   const mirror = program
     .command('mirror')
-    .description('Topics of a Kafka cluster continue here, offset by offset.')
+    .description('Mirror topics from a Kafka cluster, preserving offsets.')
     .addHelpText('after', help)
   mirror
     .command('start')
-    .description('begins to copy, goes on after a stop, or replaces the settings')
+    .description('Start or resume a mirror, or replace its settings')
     .option(...fromOption)
     .option(...fromConfigOption)
-    .requiredOption('--topics <pattern>', 'the topics to copy, later ones too')
-    .option('--except <pattern>', 'those of them to leave out')
-    .option('--groups <pattern>', 'the groups whose offsets are copied', '.*')
-    .option('--no-acls', 'copy no access entries')
+    .requiredOption('--topics <pattern>', 'topics to mirror, including those created later')
+    .option('--except <pattern>', 'topics to exclude')
+    .option('--groups <pattern>', 'groups whose committed offsets are mirrored', '.*')
+    .option('--no-acls', 'do not mirror ACLs')
     .option(
       '--throttle <rate>',
-      'bytes a second that all brokers together fetch at most, such as 50MB',
+      'maximum bytes per second that all brokers fetch in total, such as 50MB',
     )
-    .option(
-      '--sync-every <duration>',
-      'how often topics, groups and access entries are looked at',
-      '5s',
-    )
+    .option('--sync-every <duration>', 'interval for syncing topics, groups and ACLs', '5s')
     .action(start)
   mirror
     .command('status')
-    .description('how far each copy is; status 1 when one has stopped')
+    .description('Show the state and lag of each mirror topic; exit status 1 if one has stopped')
     .option(...whichOption)
-    .option('--partitions', 'a line for each partition')
+    .option('--partitions', 'print one row per partition')
     .action(status)
   mirror
     .command('promote')
-    .description('waits until nothing is behind, then makes the copies ordinary topics')
+    .description('Wait until the mirror topics have caught up, then make them writable')
     .option(...whichOption)
-    .option('--topics <pattern>', 'only these; default: all, and the mirror ends')
-    .option('--now', 'wait for nothing: abort what is open, and say what is missing or torn')
+    .option('--topics <pattern>', 'only these topics (default: all, which ends the mirror)')
+    .option('--now', 'do not wait: abort open transactions, and report missing or partial data')
     .action(promote)
   mirror
     .command('restart')
-    .description('deletes copies and makes them anew from the source')
+    .description('Delete mirror topics and mirror them again from the source')
     .option(...whichOption)
-    .requiredOption('--topics <pattern>', 'the copies to delete')
-    .option('--yes', 'do not ask')
+    .requiredOption('--topics <pattern>', 'mirror topics to delete')
+    .option('--yes', 'do not ask for confirmation')
     .action(restart)
   mirror
     .command('stop')
-    .description('ends the copying and forgets the login; copies stay read-only')
+    .description('Stop a mirror and discard its credentials; its topics stay read-only')
     .option(...whichOption)
     .action(stop)
 }

@@ -17,7 +17,7 @@ const answerMsMax = 5000
 
 export const throttleOption = [
   '--throttle <rate>',
-  'bytes a second that each broker copies at most, such as 50MB',
+  'maximum reassignment traffic per broker, in bytes per second, such as 50MB',
 ] as const
 
 const units: Readonly<Record<string, number>> = {

@@ -70,44 +70,54 @@ const closeLimitMs = 5000
 const inFlightCountMax = 20_000
 
 const help = `
+Each line of the files becomes one record. Without files, or with -, the command reads stdin.
+
 Examples:
   echo 'ann:tea' | sluice produce orders --key-separator :
-  echo 'ann:-' | sluice produce users --key-separator : --null-marker -     deletes the key of a compacted topic
+  echo 'ann:-' | sluice produce users --key-separator : --null-marker -    # write a tombstone
   sluice produce orders a.txt b.txt --compression zstd --rate 1000
   sluice consume orders --format json > dump; sluice produce copy --format json dump
-  echo 'call ann' | sluice produce reminders --delay 10m     until then: sluice scheduled list reminders
-  echo '{"value":{"item":"tea"}}' | sluice produce orders --format json     by the latest schema of orders-value
+  echo 'call ann' | sluice produce reminders --delay 10m                   # schedule a record
+  echo '{"value":{"item":"tea"}}' | sluice produce orders --format json    # use the latest schema of orders-value
   sluice produce pictures --format file a.png b.png
-  sluice produce orders orders.txt --transactional-id import-7     all of the file, or nothing
-  seq 100000 | sluice produce numbers --acked-log acked.txt     lines: partition offset line-number`
+  sluice produce orders orders.txt --transactional-id import-7             # write the file atomically
+  seq 100000 | sluice produce numbers --acked-log acked.txt                # log partition, offset and line number`
 
 export function addCommand(program: Command): void {
   program
     .command('produce <topic> [files...]')
-    .description('Write each line of the files (or of stdin, also as -) as a record.')
+    .description('Write lines or files to a topic.')
     .option(
       '--format <lines|json|file>',
-      'a line is a value, or what consume --format json prints; file: each file is one record',
+      'input format: one value per line, the JSON that consume prints, or one record per file',
       'lines',
     )
-    .option('--key-separator <text>', 'what stands before it in a line is the key; \\t is a tab')
-    .option('--null-marker <text>', 'a value that is just this is null: a tombstone')
-    .option('--keep-cr', 'a carriage return at the end of a line belongs to the record')
-    .option('--header <key=value>', 'a header of every record (repeatable)', collect)
-    .option('--partition <n>', 'instead of choosing by key')
+    .option(
+      '--key-separator <text>',
+      'split each line into key and value at this text; \\t is a tab',
+    )
+    .option('--null-marker <text>', 'treat this value as null (a tombstone)')
+    .option('--keep-cr', 'keep a carriage return at the end of a line')
+    .option('--header <key=value>', 'add a header to every record (repeatable)', collect)
+    .option('--partition <n>', 'write to this partition instead of partitioning by key')
     .addOption(
-      new Option('--acks <acks>', 'when a record counts').choices(['all', '1', '0']).default('all'),
+      new Option('--acks <acks>', 'required acknowledgements')
+        .choices(['all', '1', '0'])
+        .default('all'),
     )
     .addOption(
-      new Option('--compression <codec>', 'of batches')
+      new Option('--compression <codec>', 'batch compression codec')
         .choices([...compressionNames])
         .default('none'),
     )
-    .option('--delay <duration>', 'the records appear in the topic so much later: 30s, 10m, 7d')
-    .option('--at <time>', 'they appear at this time: 2030-01-31T08:00+01:00, UTC without a zone')
-    .option('--rate <records-per-second>', 'not faster than this')
+    .option('--delay <duration>', 'deliver the records after this delay, such as 30s, 10m or 7d')
+    .option(
+      '--at <time>',
+      'deliver them at this time, such as 2030-01-31T08:00+01:00 (default: UTC)',
+    )
+    .option('--rate <records-per-second>', 'maximum send rate')
     .option('--acked-log <file>', 'append a line for every acknowledged record')
-    .option('--transactional-id <id>', 'all records in one transaction: they count together or not')
+    .option('--transactional-id <id>', 'write all records in one transaction')
     .addHelpText('after', help)
     .action(
       async (

@@ -28,7 +28,7 @@ Examples:
 export function addCommand(program: Command): void {
   const queue = program
     .command('queue')
-    .description('Manage scheduled records and dead-letter records together.')
+    .description('Manage scheduled and dead-letter records (older command).')
     .addHelpText('after', help)
   queue
     .command('list [topic]')

@@ -16,15 +16,18 @@ import { collect, Shell, wholeNumber } from './shell.ts'
 const help = `
 Examples:
   sluice quorum status --json
-  sluice quorum replication`
+  sluice quorum replication
+  sluice quorum add-voter 4
+  sluice quorum remove-voter 3
+  sluice quorum recover --config node-1.properties --lost-brokers 2,3`
 
 const replaceHelp = `
-To replace controller 3, whose disk is lost, while most of the controllers run:
-  sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # ID: sluice quorum status
-  sluice start --config node-3.properties     # it follows the quorum: sluice quorum status has it among the observers
-  sluice quorum remove-voter 3                # takes the vote from the lost disk
-  sluice quorum add-voter 3                   # gives one to the new disk
-A node of sluice cluster has its settings in .sluice/cluster/node-3/node.properties; sluice cluster start 3 starts it.`
+To replace controller 3 after a disk loss, while a majority of the controllers is running:
+  sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # ID: see sluice quorum status
+  sluice start --config node-3.properties     # the node joins as an observer
+  sluice quorum remove-voter 3                # remove the voter with the lost disk
+  sluice quorum add-voter 3                   # add the voter with the new disk
+In a local cluster, the configuration is .sluice/cluster/node-3/node.properties, and sluice cluster start 3 starts the node.`
 
 const recoverHelp = `
 Use this only when most controllers have lost their disks. It makes one surviving controller the only voter.
@@ -44,14 +47,20 @@ Use this only when most controllers have lost their disks. It makes one survivin
 export function addCommand(program: Command): void {
   const quorum = program
     .command('quorum')
-    .description('The metadata quorum.')
+    .description('Inspect, change or recover the metadata quorum.')
     .addHelpText('after', help)
-  quorum.command('status').description('leader, epoch, high watermark, replicas').action(status)
-  quorum.command('replication').description('how far each replica is').action(replication)
+  quorum
+    .command('status')
+    .description('Show the leader, epoch, high watermark, voters and observers')
+    .action(status)
+  quorum
+    .command('replication')
+    .description('Show the log end offset and lag of each replica')
+    .action(replication)
   quorum
     .command('add-voter <id>')
-    .description('make a controller that follows the quorum a voter')
-    .option('--directory-id <id>', 'which one is meant, while two nodes of this id run')
+    .description('Promote an observer controller to a voter')
+    .option('--directory-id <id>', 'directory ID, if two running nodes have this node ID')
     .addHelpText('after', replaceHelp)
     .action(async (id: string, options: ChangeOptions, command: Command) => {
       const nodeId = wholeNumber(id, { what: 'sluice quorum add-voter' })
@@ -61,8 +70,8 @@ export function addCommand(program: Command): void {
     })
   quorum
     .command('remove-voter <id>')
-    .description('take a voter out of the quorum')
-    .option('--directory-id <id>', 'refuse if the voter has another directory')
+    .description('Remove a voter from the quorum')
+    .option('--directory-id <id>', 'fail unless the voter has this directory ID')
     .addHelpText('after', replaceHelp)
     .action(async (id: string, options: ChangeOptions, command: Command) => {
       const nodeId = wholeNumber(id, { what: 'sluice quorum remove-voter' })
@@ -72,14 +81,14 @@ export function addCommand(program: Command): void {
     })
   quorum
     .command('recover')
-    .description('continue with one surviving controller after most of them are lost')
-    .option('-c, --config <file>', 'settings of this node, which does not run')
-    .option('--set <key=value>', 'a setting (repeatable)', collect)
+    .description('Rebuild the quorum from one surviving controller after a majority is lost')
+    .option('-c, --config <file>', 'configuration file of this node, which must be stopped')
+    .option('--set <key=value>', 'override a setting (repeatable)', collect)
     .option(
       '--lost-brokers <ids>',
       "brokers whose log directories are lost, or 'none' (default: those of the other voters)",
     )
-    .option('--yes', 'do not ask')
+    .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', recoverHelp)
     .action(recover)
 }

@@ -8,39 +8,39 @@ import { CommandError } from './failure.ts'
 import { Shell } from './shell.ts'
 
 const help = `
-Quotas of users and client ids, which each broker counts for itself:
-  producer_byte_rate         bytes a second that it takes
-  consumer_byte_rate         bytes a second that it gives
-  request_percentage         its time for requests; 100 is all of it
-  controller_mutation_rate   partitions a second that are made and deleted
-Of addresses:
-  connection_creation_rate   connections a second
+Quotas of users and client IDs, which each broker enforces separately:
+  producer_byte_rate         bytes produced per second
+  consumer_byte_rate         bytes fetched per second
+  request_percentage         percentage of the broker's request-handling time
+  controller_mutation_rate   partitions created or deleted per second
+Quotas of IP addresses:
+  connection_creation_rate   new connections per second
 
-Who has several quotas is held to the closest one: that of its user with its client id, of its user, of its client id.
-All client ids of a user share the user's quota.
+The most specific quota applies: user with client ID, then user, then client ID.
+All client IDs of a user share the user's quota.
 
 Examples:
   sluice quota list
   sluice quota set user ann producer_byte_rate=1048576 request_percentage=20
   sluice quota set user ann client reports consumer_byte_rate=4194304
-  sluice quota set users producer_byte_rate=10485760       every user without a value of its own
+  sluice quota set users producer_byte_rate=10485760       # default for all users
   sluice quota set ips connection_creation_rate=50
   sluice quota unset user ann request_percentage`
 
 export function addCommand(program: Command): void {
   const quota = program
     .command('quota')
-    .description('Quotas of users, client ids and addresses.')
+    .description('Manage quotas of users, client IDs and IP addresses.')
     .addHelpText('after', help)
   quota
     .command('list [owner...]')
-    .description('quotas of everybody, or of user NAME, client ID, ip ADDRESS')
+    .description('List all quotas, or those of user NAME, client ID or ip ADDRESS')
     .action(list)
-  quota.command('set <words...>').description(`${owners}; then key=value…`).action(set)
-  quota.command('unset <words...>').description(`${owners}; then key…`).action(unset)
+  quota.command('set <words...>').description(`Set key=value quotas for ${owners}`).action(set)
+  quota.command('unset <words...>').description(`Unset quota keys for ${owners}`).action(unset)
 }
 
-const owners = 'user NAME, client ID, both, ip ADDRESS; users, clients or ips for all others'
+const owners = 'user NAME, client ID, both, or ip ADDRESS (users, clients or ips for defaults)'
 
 async function list(words: readonly string[], _: object, command: Command): Promise<void> {
   const { owner, rest } = ownerIn(words)

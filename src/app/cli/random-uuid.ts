@@ -6,8 +6,8 @@ import { Shell } from './shell.ts'
 export function addCommand(program: Command): void {
   program
     .command('random-uuid')
-    .description('Print a fresh id: 22 characters of base64url.')
-    .addHelpText('after', '\nExample:\n  sluice format --cluster-id "$(sluice random-uuid)" …')
+    .description('Print a random cluster ID or directory ID (22 base64url characters).')
+    .addHelpText('after', '\nExamples:\n  sluice format --cluster-id "$(sluice random-uuid)" …')
     .action((_options: object, command: Command) => {
       const id = systemEntropy().uuid()
       Shell.of(command).answer({ uuid: id }, id)

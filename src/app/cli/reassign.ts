@@ -20,16 +20,16 @@ import { planFor, readPlan, type Plan, type PlanOptions } from './reassign-plan.
 import { Shell, wholeNumber } from './shell.ts'
 
 const help = `
-A partition gets its new replicas first, and gives up the old ones once all new ones are in sync.
+A reassignment adds the new replicas first, and removes the old ones once all new ones are in sync.
 
 Examples:
-  sluice reassign plan                            what would make replicas and leaders even
-  sluice reassign apply --wait                    do it, and wait until all have arrived
-  sluice reassign plan --json > plan.json         look at it, change it, then
-  sluice reassign apply plan.json
+  sluice reassign plan                       # show the moves that would balance the cluster
   sluice reassign plan --topics orders --brokers 1,2,4
-  sluice reassign apply --throttle 50MB           leave room on disks and network for clients
-  sluice reassign throttle 20MB                   change that while moves run; none ends it
+  sluice reassign plan --json > plan.json    # save a plan to review or edit
+  sluice reassign apply plan.json
+  sluice reassign apply --wait               # balance the cluster and wait until done
+  sluice reassign apply --throttle 50MB      # leave disk and network bandwidth for clients
+  sluice reassign throttle 20MB              # change the throttle; none removes it
   sluice reassign status
   sluice reassign cancel orders-0`
 
@@ -45,37 +45,34 @@ const lookAgainMs = 500
 export function addCommand(program: Command): void {
   const reassign = program
     .command('reassign')
-    .description('Move partitions to other brokers.')
+    .description('Reassign partitions to other brokers.')
     .addHelpText('after', help)
-  const topics = ['--topics <names>', 'only these, with commas between them'] as const
-  const brokers = ['--brokers <ids>', 'only on these, with commas between them'] as const
+  const topics = ['--topics <names>', 'only these topics, comma-separated'] as const
+  const brokers = ['--brokers <ids>', 'target broker IDs, comma-separated'] as const
   reassign
     .command('plan')
-    .description('the fewest moves that spread replicas and leaders evenly; changes nothing')
+    .description('Show the fewest moves that balance replicas and leaders; changes nothing')
     .option(...topics)
     .option(...brokers)
     .action(plan)
   reassign
     .command('apply [file]')
-    .description('begin the moves of a plan (- for stdin); without a file, of a new one')
+    .description('Start the reassignments of a plan file (- for stdin), or of a new plan')
     .option(...topics)
     .option(...brokers)
-    .option('--wait', 'until all partitions have arrived')
+    .option('--wait', 'wait until all reassignments are complete')
     .option(...throttleOption)
     .action(apply)
   reassign
     .command('throttle [rate]')
     .description(
-      'bytes a second that each broker copies for moves at most: 20MB, or none for no limit; without a rate, what holds now',
+      'Show or set the reassignment throttle per broker, in bytes per second, such as 20MB or none',
     )
     .action(throttle)
-  reassign
-    .command('status')
-    .description('the partitions on their way, and how much is copied')
-    .action(status)
+  reassign.command('status').description('Show the reassignments in progress').action(status)
   reassign
     .command('cancel [partitions...]')
-    .description('send partitions (orders-0) back to where they were; without names, all')
+    .description('Cancel the reassignments of the given partitions (orders-0), or all')
     .action(cancel)
 }
 

@@ -31,13 +31,14 @@ interface FileOptions {
 }
 
 const help = `
-The schemas of a topic's values are the subject TOPIC-value, those of its keys TOPIC-key.
+The subject TOPIC-value holds the schemas of a topic's values, and TOPIC-key those of its keys.
 
 Examples:
-  sluice schema takeover                             once: turns the registry on
+  sluice schema takeover                         # enable the registry, once
   sluice schema add orders-value order.avsc
-  sluice schema check orders-value order.avsc        exit status 1 and the fields, if it would be refused
   sluice schema add orders-value order.proto --reference money.proto=money.proto
+  sluice schema check orders-value order.avsc
+  sluice schema list
   sluice schema show orders-value > order.avsc
   sluice schema config orders-value --compatibility FULL_TRANSITIVE
   sluice schema delete orders-value --at 2`
@@ -45,52 +46,59 @@ Examples:
 export function addCommand(program: Command): void {
   const schema = program
     .command('schema')
-    .description('The schema registry of the cluster.')
+    .description('Manage the schema registry.')
     .addHelpText('after', help)
   schema
     .command('takeover')
-    .description('turn the registry on: from then on only the cluster writes _schemas')
-    .option('--undo', 'turn it off again; the schemas stay')
+    .description('Enable the registry; afterwards only the cluster writes to _schemas')
+    .option('--undo', 'disable the registry and keep its schemas')
     .action(takeOver)
   schema
     .command('list [subject]')
-    .description('the latest version of each subject, or all versions of one')
-    .option('--deleted', 'also those that are deleted softly')
+    .description('List the latest version of each subject, or all versions of one subject')
+    .option('--deleted', 'include soft-deleted versions')
     .action(list)
   schema
     .command('show [subject]')
-    .description('print a schema')
-    .option('--at <version>', 'default: the latest')
-    .option('--id <id>', 'by its id, instead of a subject')
+    .description('Print a schema')
+    .option('--at <version>', 'version to print (default: the latest)')
+    .option('--id <id>', 'select the schema by ID instead of by subject')
     .action(show)
   withFile(
     schema
       .command('check <subject> <file>')
-      .description('say whether a subject would take a schema'),
+      .description('Check whether a schema is compatible with a subject; exit status 1 if not'),
   ).action(check)
   withFile(
     schema
       .command('add <subject> <file>')
-      .description('register a schema, unless the subject has it'),
+      .description('Register a schema, unless the subject already has it'),
   )
-    .option('--normalize', 'another order of keys, fields or imports is the same schema')
+    .option('--normalize', 'ignore the order of keys, fields and imports when comparing schemas')
     .action(add)
   schema
     .command('delete <subject>')
-    .description('delete a subject or a version; its records can still be read')
+    .description('Soft-delete a subject or a version; its records stay readable')
     .option('--at <version>', 'only this version')
-    .option('--permanent', 'remove what was deleted before: its records cannot be read any more')
-    .option('--yes', 'do not ask')
+    .option(
+      '--permanent',
+      'permanently delete soft-deleted versions; their records become unreadable',
+    )
+    .option('--yes', 'do not ask for confirmation')
     .action(remove)
   schema
     .command('config [subject]')
-    .description('show or change the rules of a subject, or of all')
+    .description('Show or change the compatibility level and mode, globally or for a subject')
     .addOption(
-      new Option('--compatibility <level>', 'what a new version has to keep').choices(
+      new Option('--compatibility <level>', 'compatibility level for new versions').choices(
         compatibilityLevels,
       ),
     )
-    .addOption(new Option('--mode <mode>', 'whether schemas can be added').choices(schemaModes))
+    .addOption(
+      new Option('--mode <mode>', 'mode, which controls whether schemas can be registered').choices(
+        schemaModes,
+      ),
+    )
     .action(configure)
 }
 
@@ -98,9 +106,9 @@ function withFile(command: Command): Command {
   return command
     .option(
       '--type <avro|json|protobuf>',
-      'default: by the file, .avsc, .json or .proto; - is stdin',
+      'schema type (default: from the extension .avsc, .json or .proto; required for stdin, -)',
     )
-    .option('--reference <name=subject[@version]>', 'a schema that it uses (repeatable)', collect)
+    .option('--reference <name=subject[@version]>', 'schema reference (repeatable)', collect)
 }
 
 async function takeOver({ undo }: { readonly undo?: boolean }, command: Command): Promise<void> {

@@ -28,11 +28,11 @@ export interface SourceOptions {
 
 export const fromOption = [
   '--from <host:port,…>',
-  'brokers of the source: Kafka, or another Sluice',
+  'bootstrap brokers of the source cluster (Kafka or Sluice)',
 ] as const
 export const fromConfigOption = [
   '--from-config <file>',
-  'how the source is reached: the properties of one of its clients (security.protocol, sasl.…, ssl.…)',
+  'Kafka client properties for the source cluster (security.protocol, sasl.…, ssl.…)',
 ] as const
 
 type Properties = Readonly<Record<string, string | undefined>>

@@ -15,13 +15,17 @@ export function addCommand(program: Command): void {
   const start = program
     .command('start')
     .description(
-      'Run one node until SIGTERM or Ctrl-C; prints one READY line on stdout, logs on stderr.',
+      'Run one node until SIGTERM or Ctrl-C. Prints one READY line on stdout and logs on stderr.',
     )
-    .option('-c, --config <file>', '.properties or YAML file')
-    .option('--set <key=value>', 'a setting; wins over environment and file (repeatable)', collect)
+    .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+    .option(
+      '--set <key=value>',
+      'override a setting of the environment or the file (repeatable)',
+      collect,
+    )
     .option(
       '--format-if-new',
-      'format the node first when it never was, with the options below as for sluice format',
+      'format the node first if it is unformatted, using the options below',
     )
   addFirstQuorum(start)
     .addHelpText(

@@ -21,8 +21,8 @@ import { extensionsLevel, metadataVersionFeature } from '../../core/metadata/fea
 const help = `
 Examples:
   sluice streams describe billing
-  sluice streams reset billing --dry-run         what would happen
-  sluice streams reset billing                   begin anew, at the beginning of its topics
+  sluice streams reset billing --dry-run    # show what would change
+  sluice streams reset billing              # reprocess from the earliest offsets
   sluice streams reset billing --to 2026-11-23T08:00:00Z --state-dir ./state`
 
 interface ResetOptions {
@@ -35,17 +35,21 @@ interface ResetOptions {
 export function addCommand(program: Command): void {
   const streams = program
     .command('streams')
-    .description('Applications that process streams.')
+    .description('Describe or reset stream-processing applications.')
     .addHelpText('after', help)
   streams
     .command('describe <application-id>')
-    .description('its processes with their tasks, its lag, and its own topics')
+    .description('Show the instances, tasks, lag and internal topics of an application')
     .action(describe)
   streams
     .command('reset <application-id>')
-    .description('forget what an application has computed: it begins anew')
-    .option('--to <earliest|latest|OFFSET|TIME>', 'where it reads on in its topics', 'earliest')
-    .option('--state-dir <folder>', 'its stores on this machine, to be deleted as well')
+    .description('Delete the internal topics of an application and reset its input offsets')
+    .option(
+      '--to <earliest|latest|OFFSET|TIME>',
+      'position to reset the input topics to',
+      'earliest',
+    )
+    .option('--state-dir <dir>', 'also delete its local state stores in this directory')
     .option('--dry-run', 'only show what would change')
     .action(reset)
 }

@@ -21,11 +21,12 @@ interface CreateOptions {
   readonly ifNotExists?: boolean
 }
 
-const internalHelp = 'with those that keep groups and transactions'
+const internalHelp = 'include internal topics'
 
 const help = `
 Examples:
   sluice topic create orders --partitions 6 --replication-factor 3 --config segment.bytes=1048576
+  sluice topic list
   sluice topic describe orders --json
   sluice topic alter orders --partitions 12
   sluice topic delete orders
@@ -33,41 +34,47 @@ Examples:
   sluice topic delete-records orders --partition 0 --before 1000`
 
 export function addCommand(program: Command): void {
-  const topic = program.command('topic').description('Topics.').addHelpText('after', help)
+  const topic = program
+    .command('topic')
+    .description('Create, list, describe, alter or delete topics.')
+    .addHelpText('after', help)
   topic
     .command('create <name>')
-    .description('create a topic')
-    .option('--partitions <n>', 'default: num.partitions of the cluster')
-    .option('--replication-factor <n>', 'default: the smaller of 3 and the number of brokers')
-    .option('--config <key=value>', 'a setting of the topic (repeatable)', collect)
-    .option('--if-not-exists', 'an existing topic is fine')
+    .description('Create a topic')
+    .option('--partitions <n>', 'number of partitions (default: num.partitions)')
+    .option(
+      '--replication-factor <n>',
+      'replication factor (default: 3, or the number of brokers if fewer)',
+    )
+    .option('--config <key=value>', 'topic setting (repeatable)', collect)
+    .option('--if-not-exists', 'succeed if the topic already exists')
     .action(create)
   topic
     .command('list')
-    .description('names of all topics')
+    .description('List topic names')
     .option('--internal', internalHelp)
     .action(listTopics)
   topic
     .command('describe [name]')
-    .description('partitions, leaders, replicas; of every topic without a name')
+    .description('Show the partitions, leaders and replicas of one topic or of all topics')
     .option('--internal', internalHelp)
     .option('--unavailable', 'only partitions without a leader')
-    .option('--under-replicated', 'only partitions with replicas out of sync')
+    .option('--under-replicated', 'only partitions with out-of-sync replicas')
     .action(describe)
   topic
     .command('alter <name>')
-    .description('add partitions, change settings')
-    .option('--partitions <n>', 'the new number of partitions')
-    .option('--config <key=value>', 'a setting of the topic (repeatable)', collect)
+    .description('Add partitions or change settings')
+    .option('--partitions <n>', 'new total number of partitions')
+    .option('--config <key=value>', 'topic setting (repeatable)', collect)
     .action(alter)
-  topic.command('delete <name>').description('delete a topic and its records').action(remove)
+  topic.command('delete <name>').description('Delete a topic and its records').action(remove)
   topic
     .command('delete-records <name>')
-    .description('delete records from the start of partitions; the topic stays')
+    .description('Delete records from the start of partitions')
     .option('--partition <n>', 'only this partition')
     .option(
       '--before <OFFSET|end|-N|TIME>',
-      'what goes: all before an offset, the end, the last N of each partition, or a time (UTC unless it says)',
+      'delete the records before an offset, the end, the last N of each partition, or a time (default: UTC)',
     )
     .action(removeRecords)
 }

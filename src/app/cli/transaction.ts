@@ -13,28 +13,33 @@ const hangingAfter = '60s'
 export function addCommand(program: Command): void {
   const transaction = program
     .command('transaction')
-    .description('Transactions of producers.')
+    .description('List, describe or abort transactions.')
     .addHelpText(
       'after',
-      '\nExamples:\n  sluice transaction list --state ongoing\n  sluice transaction find-hanging\n  sluice transaction abort transfers',
+      `
+Examples:
+  sluice transaction list --state ongoing
+  sluice transaction describe transfers
+  sluice transaction find-hanging
+  sluice transaction abort transfers`,
     )
   transaction
     .command('list')
-    .description('transactional ids and where each stands')
-    .option('--state <state>', `only those that are ${transactionStates.join(', ')}`)
+    .description('List transactional IDs and their states')
+    .option('--state <state>', `only this state: ${transactionStates.join(', ')}`)
     .action(list)
   transaction
     .command('describe <transactional-id>')
-    .description('one of them: its producer, its partitions, since when it is open')
+    .description('Show the producer, partitions and start time of a transaction')
     .action(describe)
   transaction
     .command('find-hanging')
-    .description('open transactions that hold readers of committed records back')
-    .option('--longer-than <time>', 'open for longer than that', hangingAfter)
+    .description('List long-running transactions, which block read_committed consumers')
+    .option('--longer-than <time>', 'only transactions open for longer than this', hangingAfter)
     .action(findHanging)
   transaction
     .command('abort <transactional-id>')
-    .description('abort its open transaction; the producer gets an error and can start a new one')
+    .description('Abort the open transaction; its producer gets an error and can start a new one')
     .action(abort)
 }
 

@@ -7,11 +7,11 @@ import { newPassword, passwordIn } from './password.ts'
 import { Shell, wholeNumber } from './shell.ts'
 
 const help = `
-Users count on listeners with SASL_PLAINTEXT or SASL_SSL. What they may do is said with sluice acl.
+Users authenticate on SASL_PLAINTEXT and SASL_SSL listeners. Grant them permissions with sluice acl.
 
 Examples:
   sluice user list
-  sluice user set ann                               asks for the password
+  sluice user set ann    # prompts for the password
   sluice user set ann --new-password-file ann.txt
   openssl rand -base64 24 | tee ann.txt | sluice user set ann
   sluice user remove ann`
@@ -19,17 +19,17 @@ Examples:
 export function addCommand(program: Command): void {
   const user = program
     .command('user')
-    .description('Users who can log in.')
+    .description('Manage SASL/SCRAM users.')
     .addHelpText('after', help)
-  user.command('list').description('users, and how they can log in').action(list)
+  user.command('list').description('List users and their SCRAM mechanisms').action(list)
   user
     .command('set <name>')
-    .description('makes a user, or gives it another password')
-    .option('--new-password-file <file>', 'its first line is the password; default: asks for it')
-    .option('--iterations <count>', 'how often the password is hashed, 4096 to 16384')
+    .description('Create a user or change its password')
+    .option('--new-password-file <file>', 'read the password from the first line (default: prompt)')
+    .option('--iterations <count>', 'SCRAM iteration count, 4096 to 16384')
     .allowExcessArguments() // refused in `set`, since the usual refusal would repeat a password
     .action(set)
-  user.command('remove <name>').description('takes a user away').action(remove)
+  user.command('remove <name>').description('Delete a user').action(remove)
 }
 
 async function list(_: object, command: Command): Promise<void> {

@@ -11,37 +11,37 @@ import { Shell, wholeNumber } from './shell.ts'
 const shownCount = '20'
 
 const help = `
+Events of topics, brokers and the controller come from the metadata log. Events of groups and
+transactions are kept by their coordinator, and are lost when the coordinator changes.
+
 Examples:
-  sluice why topic orders          who led its partitions, who was out of sync
-  sluice why group billing         who joined, left or was removed, and what moved
+  sluice why topic orders
+  sluice why group billing
   sluice why broker 2 --last 50
   sluice why controller --json
-  sluice why transaction transfers why it was aborted
-
-Topics, brokers and the controller are explained from the metadata log. What happened to groups and
-transactions is remembered by their coordinator, until another broker takes over from it.`
+  sluice why transaction transfers`
 
 export function addCommand(program: Command): void {
   const why = program
     .command('why')
-    .description('What happened lately, and why.')
+    .description('Explain recent events of a topic, broker, controller, group or transaction.')
     .addHelpText('after', help)
   const add = (type: ExplainRequest['type'], argument: string, summary: string): void => {
     why
       .command(argument === '' ? type : `${type} <${argument}>`)
       .description(summary)
-      .option('--last <n>', 'so many events', shownCount)
+      .option('--last <n>', 'number of events to show', shownCount)
       .action(async (...call: readonly unknown[]) => {
         const command = call.at(-1) as Command
         const [name = ''] = command.args
         await explain({ type, name }, command)
       })
   }
-  add('topic', 'name', 'leaders, replicas out of sync, settings')
-  add('broker', 'id', 'starts, stops and silences, and what that did to partitions')
-  add('controller', '', 'who was the active controller')
-  add('group', 'name', 'members that came and went, and partitions that moved')
-  add('transaction', 'transactional-id', 'aborts of its transactions')
+  add('topic', 'name', 'Explain the leader, ISR and configuration changes of a topic')
+  add('broker', 'id', 'Explain the starts, stops and fencing of a broker, and their effects')
+  add('controller', '', 'Explain changes of the active controller')
+  add('group', 'name', 'Explain the membership changes and rebalances of a group')
+  add('transaction', 'transactional-id', 'Explain why transactions were aborted')
 }
 
 async function explain(subject: ExplainRequest, command: Command): Promise<void> {
