@@ -92,11 +92,11 @@ test.each(storageImplementations)(
       const claim = async (clusterId: string) => claimStateFolder(stores, path, clusterId)
       const owner = await claim('one')
       await expect(claim('one')).rejects.toThrow(
-        `${path} is in use by another process of the application: give each process on a machine a stateDir of its own`,
+        `${path} is in use by another process of the application: use a separate stateDir for each process on a host`,
       )
       await owner.close()
       await expect(claim('two')).rejects.toThrow(
-        `${path} holds the stores of an application in cluster one, and this is cluster two: give another stateDir, or delete the folder`,
+        `${path} contains stores from cluster one, but this is cluster two: use another stateDir, or delete the directory`,
       )
       await (await claim('one')).close()
     })

@@ -102,30 +102,28 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
   const { brokers = 3, controllers = 0, seed, fullSpeed = false, ports } = options
   const { clock = seed === undefined ? 'real' : 'virtual' } = options
   if (!Number.isInteger(brokers) || brokers < 1 || brokers > brokerCountMax) {
-    throw refused(
-      `brokers is ${String(brokers)}, it must be a whole number from 1 to ${brokerCountMax}`,
-    )
+    throw refused(`brokers is ${String(brokers)}: expected an integer from 1 to ${brokerCountMax}`)
   }
   if (!Number.isInteger(controllers) || controllers < 0 || controllers > controllerCountMax) {
     throw refused(
-      `controllers is ${String(controllers)}, it must be a whole number from 0 to ${controllerCountMax}`,
+      `controllers is ${String(controllers)}: expected an integer from 0 to ${controllerCountMax}`,
     )
   }
   if (!['real', 'virtual'].includes(clock)) {
-    throw refused(`clock is '${clock}', it must be 'real' or 'virtual'`)
+    throw refused(`clock is '${clock}': expected 'real' or 'virtual'`)
   }
   if (seed !== undefined && clock === 'real') {
-    throw refused("a seed needs clock: 'virtual': under the real clock no run is like another")
+    throw refused("a seed needs clock: 'virtual': runs with the real clock are not reproducible")
   }
   if (fullSpeed && clock === 'real') throw refused("fullSpeed needs clock: 'virtual'")
   if (ports !== undefined && clock === 'virtual') {
     throw refused(
-      "ports need clock: 'real': programs outside do not live in virtual time; cluster.client() does",
+      "ports need clock: 'real': external clients cannot use virtual time; use cluster.client() instead",
     )
   }
   const given: unknown = ports // plain JavaScript may hand over anything
   if (given !== undefined && given !== 'auto') {
-    throw refused("ports takes 'auto' only: each broker gets a free one")
+    throw refused("ports must be 'auto': each broker listens on a free port")
   }
   return {
     clock,
@@ -152,7 +150,7 @@ function checkedSettings(
 ): Readonly<Record<string, string>> {
   const own = taken.find((name) => name in given)
   if (own !== undefined)
-    throw refused(`the setting ${own} cannot be given: the testkit sets it for each broker`)
+    throw refused(`the setting ${own} cannot be overridden: the testkit sets it for each broker`)
   const values = Object.fromEntries(
     Object.entries(given).map(([key, value]) => [key, String(value)]),
   )

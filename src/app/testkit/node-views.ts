@@ -22,7 +22,7 @@ export function unreadyNode(
     const id = nodeId(planned.id)
     const isKnown = images.every((image) => image?.brokers.get(id)?.isFenced === false)
     if (node?.status().broker?.state === 'running' && isKnown) continue
-    return `broker ${planned.id} does not serve: more than half of the brokers 1 to 3 have to run and reach each other`
+    return `broker ${planned.id} is not ready: a majority of brokers 1 to 3 must be running and able to reach each other`
   }
   return undefined
 }
@@ -38,7 +38,7 @@ export function missingReplicas(
   for (const [index, { replicas, isr }] of partitions.entries()) {
     if (isr.length >= replicaCount) continue
     const missing = replicas.filter((replica) => !isr.includes(replica))
-    const why = missing.length === 0 ? 'it has no others' : `missing: ${missing.join(', ')}`
+    const why = missing.length === 0 ? 'it has no other replicas' : `missing: ${missing.join(', ')}`
     return `${topic}-${index} has ${isr.length} of ${replicaCount} replicas in sync (${why})`
   }
   return undefined
@@ -56,7 +56,7 @@ export function leaderOf(
   if (found === undefined) return `${topic} has no partition ${partition}`
   const isRunning = all.some(({ isWanted, planned }) => isWanted && planned.id === found.leader)
   if (found.leader !== undefined && isRunning) return found.leader
-  return `no broker that runs leads ${topic}-${partition}`
+  return `no running broker leads ${topic}-${partition}`
 }
 
 function partitionsOf(
@@ -70,7 +70,7 @@ function partitionsOf(
 }
 
 function noTopic(topic: string): string {
-  return `there is no topic ${topic}: client.admin.createTopic makes it`
+  return `there is no topic ${topic}: create it with client.admin.createTopic`
 }
 
 function imageOf({ node }: ClusterNode): MetadataImage | undefined {

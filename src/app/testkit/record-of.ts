@@ -33,7 +33,9 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   const from = record.offset ?? 0
   const partition = record.partition ?? 0
   if (![from, partition].every((each) => Number.isSafeInteger(each) && each >= 0)) {
-    throw refused(`no record lies in partition ${partition} at offset ${from}: both count from 0`)
+    throw refused(
+      `invalid partition ${partition} or offset ${from}: both must be non-negative integers`,
+    )
   }
   const range = { from, to: from + 1 }
   const bytes = encodeBatch({

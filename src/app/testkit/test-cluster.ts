@@ -103,7 +103,7 @@ export class TestCluster {
     this.#checkOpen()
     if (this.#realPorts !== undefined) return this.#realPorts.bootstrap()
     throw refused(
-      "this cluster has no port: start it with { ports: 'auto' }, or take cluster.client(), which needs none",
+      "this cluster has no port: start it with { ports: 'auto' }, or use cluster.client(), which needs none",
     )
   }
 
@@ -119,7 +119,7 @@ export class TestCluster {
   /** Kills a broker immediately, like `kill -9`. The records that it wrote survive a restart. */
   async kill(id: number): Promise<void> {
     const node = this.#node(id)
-    if (!node.isWanted) throw refused(`broker ${id} does not run: start(${id}) starts it`)
+    if (!node.isWanted) throw refused(`broker ${id} is not running: call start(${id}) first`)
     this.#cluster.stop(node, 'kill')
     return Promise.resolve()
   }
@@ -127,11 +127,10 @@ export class TestCluster {
   /** Freezes a broker until `resume`, like SIGSTOP. Its connections stay open, but it does not respond. */
   pause(id: number): void {
     if (this.#realPorts !== undefined) {
-      throw refused('a broker with a port of this machine cannot be paused: kill it instead')
+      throw refused('a broker that listens on a real port cannot be paused: kill it instead')
     }
     const process = this.#running(id)
-    if (process.isPaused)
-      throw refused(`broker ${id} is paused already: resume(${id}) lets it go on`)
+    if (process.isPaused) throw refused(`broker ${id} is already paused: call resume(${id}) first`)
     process.pause()
   }
 
@@ -145,7 +144,7 @@ export class TestCluster {
   /** Restarts a killed broker and resolves when it is ready. */
   async start(id: number): Promise<void> {
     const node = this.#node(id)
-    if (node.isWanted) throw refused(`broker ${id} runs: kill(${id}) ends it first`)
+    if (node.isWanted) throw refused(`broker ${id} is already running: call kill(${id}) first`)
     await this.#startNodes([node])
   }
 
@@ -157,7 +156,7 @@ export class TestCluster {
     const ids = groups.flat()
     const isStrange = groups.some((group) => !Array.isArray(group))
     if (groups.length < 2 || isStrange || new Set(ids).size < ids.length) {
-      throw refused('partition takes groups that share no broker, such as partition([1], [2, 3])')
+      throw refused('partition requires disjoint groups of brokers, such as partition([1], [2, 3])')
     }
     const hosts = groups.map((group) => group.map((id) => this.#node(id).host))
     for (const group of hosts) {
@@ -181,7 +180,7 @@ export class TestCluster {
       )
     }
     if (!Number.isFinite(ms) || ms < 0) {
-      throw refused(`ms is ${String(ms)}, it must be a number of milliseconds from 0 on`)
+      throw refused(`ms is ${String(ms)}: expected a non-negative number of milliseconds`)
     }
     await this.#time.advance(ms)
   }
@@ -233,7 +232,7 @@ export class TestCluster {
   ): Promise<void> {
     this.#checkOpen()
     await this.#until(
-      async () => ((await isSo()) ? undefined : `this is still false: ${String(isSo)}`),
+      async () => ((await isSo()) ? undefined : `the condition is still false: ${String(isSo)}`),
       timeoutMs ?? this.#time.patienceMs,
     )
   }
@@ -337,7 +336,7 @@ export class TestCluster {
   /** The process of a broker that runs. */
   #running(id: number): SimProcess {
     const process = this.#node(id).machine.process()
-    if (process === undefined) throw refused(`broker ${id} does not run: start(${id}) starts it`)
+    if (process === undefined) throw refused(`broker ${id} is not running: call start(${id}) first`)
     return process
   }
 
@@ -346,7 +345,7 @@ export class TestCluster {
     if (this.#closing !== undefined) {
       throw new SluiceError(
         'CLOSED',
-        'the test cluster was closed: TestCluster.start makes another',
+        'the test cluster was closed: create another with TestCluster.start',
       )
     }
   }

@@ -74,7 +74,7 @@ export class Graph {
     const { name, role = { type: 'operator' }, stores = () => [] } = options
     if (this.#names.has(name)) {
       throw new TopologyError(
-        `two operators are called ${name}: give one of them, or the store that it is named after, another name`,
+        `two operators are named ${name}: rename one of them, or the store that it is named after`,
       )
     }
     this.#names.add(name)
@@ -98,7 +98,7 @@ export class Graph {
   addInternalTopic(topic: InternalTopic, operator: string): void {
     if (this.internalTopics.has(topic.name)) {
       throw new TopologyError(
-        `${operator} would write to the topic ${topic.name}, which another operator has: give one of them another name`,
+        `${operator} would write to the topic ${topic.name}, which belongs to another operator: rename one of them`,
       )
     }
     this.internalTopics.set(topic.name, topic)
@@ -116,7 +116,7 @@ export function storeNameOf(
 ): string {
   if (options.store !== undefined) return checkName(options.store, `the store of a ${kind}`)
   throw new TopologyError(
-    `${graph.nameFor(kind, options.name)} keeps state, and its store has no name: give it one that will last, as in { store: 'orders-${kind}' }`,
+    `${graph.nameFor(kind, options.name)} is stateful, but its store has no name: pass a stable name, as in { store: 'orders-${kind}' }`,
   )
 }
 
@@ -127,6 +127,6 @@ export function storeNameOf(
 export function checkName(name: unknown, what: string): string {
   if (typeof name === 'string' && /^[a-zA-Z0-9._-]{1,180}$/.test(name)) return name
   throw new TopologyError(
-    `${what} is called ${JSON.stringify(name)}: a name has 1 to 180 letters, digits, dots, dashes and underlines`,
+    `${what} is named ${JSON.stringify(name)}: a name must have 1 to 180 letters, digits, dots, hyphens or underscores`,
   )
 }

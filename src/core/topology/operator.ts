@@ -63,7 +63,7 @@ export type DropReason =
   | 'they have no key'
   | 'they have no value'
   | 'they have no foreign key'
-  | 'they came too late'
-  | 'their time lies too far ahead'
+  | 'they arrived too late'
+  | 'their timestamp is too far in the future'
 
 export type Operator<K1, V1, K2, V2> = (context: OperatorContext<K2, V2>) => Process<K1, V1>

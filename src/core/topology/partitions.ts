@@ -36,7 +36,7 @@ export function planPartitions(
       const count = counts.get(name)
       if (count !== undefined) return [name, count]
       throw new TopologyError(
-        `nothing says how many partitions ${name} needs: does each topic that the topology reads exist?`,
+        `cannot determine the partition count of ${name}: check that all source topics exist`,
       )
     }),
   )
@@ -63,7 +63,7 @@ export function refuseMismatch(
     if (first === undefined || other === undefined) continue
     const name = (topic: string): string => `${topic} (${counts.get(topic) ?? 0} partitions)`
     throw new TopologyError(
-      `${operator} joins records of ${name(first)} and ${name(other)}, and they must lie in as many partitions: send one of them through repartition({ name, partitions })`,
+      `${operator} joins ${name(first)} and ${name(other)}, which must have the same partition count: send one of them through repartition({ name, partitions })`,
     )
   }
 }

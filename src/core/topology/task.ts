@@ -224,12 +224,12 @@ export class Task {
     const { everyMs, time, startMs } = punctuation
     if (!Number.isSafeInteger(everyMs) || everyMs < 1) {
       throw new TopologyError(
-        `${name} wants to be called every ${String(everyMs)} ms: give whole milliseconds from 1 on`,
+        `${name} scheduled a punctuation every ${String(everyMs)} ms: expected an integer of at least 1`,
       )
     }
     if (!['stream', 'wall-clock'].includes(time)) {
       throw new TopologyError(
-        `${name} wants to be called by the clock ${JSON.stringify(time)}: it is 'stream' or 'wall-clock'`,
+        `${name} scheduled a punctuation with time ${JSON.stringify(time)}: expected 'stream' or 'wall-clock'`,
       )
     }
     const first = time === 'stream' ? 0 : this.#time.nowMs + everyMs

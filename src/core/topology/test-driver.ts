@@ -181,7 +181,7 @@ export class TopologyTestDriver {
     const rows = name === undefined ? undefined : this.#rows.get(name)
     if (store === undefined || rows === undefined) {
       throw new TopologyError(
-        `there is no store ${name ?? 'behind this table'}: give the operator one, as in { store: 'counts' }`,
+        `there is no store ${name ?? 'for this table'}: materialize the operator's result, as in { store: 'counts' }`,
       )
     }
     const all = (): readonly StoreRow[] =>
@@ -277,7 +277,7 @@ function endless(path: Path, countMax: number): TopologyError {
     }
   }
   return new TopologyError(
-    `the topology sends its own output back to itself, through ${topics.join(' → ')}: after ${countMax} records this is taken for a loop without an end. Write to another topic, leave out what is done, or raise loopedCountMax`,
+    `the topology feeds its output back to itself through ${topics.join(' → ')}: stopped after ${countMax} records as a probable infinite loop. Write to another topic, filter out finished records, or raise loopedCountMax`,
   )
 }
 

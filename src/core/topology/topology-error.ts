@@ -43,7 +43,7 @@ export function atOnce<T>(result: T): T {
   if (result instanceof Promise) {
     result.catch(() => undefined) // nobody handles its failure
     throw new TypeError(
-      'its function returned a promise, and operators are synchronous: look things up in a consumer, then stream the result',
+      'its function returned a promise, but operators are synchronous: do asynchronous lookups in a consumer, then stream the result',
     )
   }
   return result
@@ -54,7 +54,7 @@ export function pairOf<T extends readonly [unknown, unknown]>(result: T): T {
   const given: unknown = atOnce(result) // plain JavaScript may return anything
   if (Array.isArray(given)) return result
   throw new TypeError(
-    `its function has to give [key, value], and gave something of type ${typeof given}`,
+    `its function must return [key, value], but returned a value of type ${typeof given}`,
   )
 }
 
@@ -68,7 +68,7 @@ export function checkFunctions(operator: string, functions: readonly unknown[]):
     }
     if (Object.prototype.toString.call(given) !== '[object AsyncFunction]') continue
     throw new TopologyError(
-      `${operator} was given an async function, and operators are synchronous: look things up in a consumer, then stream the result`,
+      `${operator} was given an async function, but operators are synchronous: do asynchronous lookups in a consumer, then stream the result`,
     )
   }
 }

@@ -127,7 +127,7 @@ function refuseCycles(nodes: readonly GraphNode[]): void {
     if (path.includes(node)) {
       const names = [...path.slice(path.indexOf(node)), node].map(({ name }) => name)
       throw new TopologyError(
-        `records would go round for ever: ${names.join(' → ')}: let one of these operators write a topic that the other reads`,
+        `the topology has a cycle: ${names.join(' → ')}. Connect two of these operators through a topic instead`,
       )
     }
     if (done.has(node)) return
@@ -145,7 +145,7 @@ function refuseSharedNames(nodes: readonly GraphNode[]): void {
       if (owner === undefined) owners.set(store.name, { store, node })
       else if (owner.store !== store) {
         throw new TopologyError(
-          `${owner.node.name} and ${node.name} both have a store called ${store.name}, and its changelog can belong to one only: give one of them another name`,
+          `${owner.node.name} and ${node.name} both have a store named ${store.name}, but cannot share its changelog: rename one of the stores`,
         )
       }
     }

@@ -74,7 +74,7 @@ export class AppTasks implements AppRunner {
     const spec = specs.find((one) => one.name === name)
     if (spec === undefined) {
       throw new TopologyError(
-        `there is no store ${name ?? 'behind this table'}: give the operator one, as in { store: 'counts' }`,
+        `there is no store ${name ?? 'for this table'}: materialize the operator's result, as in { store: 'counts' }`,
       )
     }
     const worker = (): StreamsWorker => {

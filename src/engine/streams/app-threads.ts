@@ -65,7 +65,7 @@ export class AppThreads implements AppRunner {
     if (this.#texts !== undefined) return this.#texts[form]
     throw new SluiceError(
       'INVALID_ARGUMENT',
-      'the topology is known once its threads run: await app.start() first',
+      'the topology is not available until its worker threads start: await app.start() first',
     )
   }
 
@@ -106,7 +106,7 @@ export class AppThreads implements AppRunner {
         if (news.type === 'metrics') this.#metrics[index] = news.metrics as readonly TaskMetrics[]
         else if (news.type === 'event') onEvent(news.event as StreamsEvent)
         else if (!this.#isClosed)
-          failed(errorOf(news.failure ?? { code: 'CLOSED', message: 'a thread has ended' }))
+          failed(errorOf(news.failure ?? { code: 'CLOSED', message: 'a worker thread has exited' }))
       },
     })
   }

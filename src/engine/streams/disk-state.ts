@@ -310,7 +310,7 @@ async function openOrReplace(
   const found = await openIfWhole(stores, path)
   if (!(found instanceof StorageFault)) return found
   if (found.code === 'corrupt') {
-    const reason = `The stores in ${path} are damaged, and are read back from their changelogs: ${found.message}`
+    const reason = `The stores in ${path} are corrupt and will be restored from their changelogs: ${found.message}`
     telemetry.log('warn', 'streams-stores-damaged', { path, reason })
   }
   return stores.open(path, { create: true, replace: true })

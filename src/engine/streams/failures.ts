@@ -54,6 +54,6 @@ export function checkedAnswer(answer: unknown): 'fail' | 'skip' | { readonly dea
   const deadLetter: unknown = given?.name ?? given
   if (typeof deadLetter === 'string' && deadLetter !== '') return { deadLetter }
   const shown = answer instanceof Promise ? 'a promise' : JSON.stringify(answer)
-  const message = `onError gave ${shown}: the answer is 'fail', 'skip' or { deadLetter: 'topic' }, at once`
+  const message = `onError returned ${shown}: expected 'fail', 'skip' or { deadLetter: 'topic' }, synchronously`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

@@ -33,12 +33,12 @@ export class LeftOut {
     known.count += 1
     if (!Number.isInteger(Math.log10(known.count))) return
     const { first, count } = known
-    const reason = `${operator} leaves out records: ${why}; ${count} so far, the first one ${first}`
+    const reason = `${operator} is dropping records: ${why}; ${count} so far, first: ${first}`
     this.#telemetry.log('warn', 'streams-records-left-out', { operator, count, first, reason })
   }
 }
 
 function positionText(record: FailedRecord | undefined): string {
-  if (record === undefined) return 'made by the clock'
+  if (record === undefined) return 'a punctuation record'
   return `${record.topic}-${record.partition} at offset ${record.offset}`
 }

@@ -37,7 +37,7 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
     put: (key, value) => {
       const bytes = key.length + (value?.length ?? 0) + batchBytes
       if (value !== undefined && bytes > recordBytesMax) {
-        const message = `has ${bytes} bytes, and ${topic} takes ${recordBytesMax} (max.message.bytes)`
+        const message = `has ${bytes} bytes, but ${topic} accepts at most ${recordBytesMax} (max.message.bytes)`
         throw new RowTooLargeError(message, { key, value })
       }
       rows.put(key, value)
@@ -80,6 +80,6 @@ export function checkHeld(store: StoreSpec, held: string | undefined, applicatio
   const { name, holds } = store
   if (held === undefined || holds === undefined || fitsHeld(held, holds)) return
   throw new TopologyError(
-    `the store ${name} has ${held}, and this topology keeps ${holds} there: another topology ran as ${applicationId}. Give the store another name, or reset the application: sluice streams reset ${applicationId}`,
+    `the store ${name} contains ${held}, but this topology expects ${holds}: a different topology ran as ${applicationId}. Rename the store, or reset the application: sluice streams reset ${applicationId}`,
   )
 }

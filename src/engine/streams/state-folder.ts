@@ -47,7 +47,7 @@ export async function claimStateFolder(
     await owner.batch([{ type: 'put', key: clusterKey, value: utf8(clusterId) }], { sync: false })
   } else if (textOf(known) !== clusterId) {
     await owner.close()
-    const message = `${path} holds the stores of an application in cluster ${textOf(known)}, and this is cluster ${clusterId}: give another stateDir, or delete the folder`
+    const message = `${path} contains stores from cluster ${textOf(known)}, but this is cluster ${clusterId}: use another stateDir, or delete the directory`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   return owner
@@ -60,8 +60,8 @@ async function open(stores: Pick<KeyValueStores, 'open'>, path: string): Promise
     if (!(cause instanceof StorageFault)) throw cause
     const message =
       cause.code === 'locked'
-        ? `${path} is in use by another process of the application: give each process on a machine a stateDir of its own`
-        : `the stores cannot be kept in ${path}: ${cause.message}`
+        ? `${path} is in use by another process of the application: use a separate stateDir for each process on a host`
+        : `cannot use ${path} as the state directory: ${cause.message}`
     throw new SluiceError('INVALID_ARGUMENT', message, { cause })
   }
 }

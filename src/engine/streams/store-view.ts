@@ -48,7 +48,9 @@ const askedCountMax = 16
 /** The view of one store. */
 export function viewOf(store: StoreSpec, places: StorePlaces): StoreView<unknown, unknown> {
   if (!isReadable(store)) {
-    throw new TopologyError(`the store ${store.name} is for its operator alone`)
+    throw new TopologyError(
+      `the store ${store.name} is internal to its operator and cannot be queried`,
+    )
   }
   const bytesOf = (key: unknown): Uint8Array => store.serdes.key.serialize(key) ?? new Uint8Array(0)
   const find = async (query: StoreQuery): Promise<readonly StoreRow[]> =>

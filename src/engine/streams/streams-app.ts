@@ -153,22 +153,22 @@ function runnerOf(
     if (!(topology instanceof Topology)) {
       throw new SluiceError(
         'INVALID_ARGUMENT',
-        'the topology is missing: give builder.build(), or the URL of a module that exports it',
+        'the topology is missing: pass builder.build(), or the URL of a module that exports it',
       )
     }
     if (workers === 0) return new AppTasks({ client, topology, options })
-    const message = `functions cannot be sent to ${workers} threads: give the URL of a module whose default export is the topology, new URL('./topology.ts', import.meta.url)`
+    const message = `functions cannot be sent to ${workers} threads: pass the URL of a module whose default export is the topology, new URL('./topology.ts', import.meta.url)`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   const { threads } = client.connection().ports
   if (threads === undefined) {
     throw new SluiceError(
       'INVALID_ARGUMENT',
-      'this client has no threads: give it the topology itself',
+      'this client does not support worker threads: pass the topology itself',
     )
   }
   if (typeof onError === 'function' && onError !== streamsDefaults.onError) {
-    const message = `onError is a function, which cannot be sent to threads: export it from ${topology.href} beside the topology, or give an answer such as 'skip'`
+    const message = `onError is a function, which cannot be sent to threads: export it from ${topology.href} with the topology, or pass a value such as 'skip'`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   const processId = client.connection().ports.entropy.uuid()

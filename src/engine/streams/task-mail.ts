@@ -99,7 +99,7 @@ export class TaskMail {
       this.#waiting.delete(id)
       if (waiting.isWhole) return waiting.text
     }
-    const message = `no process answers for task ${task} of ${tasksTopic.fullName}: is the application starting, or moving the task?`
+    const message = `no process responded for task ${task} of ${tasksTopic.fullName}: the application may be starting or rebalancing`
     throw new SluiceError('REQUEST_TIMED_OUT', message)
   }
 

@@ -190,7 +190,7 @@ async function makeTopic(
 function withPartitionCount(topic: TaskTopic, partitionCount: number, parts: PlanParts): TaskTopic {
   if (topic.partitionCount === partitionCount) return topic
   throw new TopologyError(
-    `${topic.fullName} has ${topic.partitionCount} partitions, and this topology needs ${partitionCount}: another topology ran as ${parts.applicationId}, or its topics have grown. Run it under another application id, or reset it: sluice streams reset ${parts.applicationId}`,
+    `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${parts.applicationId}, or partitions were added to its topics. Use another application ID, or reset the application: sluice streams reset ${parts.applicationId}`,
   )
 }
 

@@ -58,13 +58,13 @@ export function checkFits(
   const { timestampMs } = record
   const bytes = batchBytesOf(record)
   if (bytes > limits.recordBytesMax) {
-    const message = `it has ${bytes} bytes, and ${topic} takes ${limits.recordBytesMax} (max.message.bytes)`
+    const message = `it has ${bytes} bytes, but ${topic} accepts at most ${limits.recordBytesMax} (max.message.bytes)`
     throw new SluiceError('MESSAGE_TOO_LARGE', message)
   }
   const isAhead = timestampMs > nowMs + limits.aheadMsMax
   if (!isAhead && (timestampMs < 0 || timestampMs >= nowMs - limits.behindMsMax)) return
   const time = new Date(timestampMs).toISOString()
-  const [where, key] = isAhead ? ['ahead', 'after'] : ['back', 'before']
-  const message = `its time is ${time}, further ${where} than ${topic} takes (message.timestamp.${key}.max.ms)`
+  const [where, key] = isAhead ? ['in the future', 'after'] : ['in the past', 'before']
+  const message = `its timestamp ${time} is further ${where} than ${topic} accepts (message.timestamp.${key}.max.ms)`
   throw new SluiceError('INVALID_TIMESTAMP', message)
 }

@@ -47,7 +47,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
 ): KTable<KeyOf<K, O>, A> {
   const { kind, window } = options
   const [first] = inputs
-  if (first === undefined) throw new TopologyError(`a ${kind} without streams has nothing to do`)
+  if (first === undefined) throw new TopologyError(`${kind} requires at least one stream`)
   const { graph } = first.plan
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
@@ -55,7 +55,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   const hasOwnState = kind === 'aggregate' || kind === 'cogroup'
   if (window?.type === 'session' && hasOwnState && options.merge === undefined) {
     throw new TopologyError(
-      `${name} gets one session out of two when a record joins them: say how, with { merge: (state, other) => … }`,
+      `${name} aggregates session windows and requires a merge function: pass { merge: (state, other) => … }`,
     )
   }
   const isShared = inputs.length > 1
@@ -136,7 +136,7 @@ function inWindows<K, A>(
   const retentionMs = options.retentionMs ?? leastMs + dayMs
   if (!(retentionMs >= leastMs)) {
     throw new TopologyError(
-      `${name} keeps windows for ${retentionMs} ms, and they take records for ${leastMs}: set retentionMs to at least that`,
+      `${name} has retentionMs ${retentionMs}, which is less than the window size plus the grace period: set retentionMs to at least ${leastMs}`,
     )
   }
   const sizeMs = isSession ? undefined : window.sizeMs

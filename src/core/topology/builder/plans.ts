@@ -74,7 +74,7 @@ export function checkPartner(graph: Graph, partner: unknown, kind: string): void
   }
   if (plan.graph === graph) return
   throw new TopologyError(
-    `${graph.nameFor(kind)} has another StreamsBuilder's ${kind === 'merge' ? 'stream' : 'stream or table'} as its other side: make both with one builder`,
+    `${graph.nameFor(kind)} was given a ${kind === 'merge' ? 'stream' : 'stream or table'} from another StreamsBuilder: create both sides with the same builder`,
   )
 }
 
@@ -87,7 +87,7 @@ export function needSerde<T>(
   if (serde !== undefined) return serde
   const option = what === 'keys' ? 'key' : 'value'
   throw new TopologyError(
-    `${operator} has to write ${what} and knows no serde for them: give one to the operator that makes them, as in { ${option}: serde.string }`,
+    `${operator} has no serde for its ${what}: pass one to the operator that produces them, as in { ${option}: serde.string }`,
   )
 }
 

@@ -64,7 +64,7 @@ function withGlobalTable(
   const keyOf = options.key
   if (typeof keyOf !== 'function') {
     throw new TopologyError(
-      `${name} looks rows up in a global table: say by which key, with { key: (value, key) => … }`,
+      `${name} joins a global table and requires a key selector: pass { key: (value, key) => … }`,
     )
   }
   const ownKeyOf = (value: unknown, key: unknown): unknown =>
@@ -89,7 +89,7 @@ function withTable(
   const topicName = options.name ?? options.store
   if (stream.isRekeyed && topicName === undefined) {
     throw new TopologyError(
-      `${name} follows an operator that changed the keys, so the records go through a topic, which lasts: name it, as in ${kind}(table, joiner, { name: 'with-customer' })`,
+      `${name} follows a key-changing operator and requires a name for its repartition topic, as in ${kind}(table, joiner, { name: 'with-customer' })`,
     )
   }
   const plan = stream.isRekeyed
@@ -118,11 +118,13 @@ function bufferOf(
   const { graceMs = 0, store } = options
   if (!table.rows.isVersioned) {
     throw new TopologyError(
-      `${name} waits ${graceMs} ms for rows of a record's own time, and the table keeps only the newest: make it with { store, historyMs }`,
+      `${name} has graceMs ${graceMs}, which requires a versioned table: create the table with { store, historyMs }`,
     )
   }
   if (store === undefined) {
-    throw new TopologyError(`${name} lets records wait and needs a store for them: { store: '…' }`)
+    throw new TopologyError(
+      `${name} buffers records for its grace period and requires a store: pass { store: '…' }`,
+    )
   }
   const key: Serde<unknown> = needSerde(plan.key, name, 'keys')
   const value = needSerde(plan.value, name, 'values')
@@ -177,7 +179,7 @@ function windowOf(name: string, options: JoinOptions): JoinWindow {
   const checked = (field: keyof JoinWindow, value: number | undefined): number => {
     if (value !== undefined && Number.isSafeInteger(value) && value >= 0) return value
     throw new TopologyError(
-      `${name} has ${field} ${String(value)}: say in whole milliseconds how far apart records may lie (withinMs) and how late they may come (graceMs)`,
+      `${name} has ${field} ${String(value)}: the join window (withinMs) and grace period (graceMs) must be integers, in milliseconds`,
     )
   }
   return {

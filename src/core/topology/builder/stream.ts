@@ -117,7 +117,7 @@ export class Stream<K, V> implements KStream<K, V> {
     const numbered = tests.find(([branch]) => /^\d+$/.test(branch))
     if (numbered !== undefined) {
       throw new TopologyError(
-        `${name} has a branch called ${numbered[0]}, and JavaScript moves numbers to the front: call it by a word`,
+        `${name} has a branch named ${numbered[0]}, but JavaScript reorders numeric keys: use a non-numeric name`,
       )
     }
     const children = tests.map(([branch, test]) => [`${name}-${branch}`, test] as const)
@@ -155,10 +155,10 @@ export class Stream<K, V> implements KStream<K, V> {
   ): KStream<K, V> {
     const { key, value } = this.#plan
     const { name, partitions = 1 } = (options as Partial<typeof options> | undefined) ?? {}
-    const operator = checkName(name, 'the topic of a repartition')
+    const operator = checkName(name, 'a repartition topic')
     if (!Number.isSafeInteger(partitions) || partitions < 1) {
       throw new TopologyError(
-        `${operator} asks for ${String(partitions)} partitions: give a whole number from 1 on, or none, and it gets as many as it needs`,
+        `${operator} has partitions ${String(partitions)}: pass an integer of at least 1, or omit it to derive the partition count`,
       )
     }
     const plan = { ...this.#plan, key: options.key ?? key, value: options.value ?? value }
@@ -181,7 +181,7 @@ export class Stream<K, V> implements KStream<K, V> {
       const chosen = atOnce(topic(copyOf(value), copyOf(key)))
       if (isTopic(chosen)) return chosen
       throw new TypeError(
-        `its function chose ${JSON.stringify(chosen)}, which is no topic: return topic('orders', { key: serde.string, value: serde.json() })`,
+        `its function returned ${JSON.stringify(chosen)}, which is not a topic: return topic('orders', { key: serde.string, value: serde.json() })`,
       )
     }
     graph.add(writeTopic(name, topicOf), {

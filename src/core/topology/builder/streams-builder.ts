@@ -106,7 +106,7 @@ export class StreamsBuilder {
     const value = needSerde(topic.value, name, 'values') as unknown as Serde<Present<V>> // and values
     if (historyMs !== undefined && options.store === undefined) {
       throw new TopologyError(
-        `${name} keeps a history, which needs a store: table(topic, { store: '${topic.name}-rows', historyMs })`,
+        `${name} is versioned and requires a store: table(topic, { store: '${topic.name}-rows', historyMs })`,
       )
     }
     const store = checkName(options.store ?? topic.name, 'a store')
@@ -195,7 +195,7 @@ export class StreamsBuilder {
         const parent = this.#graph.nodes.find(({ name }) => name === from)
         if (parent === undefined) {
           throw new TopologyError(
-            `${node.name} takes records from ${from}, and there is no operator of that name`,
+            `${node.name} has the parent ${from}, but no operator has that name`,
           )
         }
         parent.children.push(node)

@@ -107,13 +107,13 @@ export class Table<K, V> implements KTable<K, V> {
     const isFinal = options.until === 'window-closes'
     if (isFinal && closesAfterMs === undefined) {
       throw new TopologyError(
-        `${name} waits for windows to close, and its table has none: aggregate with windowedBy(…) before it, or wait with { untilMs }`,
+        `${name} suppresses until windows close, but its table is not windowed: aggregate with windowedBy(…) first, or use { untilMs }`,
       )
     }
     const waitMs = isFinal ? closesAfterMs : options.untilMs
     if (waitMs === undefined) {
       throw new TopologyError(
-        `${name} does not say how long it holds changes back: give it { until: 'window-closes' } or { untilMs: 1000 }`,
+        `${name} has no suppression limit: pass { until: 'window-closes' } or { untilMs: 1000 }`,
       )
     }
     const key = needSerde(this.#plan.key, name, 'keys')

@@ -73,7 +73,7 @@ export function checkWindow(window: unknown, emit: unknown): void {
   }
   if (emit === undefined || emit === 'on-update' || emit === 'on-window-close') return
   throw new TopologyError(
-    `windowedBy was given emit ${JSON.stringify(emit)}: it is 'on-update' or 'on-window-close'`,
+    `windowedBy was given emit ${JSON.stringify(emit)}: expected 'on-update' or 'on-window-close'`,
   )
 }
 
@@ -84,11 +84,11 @@ function checked<W extends TimeWindow | SessionWindow>(window: W): W {
     if (Number.isSafeInteger(value) && value >= min) continue
     if (name === 'timeZone') {
       throw new TopologyError(
-        `a ${type} window has one length, and days of a time zone have 23 to 25 hours: put the day into the key, as the guide shows`,
+        `a ${type} window has a fixed size and does not support timeZone, because local days last 23 to 25 hours: include the local date in the key instead`,
       )
     }
     throw new TopologyError(
-      `a ${type} window has ${name} ${String(value)}: give whole milliseconds from ${min} on`,
+      `a ${type} window has ${name} ${String(value)}: expected an integer of at least ${min} (milliseconds)`,
     )
   }
   if (window.type === 'hopping' && window.advanceMs > window.sizeMs) {

@@ -73,7 +73,7 @@ export function process<K, V, K2, V2>(
   for (const store of stores as readonly (Partial<StoreSpec> | undefined)[]) {
     if (typeof store?.open === 'function') continue
     throw new TopologyError(
-      `${name} was given ${JSON.stringify(store)} for a store: give what builder.store(…) returned`,
+      `${name} was given ${JSON.stringify(store)} as a store: pass the handle that builder.store(…) returned`,
     )
   }
   return (context) => {
@@ -85,10 +85,12 @@ export function process<K, V, K2, V2>(
         throw new TypeError('forward takes { key, value }')
       const ownMs = record.timestampMs ?? timestampMs
       if (ownMs !== timestampMs && !(Number.isSafeInteger(ownMs) && ownMs >= 0))
-        throw new RangeError(`it forwarded the time ${String(ownMs)}, not whole milliseconds`)
+        throw new RangeError(
+          `it forwarded the timestamp ${String(ownMs)}, which is not an integer in milliseconds`,
+        )
       // The time of the record that is being processed has passed its source, however far ahead it lies.
       if (ownMs > timestampMs && context.isTooFarAhead(ownMs)) {
-        context.drop('their time lies too far ahead')
+        context.drop('their timestamp is too far in the future')
         return
       }
       const full: StreamRecord<K2, V2> = {
@@ -106,7 +108,7 @@ export function process<K, V, K2, V2>(
       store: (handle) => {
         if (stores.includes(handle)) return context.open(handle)
         throw new TopologyError(
-          `${name} uses the store ${handle.name} and was not declared with it: process(…, { stores: [${handle.name}] })`,
+          `${name} uses the store ${handle.name}, which is not connected to it: process(…, { stores: [${handle.name}] })`,
         )
       },
       schedule: (punctuation, call) =>
@@ -125,7 +127,7 @@ export function process<K, V, K2, V2>(
     })
     if (typeof run !== 'function') {
       throw new TopologyError(
-        `${name} gave no function for its records: a processor is (context) => (record) => …`,
+        `${name} did not return a record handler: a processor is (context) => (record) => …`,
       )
     }
     return (record) => {

@@ -62,7 +62,7 @@ export function aggregateSessions<K, V, A>(
         state = aggregation.merge(state, copyWith(shape.value, session.value), key)
       }
       if (endMs < closedMs) {
-        context.drop('they came too late')
+        context.drop('they arrived too late')
         return
       }
       if (startMs !== endMs) {

@@ -59,7 +59,7 @@ export function aggregateSliding<K, V, A>(
     }
     const update: Update<K, V, A> = (record, startMs, from) => {
       if (startMs + sizeMs < closedMs) {
-        context.drop('they came too late')
+        context.drop('they arrived too late')
         return
       }
       const isNew = from?.timeMs !== startMs
@@ -86,7 +86,7 @@ export function aggregateSliding<K, V, A>(
       }
       closedMs = store.rows.advance(timestampMs, input) - graceMs
       if (timestampMs + sizeMs < closedMs) {
-        context.drop('they came too late')
+        context.drop('they arrived too late')
         return
       }
       const present = { ...record, key }

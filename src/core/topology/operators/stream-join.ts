@@ -131,7 +131,7 @@ export function joinStreams<K, V, VO, V2>(
       }
       sendLonely(context, side, { own, other, streamTimeMs }, headers)
       if (timestampMs + afterMs + graceMs < streamTimeMs) {
-        context.drop('they came too late')
+        context.drop('they arrived too late')
         return
       }
       own.rows.add(key, { timeMs: timestampMs, otherMs: timestampMs, value })

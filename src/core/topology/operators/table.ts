@@ -194,7 +194,7 @@ export function tableSource<K, V>(
       const old = store === undefined || !output.needsOld ? undefined : store.read(row)?.value
       const placed = store?.put(row, value, timestampMs) ?? 'latest'
       if (placed === 'expired') {
-        context.drop('they came too late')
+        context.drop('they arrived too late')
         return
       }
       if (!context.hasChildren) return

@@ -45,7 +45,7 @@ export function readTopic<K, V>(
         throw blame(name, 'read', error)
       }
       if (timestamp !== undefined && isTooFarAhead(record.timestampMs)) {
-        drop('their time lies too far ahead')
+        drop('their timestamp is too far in the future')
         return
       }
       advance(record.timestampMs)
@@ -96,7 +96,9 @@ function timed<K, V>(
   const own = copyOf(record)
   const timestampMs = timestamp(own.value, own)
   if (Number.isSafeInteger(timestampMs) && timestampMs >= 0) return { ...record, timestampMs }
-  throw new RangeError(`its timestamp function gave ${String(timestampMs)}, not whole milliseconds`)
+  throw new RangeError(
+    `its timestamp function returned ${String(timestampMs)}, which is not an integer in milliseconds`,
+  )
 }
 
 /**

@@ -47,7 +47,7 @@ export function aggregateWindows<K, V, A>(
       for (; startMs <= timestampMs; startMs += advanceMs) {
         const endMs = startMs + sizeMs
         if (endMs <= closedMs) {
-          context.drop('they came too late')
+          context.drop('they arrived too late')
           continue
         }
         const row = store.get(key, startMs)

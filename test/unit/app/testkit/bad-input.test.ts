@@ -28,7 +28,7 @@ test('a broker that is not there, runs already or does not run', async () => {
     'INVALID_ARGUMENT: there is no broker 7: this cluster has 1, 2',
   )
   expect(await refusal(async () => cluster.start(2))).toBe(
-    'INVALID_ARGUMENT: broker 2 runs: kill(2) ends it first',
+    'INVALID_ARGUMENT: broker 2 is already running: call kill(2) first',
   )
   await cluster.kill(2)
   expect(await refusal(async () => cluster.kill(2))).toBe(
@@ -46,12 +46,12 @@ test('a broker that is paused twice, or resumed without a pause', async () => {
   }
   expect(await refusal(resume)).toBe('INVALID_ARGUMENT: broker 2 is not paused')
   pause()
-  expect(await refusal(pause)).toContain('resume(2) lets it go on')
+  expect(await refusal(pause)).toContain('already paused: call resume(2) first')
   resume()
 })
 
 test('groups that share a broker are no partition, and one group is cut from nobody', async () => {
-  const way = 'partition takes groups that share no broker, such as partition([1], [2, 3])'
+  const way = 'partition requires disjoint groups of brokers, such as partition([1], [2, 3])'
   const bad: unknown = 2 // plain JavaScript may hand over anything
   for (const groups of [[[1], [1, 2]], [[1]], [], [[1], bad as number[]]]) {
     const cut = (): void => {
@@ -75,7 +75,7 @@ test('real time does not jump, and has no seed', async () => {
 
 test('ports belong to the real clock, and are asked for at the start', async () => {
   expect(await refusal(() => cluster.bootstrap)).toContain(
-    "start it with { ports: 'auto' }, or take cluster.client()",
+    "start it with { ports: 'auto' }, or use cluster.client()",
   )
   expect(await refusal(async () => TestCluster.start({ ports: 'auto', seed: 1 }))).toContain(
     "ports need clock: 'real'",
@@ -96,18 +96,22 @@ test('options that make no sense are refused by name before anything starts', as
 })
 
 test('an ISR that does not come is told with what is missing', async () => {
-  const way = 'there is no topic orders: client.admin.createTopic makes it'
+  const way = 'there is no topic orders: create it with client.admin.createTopic'
   const none = async (): Promise<void> => cluster.waitForIsr('orders', 1, { timeoutMs: 10 })
   expect(await refusal(none)).toBe(`TIMED_OUT: after 10 ms ${way}`)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
   const more = async (): Promise<void> => cluster.waitForIsr('orders', 3, { timeoutMs: 10 })
-  expect(await refusal(more)).toContain('orders-0 has 2 of 3 replicas in sync (it has no others)')
+  expect(await refusal(more)).toContain(
+    'orders-0 has 2 of 3 replicas in sync (it has no other replicas)',
+  )
 })
 
 test('a leader or a state that does not come is told', async () => {
   const never = async (): Promise<void> => cluster.waitUntil(() => false, { timeoutMs: 10 })
-  expect(await refusal(never)).toBe('TIMED_OUT: after 10 ms this is still false: () => false')
+  expect(await refusal(never)).toBe(
+    'TIMED_OUT: after 10 ms the condition is still false: () => false',
+  )
   const options = { timeoutMs: 10 }
   expect(await refusal(async () => cluster.leaderOf('tea', 0, options))).toContain('no topic tea')
   expect(await refusal(async () => cluster.leaderOf('orders', 7, options))).toContain(
@@ -140,5 +144,7 @@ test('a record for a handler went through its serdes, and one that cannot be sen
   const circle: { item?: string; self?: unknown } = {}
   circle.self = circle
   expect(await refusal(() => recordOf(orders, { value: circle }))).toContain('SERIALIZATION_FAILED')
-  expect(await refusal(() => recordOf(orders, { value: {}, offset: -1 }))).toContain('count from 0')
+  expect(await refusal(() => recordOf(orders, { value: {}, offset: -1 }))).toContain(
+    'must be non-negative integers',
+  )
 })

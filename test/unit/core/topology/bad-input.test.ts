@@ -16,7 +16,7 @@ test('an async function is refused where it is given', () => {
   const stream = new StreamsBuilder().stream(orders)
   const look = async (): Promise<boolean> => Promise.resolve(true)
   expect(() => stream.filter(look as never, { name: 'known' })).toThrow(
-    'known was given an async function, and operators are synchronous',
+    'known was given an async function, but operators are synchronous',
   )
 })
 
@@ -49,7 +49,7 @@ test('two operators cannot have one store', () => {
   const builder = new StreamsBuilder()
   builder.stream(orders).groupByKey().count({ store: 'counts', name: 'one' })
   builder.stream(items).groupByKey().count({ store: 'counts', name: 'other' })
-  expect(() => builder.build()).toThrow('one and other both have a store called counts')
+  expect(() => builder.build()).toThrow('one and other both have a store named counts')
 })
 
 const first = (one: string): string => one
@@ -79,7 +79,7 @@ test.each(Object.entries(withoutStore))(
   'a %s without the name of its store is told how to give one',
   (kind, make) => {
     expect(() => make(new StreamsBuilder())).toThrow(
-      `${kind}-1 keeps state, and its store has no name: give it one that will last, as in { store: 'orders-${kind}' }`,
+      `${kind}-1 is stateful, but its store has no name: pass a stable name, as in { store: 'orders-${kind}' }`,
     )
   },
 )
@@ -89,7 +89,7 @@ test('a table that somebody looks up is asked for its serdes before anything run
   const lengths = builder.stream(items).mapValues((value) => value.length)
   const table = lengths.toTable({ name: 'lengths' })
   builder.stream(orders).join(table, (order, length) => `${order} ${length}`)
-  expect(() => builder.build()).toThrow('lengths has to write values and knows no serde for them')
+  expect(() => builder.build()).toThrow('lengths has no serde for its values')
 })
 
 test('what is no function, stream, window, store or topic is refused by the operator that was given it', () => {
@@ -101,14 +101,16 @@ test('what is no function, stream, window, store or topic is refused by the oper
     'join-1 needs a stream or a table',
   )
   const stranger = new StreamsBuilder().stream(items)
-  expect(() => stream.merge(stranger)).toThrow("merge-1 has another StreamsBuilder's stream")
+  expect(() => stream.merge(stranger)).toThrow(
+    'merge-1 was given a stream from another StreamsBuilder',
+  )
   expect(() => grouped.windowedBy({ sizeMs: 5 } as never)).toThrow('windowedBy needs a window')
   const rates = builder.globalTable(items)
-  expect(() => stream.join(rates, first, {} as never)).toThrow('say by which key')
+  expect(() => stream.join(rates, first, {} as never)).toThrow('requires a key selector')
   const sessions = grouped.windowedBy(windows.session({ gapMs: 5, graceMs: 0 }))
   const stored = { store: 'visits', value: serde.string } as never
   expect(() => sessions.aggregate(String, first, stored)).toThrow(
-    'visits gets one session out of two',
+    'visits aggregates session windows and requires a merge function',
   )
   const pass = () => () => undefined
   expect(() => stream.process(pass, { stores: ['seen'] as never })).toThrow('builder.store(…)')
@@ -116,14 +118,14 @@ test('what is no function, stream, window, store or topic is refused by the oper
   const driver = new TopologyTestDriver(builder.build())
   expect(() => {
     driver.pipe(orders, { key: 'a', value: 'x' })
-  }).toThrow('route could not write a record: its function chose "bills", which is no topic')
+  }).toThrow('route could not write a record: its function returned "bills", which is not a topic')
 })
 
 test('a serde that is missing where values are written is asked for', () => {
   const lengths = new StreamsBuilder().stream(orders).mapValues((value) => value.length)
   const grouped = lengths.groupBy((length) => String(length))
   expect(() => grouped.reduce((one, other) => one + other, { store: 'sums' })).toThrow(
-    'sums has to write values and knows no serde for them',
+    'sums has no serde for its values',
   )
 })
 
@@ -133,13 +135,13 @@ test('operators that take records from each other are a cycle', () => {
   builder.addSource('in', orders)
   builder.addProcessor('one', pass, { from: ['in', 'two'] })
   builder.addProcessor('two', pass, { from: 'one' })
-  expect(() => builder.build()).toThrow('records would go round for ever: one → two → one')
+  expect(() => builder.build()).toThrow('the topology has a cycle: one → two → one')
 })
 
 test('an operator that nobody added is named', () => {
   const builder = new StreamsBuilder().addSource('in', orders)
   builder.addSink('out', items, { from: 'inn' })
-  expect(() => builder.build()).toThrow('out takes records from inn, and there is no operator')
+  expect(() => builder.build()).toThrow('out has the parent inn, but no operator has that name')
 })
 
 test('explicit numbers of partitions must agree where records have to meet', () => {
@@ -148,7 +150,7 @@ test('explicit numbers of partitions must agree where records have to meet', () 
   const right = builder.stream(items).repartition({ name: 'right', partitions: 6 })
   left.join(right, (one, other) => one + other, { store: 'pairs', withinMs: 10, graceMs: 0 })
   expect(() => builder.build()).toThrow(
-    'pairs joins records of left-repartition (4 partitions) and right-repartition (6 partitions)',
+    'pairs joins left-repartition (4 partitions) and right-repartition (6 partitions)',
   )
 })
 
@@ -158,7 +160,7 @@ test('windows, joins and suppression refuse times that make no sense', () => {
   expect(() => windows.tumbling({ sizeMs: 5 } as never)).toThrow('graceMs')
   const table = new StreamsBuilder().table(orders)
   expect(() => table.suppress({ store: 'held', until: 'window-closes' })).toThrow(
-    'waits for windows to close, and its table has none',
+    'suppresses until windows close, but its table is not windowed',
   )
 })
 
@@ -168,7 +170,7 @@ test('a join after a change of keys asks for a name, since it makes a topic', ()
   const stream = builder.stream(orders).selectKey((value) => value.slice(0, 1))
   const join = (keyed: KStream<string | undefined, string>): unknown =>
     keyed.join(table, (one, other) => one + other)
-  expect(() => join(stream)).toThrow('name it')
+  expect(() => join(stream)).toThrow('requires a name for its repartition topic')
 })
 
 test('a missing value is refused by a serde that takes none, with the topic and the reason', () => {
@@ -194,12 +196,12 @@ type Orders = KStream<string | undefined, string>
 const asObject = (value: string): never => ({ key: 'k', value }) as never
 
 test.each<[string, (stream: Orders) => unknown, string]>([
-  ['map', (stream) => stream.map(asObject), 'has to give [key, value]'],
-  ['map to a text', (stream) => stream.map((value) => value as never), 'has to give [key, value]'],
+  ['map', (stream) => stream.map(asObject), 'must return [key, value]'],
+  ['map to a text', (stream) => stream.map((value) => value as never), 'must return [key, value]'],
   [
     'flatMap',
     (stream) => stream.flatMap((value) => [value, value] as never),
-    'has to give [key, value]',
+    'must return [key, value]',
   ],
   [
     'groupBy of a table',
@@ -208,7 +210,7 @@ test.each<[string, (stream: Orders) => unknown, string]>([
         .toTable()
         .groupBy<string, string>((value) => value as never, orders)
         .count({ store: 's' }),
-    'has to give [key, value]',
+    'must return [key, value]',
   ],
   [
     'forward',

@@ -58,7 +58,7 @@ const operators: Readonly<Record<string, (texts: Texts, builder: StreamsBuilder)
 const key = 'they have no key'
 const value = 'they have no value'
 const foreignKey = 'they have no foreign key'
-const late = 'they came too late'
+const late = 'they arrived too late'
 
 function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly told: Set<string> } {
   const told = new Set<string>()
@@ -127,7 +127,7 @@ test('a time that a processor forwards is checked as that of a source is', () =>
   }
   for (const timeMs of [dayMs * 1000, dayMs + 1, 0]) forward(timeMs)()
   for (const timeMs of [Number.NaN, 0.5, -5])
-    expect(forward(timeMs)).toThrow('not whole milliseconds')
+    expect(forward(timeMs)).toThrow('not an integer in milliseconds')
   expect(seen).toEqual([dayMs + 1, 0])
-  expect([...told]).toEqual(['their time lies too far ahead'])
+  expect([...told]).toEqual(['their timestamp is too far in the future'])
 })

@@ -132,7 +132,7 @@ test('topics between parts get the partitions of what they must match, else of w
   const table = direct.table(topic('people', { key: serde.string, value: serde.string }))
   direct.stream(words).join(table, (word, person) => word + person, { name: 'known' })
   expect(() => planPartitions(direct.build(), existing)).toThrow(
-    'known joins records of words (12 partitions) and people (4 partitions)',
+    'known joins words (12 partitions) and people (4 partitions)',
   )
 })
 

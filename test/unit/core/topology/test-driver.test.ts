@@ -188,7 +188,7 @@ test('a topology that feeds itself without an end is told through which topics',
   expect(() => {
     driver.pipe(pings, { key: 'a', value: 'x' })
   }).toThrow(
-    'the topology sends its own output back to itself, through pings → pongs → pings: after 100 records',
+    'the topology feeds its output back to itself through pings → pongs → pings: stopped after 100 records',
   )
 })
 

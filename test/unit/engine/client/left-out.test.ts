@@ -106,6 +106,6 @@ test('a row names no partner: a join by foreign key says so, and not for its del
   await cluster.waitUntil(() => app.metrics().some(({ recordCount }) => recordCount === 18))
   await app.close()
   expect(reasons).toEqual([
-    'billed-subscribe leaves out records: they have no foreign key; 1 so far, the first one orders-0 at offset 0',
+    'billed-subscribe is dropping records: they have no foreign key; 1 so far, first: orders-0 at offset 0',
   ])
 })

@@ -254,9 +254,9 @@ test('a cause to leave records out is told with the first, the tenth and the hun
   for (let count = 0; count < 99; count++) leftOut.saw('sums', 'they have no key', undefined)
   leftOut.failed(new OperatorError('names', 'process', new Error('no name')), undefined)
   expect(told).toEqual([
-    'sums leaves out records: they have no key; 1 so far, the first one made by the clock',
-    'sums leaves out records: they have no key; 10 so far, the first one made by the clock',
-    'names leaves out records: it could not process them: no name; 1 so far, the first one made by the clock',
+    'sums is dropping records: they have no key; 1 so far, first: a punctuation record',
+    'sums is dropping records: they have no key; 10 so far, first: a punctuation record',
+    'names is dropping records: it could not process them: no name; 1 so far, first: a punctuation record',
   ])
 })
 

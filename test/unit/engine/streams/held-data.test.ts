@@ -27,7 +27,7 @@ test.each(['', '/state'])(
     await cluster.waitUntil(() => first.metrics()[0]?.recordCount === 1)
     await first.close()
     await expect(appOf(300_000).start()).rejects.toThrow(
-      'the store counts has windows of 60000 ms in rows of 60000 ms with int64, keys text, starts every 60000 ms from 0, and this topology keeps windows of 300000 ms',
+      'the store counts contains windows of 60000 ms in rows of 60000 ms with int64, keys text, starts every 60000 ms from 0, but this topology expects windows of 300000 ms',
     )
     const again = appOf(60_000)
     await again.start()

@@ -254,7 +254,7 @@ test('a record that its topic would refuse is the user’s to decide about, by t
     break
   }
   expect(failures).toEqual([
-    expect.stringMatching(/^write print: .* bills takes .* \(max\.message\.bytes\)/),
+    expect.stringMatching(/^write print: .* bills accepts at most .* \(max\.message\.bytes\)/),
   ])
   await app.close()
 })
@@ -298,7 +298,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     }
     expect(failures).toEqual([
       expect.stringMatching(
-        /^write join, offset 2: .*the row of "ann" in the store joined has 1200101 bytes, and letters-joined-changelog takes 1048576 \(max\.message\.bytes\)$/,
+        /^write join, offset 2: .*the row of "ann" in the store joined has 1200101 bytes, but letters-joined-changelog accepts at most 1048576 \(max\.message\.bytes\)$/,
       ),
     ])
     await app.close()
@@ -311,7 +311,7 @@ test('an answer to failures that is none, and a missing topic for dead letters, 
   await newTopics(client)
   const make = (onError: unknown): StreamsApp =>
     new StreamsApp(client, wordCount(), { ...options, onError: onError as 'skip' })
-  expect(() => make('ignore')).toThrow("onError gave \"ignore\": the answer is 'fail', 'skip' or")
+  expect(() => make('ignore')).toThrow("onError returned \"ignore\": expected 'fail', 'skip' or")
   const app = make({ deadLetter: 'dead' })
   await expect(app.start()).rejects.toThrow('the topic dead, which does not exist: create it first')
   await app.close()
