@@ -23,6 +23,8 @@ export async function openKafkaSource(
     addressOf: () => ({ host: '127.0.0.1', port }),
     topics: new Map([[topic, { id: 'A'.repeat(22), configs: {}, logs: [log] }]]),
     groups: new Map(),
+    commitMetadata: new Map(),
+    unlistedGroups: new Map(),
     shareGroups: new Set(),
     acls: [],
     users: [],

@@ -12,7 +12,7 @@ import {
 } from '../../core/api/mirrors.ts'
 import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
-import { parseSecretReference } from '../../core/mirror/secret-references.ts'
+import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { readLoginOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'

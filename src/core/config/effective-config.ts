@@ -245,3 +245,8 @@ function parsed(setting: Setting, text: string): SettingValue {
   const result = parseSettingValue(setting, text)
   return result.ok ? result.value : setting.default
 }
+
+/** Whether the metadata says that brokers may have deleted local records that only the object store still has. */
+export function isStoreRequired(layers: ConfigLayers): boolean {
+  return layers.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
+}

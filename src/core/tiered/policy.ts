@@ -37,11 +37,6 @@ export function asksForStore(image: MetadataImage, topicName: string): boolean {
   return image.configs.get(topicResource(topicName))?.['remote.storage.enable'] === 'true'
 }
 
-/** Whether the metadata says that brokers may have deleted local records that only the object store still has. */
-export function isStoreRequired(image: MetadataImage): boolean {
-  return image.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
-}
-
 /** Whether this is the serving broker with the lowest ID, which does the work that belongs to no partition. */
 export function isLowestBroker(image: MetadataImage, nodeId: number): boolean {
   const serving = [...image.brokers.entries()].filter(([, { isFenced }]) => !isFenced)

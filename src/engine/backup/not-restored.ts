@@ -5,7 +5,7 @@
 import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
-import { ownTopics } from '../../core/topology/own-topics.ts'
+import { idsOverlap, ownTopics } from '../../core/client/own-topics.ts'
 import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -207,7 +207,8 @@ function absentTopics(
   const left = new Map(absent.map((topic) => [topic.name, topic]))
   const found: NotRestored[] = []
   for (const group of groups) {
-    const own = ownTopics(group, allNames).filter((name) => left.has(name))
+    const others = [...groups].filter((id) => idsOverlap(id, group)).map((id) => ({ id }))
+    const own = ownTopics({ id: group }, others, allNames).filter((name) => left.has(name))
     for (const name of own) left.delete(name)
     found.push(
       ...listing(

@@ -1,6 +1,6 @@
 /** Replaces the references in a source's credentials by their values. Nothing is cached, so a rotated secret applies to the next connection. */
 import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
-import { parseSecretReference } from '../../core/mirror/secret-references.ts'
+import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Secrets } from '../ports/secrets.ts'
 

@@ -1,5 +1,5 @@
 /** The files and environment variables of a node that a mirror's credentials may reference. Implemented by `edge/system/system-secrets.ts`. */
-import { type SecretReference } from '../../core/mirror/secret-references.ts'
+import { type SecretReference } from '../../core/security/secret-reference.ts'
 
 export interface Secrets {
   /** Reads the current value. Rejects with `TransportFault`, whose message names the reference and never holds a value. */

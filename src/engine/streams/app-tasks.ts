@@ -11,7 +11,8 @@ import { type StoreView, viewOf } from './store-view.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { StreamsWorker } from './streams-worker.ts'
 import { type TaskMetrics } from './task-host.ts'
-import { planTasks, type TaskPlan } from './task-plan.ts'
+import { planTasks } from './task-plan.ts'
+import { type TaskPlan } from './planned-tasks.ts'
 import { holdSchemas, usesSchemas } from './app-schemas.ts'
 
 /** How long checking and making topics may take. */

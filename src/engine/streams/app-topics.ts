@@ -1,5 +1,5 @@
 /** Finds the internal topics of an application, for tools that do not have its topology. */
-import { idsOverlap, type KnownApplication, ownTopics } from '../../core/topology/own-topics.ts'
+import { idsOverlap, type KnownApplication, ownTopics } from '../../core/client/own-topics.ts'
 import { type ListOptions } from '../client/ask-every-broker.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { errorOfRefusal } from '../client/errors.ts'

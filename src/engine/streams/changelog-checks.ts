@@ -19,7 +19,7 @@ import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TaskHost } from './task-host.ts'
-import { type PlannedTask, type PlanParts, type TaskTopic } from './task-plan.ts'
+import { type PlannedTask, type PlanParts, type TaskTopic } from './planned-tasks.ts'
 
 /** A new leader may report a high watermark that is a moment behind, so a short changelog is checked again. */
 const endAttemptCountMax = 5

@@ -8,7 +8,7 @@ import { encodeOffsetMetadata } from '../../core/topology/offset-metadata.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type CheckedChangelog } from './changelog-checks.ts'
 import { type TaskHost } from './task-host.ts'
-import { type PlannedTask, type TaskTopic } from './task-plan.ts'
+import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
 
 interface Progress {
   readonly topic: TaskTopic

@@ -7,8 +7,7 @@ import { deadLetterHeaders } from '../client/dead-letter.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type Outputs } from './outputs.ts'
 import { bytesRecordOf } from './partition-input.ts'
-import { type StreamsOptions } from './streams-options.ts'
-import { type FailedRecord } from './task-host.ts'
+import { type StreamsOptions, type FailedRecord } from './streams-options.ts'
 
 /** Asks the application's `onError` what to do about a record that failed. Throws if the application is to stop. */
 export function judgeFailure(

@@ -1,13 +1,14 @@
 /** The global tables of a process: one task of their own, which reads every partition of their topics. */
-import { CatchUp } from '../../core/topology/catch-up.ts'
+import { CatchUp } from '../../core/client/catch-up.ts'
 import { Task } from '../../core/topology/task.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
 import { Turns } from '../runtime/turns.ts'
 import { bytesRecordOf, type PartitionInput } from './partition-input.ts'
 import { LeftOut } from './left-out.ts'
 import { readWhole } from './read-whole.ts'
-import { type FailedRecord, type TaskHost } from './task-host.ts'
-import { type TaskTopic } from './task-plan.ts'
+import { type TaskHost } from './task-host.ts'
+import { type FailedRecord } from './streams-options.ts'
+import { type TaskTopic } from './planned-tasks.ts'
 import { memoryState, type TaskState } from './task-state.ts'
 
 /** Filled before any task starts, and kept up to date from then on. */

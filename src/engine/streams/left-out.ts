@@ -2,7 +2,7 @@
 import { OperatorError } from '../../core/topology/topology-error.ts'
 import { reasonOf } from '../client/dead-letter.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { type FailedRecord } from './task-host.ts'
+import { type FailedRecord } from './streams-options.ts'
 
 interface Cause {
   /** The first record that was left out. */

@@ -6,7 +6,7 @@ import { cancelled } from '../client/waiting.ts'
 import { type Clock } from '../ports/clock.ts'
 import { Turns } from '../runtime/turns.ts'
 import { PartitionInput } from './partition-input.ts'
-import { type FailedRecord } from './task-host.ts'
+import { type FailedRecord } from './streams-options.ts'
 import { type SchemaSides } from '../client/schemas/reading.ts'
 
 const earliest = { type: 'earliest' } as const

@@ -5,7 +5,7 @@
  */
 import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
-import { CatchUp } from '../../core/topology/catch-up.ts'
+import { CatchUp } from '../../core/client/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { oldBucketDropper } from '../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../client/waiting.ts'
@@ -13,8 +13,9 @@ import { Turns } from '../runtime/turns.ts'
 import { openDiskState } from './disk-state.ts'
 import { checkHeld, holderOf } from './logged-rows.ts'
 import { PartitionInput } from './partition-input.ts'
-import { type FailedRecord, type TaskHost } from './task-host.ts'
-import { type PlannedTask } from './task-plan.ts'
+import { type TaskHost } from './task-host.ts'
+import { type FailedRecord } from './streams-options.ts'
+import { type PlannedTask } from './planned-tasks.ts'
 import { memoryState, type TaskState } from './task-state.ts'
 
 const earliest = { type: 'earliest' } as const

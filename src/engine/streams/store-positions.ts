@@ -8,7 +8,7 @@ import { type KeyValueStores } from '../ports/key-value-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { storedOffset } from './disk-state.ts'
 import { type ChangelogEnds, type StoreProgress } from './store-copy.ts'
-import { type PlannedTask } from './task-plan.ts'
+import { type PlannedTask } from './planned-tasks.ts'
 
 /** Databases that are looked at together when the process starts. */
 const openCountMax = 8

@@ -9,7 +9,7 @@ import {
 } from '../../core/topology/stores/store.ts'
 import { type Task } from '../../core/topology/task.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type PlannedTask } from './task-plan.ts'
+import { type PlannedTask } from './planned-tasks.ts'
 import { type TaskState } from './task-state.ts'
 
 /** Rows that are asked for: keys as bytes, times both included. */

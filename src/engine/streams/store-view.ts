@@ -13,7 +13,7 @@ import {
   type StoreQuery,
   writeQuery,
 } from './store-rows.ts'
-import { type PlannedTask } from './task-plan.ts'
+import { type PlannedTask } from './planned-tasks.ts'
 
 /**
  * A read-only view of a state store, for interactive queries. Results are copies. A query to

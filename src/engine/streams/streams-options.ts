@@ -1,10 +1,10 @@
 /** The options of an application, and what it tells about records that fail. */
+import { type ConsumedRecord } from '../client/consumed-record.ts'
 import { type NamedTopic } from '../client/topic-handle.ts'
 import { type Admin } from '../client/admin.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { type Producer } from '../client/producer.ts'
 import { type ProducerOptions } from '../client/records.ts'
-import { type FailedRecord } from './task-host.ts'
 
 /** The part of the SDK's `Client` that a Streams application uses. */
 export interface StreamsClient {
@@ -109,3 +109,6 @@ export interface ProcessStreamsOptions extends StreamsOptions {
   /** The threads of one process have the same, so that none of them keeps copies for another. Default: one of its own. */
   readonly processId?: string
 }
+
+/** A record whose processing failed, with its key and value as bytes. */
+export type FailedRecord = ConsumedRecord<Uint8Array, Uint8Array | undefined>

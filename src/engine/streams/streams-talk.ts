@@ -14,7 +14,7 @@ import {
   type MemberTalk,
 } from '../client/group/membership.ts'
 import { type ToldOffsets } from './store-positions.ts'
-import { type PlannedTask } from './task-plan.ts'
+import { type PlannedTask } from './planned-tasks.ts'
 
 /** The tasks of one process, by their place in the plan. */
 export interface TaskShare {

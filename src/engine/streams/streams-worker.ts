@@ -34,7 +34,7 @@ import { topologySpec } from './topology-spec.ts'
 import { type TaskHost, taskHostOf, type TaskMetrics } from './task-host.ts'
 import { metricsOf } from './task-metrics.ts'
 import { TaskMail } from './task-mail.ts'
-import { type TaskPlan } from './task-plan.ts'
+import { type TaskPlan } from './planned-tasks.ts'
 import { abortOthers, TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
 
 /** Steps of one task, of up to 256 records each, before it is the turn of the next task. */

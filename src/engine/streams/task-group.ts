@@ -29,7 +29,7 @@ import {
   type TaskHolder,
   type TaskShare,
 } from './streams-talk.ts'
-import { type PlannedTask, type TaskTopic } from './task-plan.ts'
+import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
 import { type TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
 
 /** How long the group waits for a member that has to give up a task. */

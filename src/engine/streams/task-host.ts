@@ -2,15 +2,14 @@
 import { streamsDefaults } from '../../core/config/client-defaults.ts'
 import { type Task } from '../../core/topology/task.ts'
 import { type Admin } from '../client/admin.ts'
-import { type ConsumedRecord } from '../client/consumed-record.ts'
 import { type Reading } from '../client/reading.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { judgeFailure } from './failures.ts'
 import { type Outputs } from './outputs.ts'
 import { type StateFolder } from './state-folder.ts'
-import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
-import { type TaskPlan } from './task-plan.ts'
+import { type FailedRecord, type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
+import { type TaskPlan } from './planned-tasks.ts'
 
 /** The parts that all tasks of a process share. */
 export interface TaskHost {
@@ -79,9 +78,6 @@ export function taskHostOf(
     },
   }
 }
-
-/** A record that could not be dealt with. */
-export type FailedRecord = ConsumedRecord<Uint8Array, Uint8Array | undefined>
 
 /** Metrics of one task in this process. */
 export interface TaskMetrics {

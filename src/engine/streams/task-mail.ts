@@ -15,7 +15,7 @@ import { topic } from '../client/topic-handle.ts'
 import { Bell } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { PartitionInput } from './partition-input.ts'
-import { type TaskTopic } from './task-plan.ts'
+import { type TaskTopic } from './planned-tasks.ts'
 
 /** How long a question waits before it is asked again, and before nobody is asked any more. */
 const attemptMs = 1500

@@ -2,67 +2,17 @@
  * Plans the tasks of a topology from the topics of a cluster. All processes of an application get the same
  * list. Missing topics of the application itself are made.
  */
-import { type TopicId } from '../../base/id.ts'
 import { planPartitions } from '../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { changelogTopic, type Subtopology, type Topology } from '../../core/topology/topology.ts'
-import { type Admin } from '../client/admin.ts'
-import { type ClusterView } from '../client/cluster-view.ts'
 import { SluiceError } from '../client/errors.ts'
 import { requireRights } from '../client/missing-rights.ts'
 import { awaitTopic } from '../client/topic-lookup.ts'
-import { type Deadline } from '../client/waiting.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { limitsOf, type TopicLimits } from './topic-limits.ts'
-import { type AppSchemas } from './app-schemas.ts'
+import { limitsOf } from './topic-limits.ts'
 import { ChangelogTopicCheck } from './changelog-checks.ts'
-
-/** A topic, with the name that operators use and the one that it has in the cluster. */
-export interface TaskTopic {
-  readonly name: string
-  readonly fullName: string
-  readonly id: TopicId
-  readonly partitionCount: number
-}
-
-/** One subtopology for one partition. */
-export interface PlannedTask {
-  /** Subtopology and partition, as in Kafka Streams: `0_3`. */
-  readonly id: string
-  readonly part: Subtopology
-  readonly partition: number
-  /** The topics that it reads, each in this partition. */
-  readonly topics: readonly TaskTopic[]
-  /** Its stores, and the changelog of each. */
-  readonly changelogs: ReadonlyMap<StoreSpec, TaskTopic>
-}
-
-/** All tasks, and the topic by which they are shared out. */
-export interface TaskPlan {
-  readonly tasks: readonly PlannedTask[]
-  /**
-   * A topic with one partition for each task: whom the group gives partition 5 runs task 5, and answers what
-   * is asked there.
-   */
-  readonly tasksTopic: TaskTopic
-  readonly globalTopics: readonly TaskTopic[]
-  /** The limits of the topics that tasks write, changelogs included, by the topics' names in the cluster. */
-  readonly limits: ReadonlyMap<string, TopicLimits>
-  /** The name in the cluster of a topic that operators name. */
-  readonly fullNameOf: (topic: string) => string
-  /** Absent when no serde of the topology has a schema. */
-  readonly schemas?: AppSchemas
-}
-
-export interface PlanParts {
-  readonly cluster: ClusterView
-  readonly admin: Admin
-  readonly applicationId: string
-  readonly deadline: Deadline
-  /** The topic of all dead letters. Absent when a function chooses one for each. */
-  readonly deadLetter: string | undefined
-}
+import { type PlannedTask, type PlanParts, type TaskPlan, type TaskTopic } from './planned-tasks.ts'
 
 /** Settings of topics between tasks: records are deleted when they are processed, however old their timestamps are. */
 export const betweenTasksConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const

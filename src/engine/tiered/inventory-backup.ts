@@ -8,7 +8,8 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { encodeInventory, encodeShareGroups } from '../../core/tiered/documents.ts'
 import { inventoryOf } from '../../core/tiered/inventory.ts'
 import { inventoryKey, shareGroupsPrefix } from '../../core/tiered/keys.ts'
-import { isLowestBroker, isStoreRequired } from '../../core/tiered/policy.ts'
+import { isLowestBroker } from '../../core/tiered/policy.ts'
+import { isStoreRequired } from '../../core/config/effective-config.ts'
 import { type TierParts } from './tier-parts.ts'
 
 /** The share groups that this broker coordinates; undefined while a coordinator cannot say. */

@@ -3,9 +3,9 @@
  * local start of a tiered topic are then unavailable, not deleted: readers get a retriable error, and nothing is deleted from the log.
  */
 import { offset } from '../../base/id.ts'
-import { type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type ConfigViewer, isStoreRequired } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { isStoreRequired, tierPolicy } from '../../core/tiered/policy.ts'
+import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type OldRecords } from '../partitions/old-records.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'

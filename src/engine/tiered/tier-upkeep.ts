@@ -7,7 +7,7 @@
 import { type AgeOf, Ages } from '../../base/ages.ts'
 import { assert } from '../../base/assert.ts'
 import { offset } from '../../base/id.ts'
-import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { dynamicSetting, isStoreRequired } from '../../core/config/effective-config.ts'
 import { EpochHistory } from '../../core/record/epoch-history.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { type ProducerState } from '../../core/replica/producer-state.ts'
@@ -23,7 +23,7 @@ import {
   withStart,
   withTopic,
 } from '../../core/tiered/manifest.ts'
-import { isStoreRequired, type TierPolicy } from '../../core/tiered/policy.ts'
+import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { greater, lesser } from '../storage/log/run.ts'

@@ -2,11 +2,11 @@
  * The object store of one broker: finds the tier of each replica whose topic uses it, runs their background work, and says how the store
  * does. A broker without `remote.log.storage.url` has `missing-store.ts` instead.
  */
-import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { dynamicSetting, isStoreRequired } from '../../core/config/effective-config.ts'
 import { type ObjectStoreState } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'
-import { isStoreRequired, storeGeneration, tierPolicy } from '../../core/tiered/policy.ts'
+import { storeGeneration, tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Gate } from '../runtime/gate.ts'

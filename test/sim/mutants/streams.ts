@@ -138,7 +138,7 @@ export const streamsMutants: readonly Mutant[] = [
     ...found,
     name: 'a standby goes on where it stood a day ago',
     stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
-    file: 'src/core/topology/catch-up.ts',
+    file: 'src/core/client/catch-up.ts',
     find: 'wallMs - this.#completeAtMs >= incompleteMsMax',
     replacement: 'false',
   },

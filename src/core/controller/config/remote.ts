@@ -4,12 +4,11 @@
  */
 import { type TopicId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { clusterResource, dynamicSetting, topicResource } from '../../config/effective-config.ts'
+import { clusterResource, dynamicSetting, topicResource, isStoreRequired } from '../../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix, restoreKey } from '../../config/remote-settings.ts'
 import { knowsExtensions, refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
-import { isStoreRequired } from '../../tiered/policy.ts'
 import { type ClusterView } from '../decision.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>

@@ -8,7 +8,7 @@ import { type Ballot } from './ballot.ts'
 import { candidatesOf } from './unclean.ts'
 
 /** How long a live replica waits for others that probably have nothing more than it has. */
-export const recoveryGraceMs = 15_000
+const recoveryGraceMs = 15_000
 
 /**
  * The winner, and whether it may lack committed records. What the election waits for:

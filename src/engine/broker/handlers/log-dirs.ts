@@ -9,7 +9,8 @@ import {
   type DescribeLogDirsResponse,
   type ObjectStoreState,
 } from '../../../core/api/log-directories.ts'
-import { asksForStore, isStoreRequired } from '../../../core/tiered/policy.ts'
+import { asksForStore } from '../../../core/tiered/policy.ts'
+import { isStoreRequired } from '../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../storage/log-directory.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerParts } from '../broker-parts.ts'

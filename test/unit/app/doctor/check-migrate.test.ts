@@ -13,7 +13,7 @@ const partition = {
   leaderEpoch: 0,
   replicaCount: 3,
 }
-const surveyed = { sourceId: 'kafka', topics: [], problems: [] }
+const surveyed = { sourceId: 'kafka', topics: [], problems: [], leftOut: [] }
 const source: SourceFacts = {
   surveyed,
   partitions: [partition],

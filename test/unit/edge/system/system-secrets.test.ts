@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
-import { parseSecretReference } from '../../../../src/core/mirror/secret-references.ts'
+import { parseSecretReference } from '../../../../src/core/security/secret-reference.ts'
 import { systemSecrets } from '../../../../src/edge/system/system-secrets.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-secrets-'))
