@@ -44,6 +44,7 @@ const steps: readonly Step[] = [
       'src',
     ]),
   },
+  { name: 'generated references and links', command: ['scripts/docs.ts', '--check'] },
   { name: 'dead code', command: [tool('knip/bin/knip.js'), '--config', `${lint}/knip.json`] },
 ]
 

@@ -1,7 +1,7 @@
 /** Builds the CLI reference from the command tree, so that it says what `--help` says. */
 import { type Command } from 'commander'
 import { addCommand as addCompletion } from '../../src/app/cli/completion.ts'
-import { loadProgram } from '../../src/app/cli/program.ts'
+import { fullNameOf, loadProgram, trailingHelp } from '../../src/app/cli/program.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
 
 export async function cliPage(): Promise<Page> {
@@ -28,16 +28,12 @@ function withDescendants(command: Command): readonly Command[] {
   return [command, ...command.commands.flatMap(withDescendants)]
 }
 
-function nameOf(command: Command): string {
-  return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`
-}
-
 function section(command: Command): readonly string[] {
   const level = command.parent?.parent === null ? '##' : '###'
   return [
-    `${level} ${nameOf(command)}`,
+    `${level} ${fullNameOf(command)}`,
     escaped(command.description()),
-    `Usage: ${code(`${nameOf(command)} ${command.usage()}`)}`,
+    `Usage: ${code(`${fullNameOf(command)} ${command.usage()}`)}`,
     optionsTable(command),
     textBlock(trailingHelp(command)),
   ]
@@ -55,23 +51,8 @@ function textBlock(text: string): string {
   return text === '' ? '' : `\`\`\`text\n${text}\n\`\`\``
 }
 
-/** The notes and examples that `--help` prints below the options. */
-function trailingHelp(command: Command): string {
-  let text = ''
-  command.configureOutput({
-    writeOut: (part) => {
-      text += part
-    },
-  })
-  command.outputHelp()
-  return text
-    .slice(command.helpInformation().length)
-    .replace(/^Global options .*$/m, '')
-    .trim()
-}
-
 function problemsOf(command: Command): readonly string[] {
-  const name = nameOf(command)
+  const name = fullNameOf(command)
   const [, examples = ''] = trailingHelp(command).split(/^Examples?:/m)
   return [
     ...undescribed([

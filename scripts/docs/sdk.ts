@@ -36,7 +36,7 @@ const entryPoints = [
 
 const options: TypeDocOptions & PluginOptions = {
   entryPoints: entryPoints.map(({ directory }) => join(root, `src/app/${directory}/index.ts`)),
-  tsconfig: join(root, 'scripts/docs/tsconfig.json'),
+  tsconfig: join(root, 'scripts/docs/tsconfig.typedoc.json'),
   plugin: ['typedoc-plugin-markdown'],
   logLevel: 'Warn',
   router: 'module',
@@ -47,8 +47,42 @@ const options: TypeDocOptions & PluginOptions = {
   excludeExternals: true,
   validation: { notExported: true, invalidLink: true, notDocumented: true },
   requiredToBeDocumented: ['Class', 'Function', 'Interface', 'Method', 'TypeAlias', 'Variable'],
-  // Helpers of type inference, which users never name.
-  intentionallyNotExported: ['Avro', 'Definitions', 'JsonOfType', 'LongOf', 'NotInferred'],
+  intentionallyNotExported: [
+    // Helpers of type inference, and the tables that types are derived from.
+    ...[
+      'Avro',
+      'AvroSchema',
+      'Branded',
+      'Definitions',
+      'Flat',
+      'JsonOfType',
+      'LongOf',
+      'NotInferred',
+      'Present',
+      'Topics',
+      'clientCodes',
+      'facts',
+    ],
+    // Opaque values that one part of the package passes to another.
+    ...[
+      'ClientPorts',
+      'ClusterView',
+      'Inspect',
+      'OffsetSource',
+      'TransactionalOffsets',
+      'Store',
+      'StoreSpec',
+    ],
+    ...[
+      'CoPartition',
+      'GlobalPlan',
+      'GraphNode',
+      'InternalTopic',
+      'StreamPlan',
+      'Subtopology',
+      'TableFace',
+    ],
+  ],
   hidePageHeader: true,
   hideBreadcrumbs: true,
   useCodeBlocks: true,
@@ -72,7 +106,9 @@ export async function sdkPages(): Promise<readonly Page[]> {
   const app = await Application.bootstrapWithPlugins(options, [])
   const warnings: string[] = []
   app.logger.log = (message, level) => {
-    if (level >= LogLevel.Warn) warnings.push(message)
+    // Methods named by a symbol, such as `[Symbol.asyncDispose]`, are defined by the language.
+    if (level >= LogLevel.Warn && !/\.\[\w+\] \(CallSignature\)/.test(message))
+      warnings.push(message)
   }
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     removeInternalConstructors(project)

@@ -383,6 +383,8 @@ test('the cluster command knows its nodes, and kills, pauses and restarts them',
     kafka: expect.stringMatching(/^127\.0\.0\.1:\d+$/) as unknown,
     http: expect.stringMatching(/^127\.0\.0\.1:\d+$/) as unknown,
     dir: join(running.dir, 'node-2'),
+    isReady: true,
+    whyNotReady: null,
   })
   expect(JSON.parse((await at('pause', '2')).stdout)).toMatchObject({ state: 'paused' })
   expect(JSON.parse((await at('resume', '2')).stdout)).toMatchObject({ state: 'running' })

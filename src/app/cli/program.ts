@@ -14,6 +14,8 @@ The options above are global: they may come before or after any command.
 Exit status: 0 success, 1 failure, 2 usage error, 3 timeout, 130 interrupted.
 With --json, stderr has at most one JSON value, with "error", or "warning" if the result may be stale.`
 
+const globalOptionsNote = 'Global options such as --bootstrap and --json: sluice --help'
+
 /** The root command without subcommands. */
 export function createProgram(): Command {
   return new Command('sluice')
@@ -47,11 +49,7 @@ export function createProgram(): Command {
     .option('--no-color', 'disable colours')
     .option('--version', 'print the version')
     .addHelpText('after', help)
-    .addHelpText('afterAll', ({ command }) =>
-      command.parent === null
-        ? ''
-        : '\nGlobal options such as --bootstrap and --json: sluice --help',
-    )
+    .addHelpText('afterAll', ({ command }) => (command.parent === null ? '' : footerOf(command)))
     .helpCommand(false)
 }
 
@@ -60,4 +58,37 @@ export async function loadProgram(): Promise<Command> {
   const program = createProgram()
   for (const { load } of Object.values(commands)) (await load()).addCommand(program)
   return program
+}
+
+/** The notes and examples that a command's `--help` prints below its options. */
+export function trailingHelp(command: Command): string {
+  const output = command.configureOutput()
+  let text = ''
+  command.configureOutput({
+    writeOut: (part) => {
+      text += part
+    },
+  })
+  command.outputHelp()
+  command.configureOutput(output)
+  return text.slice(command.helpInformation().length).replace(globalOptionsNote, '').trim()
+}
+
+/** The words that call a command: `sluice topic create`. */
+export function fullNameOf(command: Command): string {
+  return command.parent === null
+    ? command.name()
+    : `${fullNameOf(command.parent)} ${command.name()}`
+}
+
+/** Examples are written once, in the help of a top-level command. A subcommand shows those that call it. */
+function footerOf(command: Command): string {
+  const { parent } = command
+  const isSubcommand = parent !== null && parent.parent !== null
+  const [, all = ''] = isSubcommand ? trailingHelp(parent).split(/^Examples?:\n/m) : []
+  // A line that ends with a backslash continues on the next.
+  const examples = all
+    .split(/(?<!\\)\n/)
+    .filter((line) => `${line} `.includes(`${fullNameOf(command)} `))
+  return `${examples.length === 0 ? '' : `\nExamples:\n${examples.join('\n')}\n`}\n${globalOptionsNote}`
 }

@@ -30,6 +30,7 @@ export {
   SluiceError,
   type ClientErrorCode,
   type SluiceErrorCode,
+  type SluiceErrorFacts,
 } from '../../engine/client/errors.ts'
 export {
   type GroupAdmin,
@@ -37,6 +38,7 @@ export {
   type GroupMember,
   type GroupOffsetTarget,
   type GroupProgress,
+  type GroupTask,
   type ResetOffset,
   type ResetOffsetsOptions,
   type SharedProgress,
@@ -130,5 +132,38 @@ export {
   type SchemaText,
   type SubjectVersion,
 } from '../../core/api/schemas.ts'
-export { topic, type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
-export { type HandleMessage, type SendMessage } from '../../engine/ports/diagnostics.ts'
+export {
+  topic,
+  type TopicHandle,
+  type TopicSerdes,
+  type NamedTopic,
+  type NamedPlace,
+} from '../../engine/client/topic-handle.ts'
+export {
+  type AddedHeaders,
+  type HandleMessage,
+  type SendMessage,
+} from '../../engine/ports/diagnostics.ts'
+export {
+  type BrokerEpoch,
+  type ClusterId,
+  type DirectoryId,
+  type Epoch,
+  type NodeId,
+  type Offset,
+  type PartitionEpoch,
+  type PartitionIndex,
+  type TopicId,
+} from '../../base/id.ts'
+export { type ConfigResource } from '../../core/api/cluster-admin.ts'
+export { type GroupState, type GroupType } from '../../core/api/consumer-groups.ts'
+export { type ErrorCode, type ItemError } from '../../core/api/error-code.ts'
+export { type ExplainRequest } from '../../core/api/explain.ts'
+export { type Isolation } from '../../core/api/fetch.ts'
+export { type OffsetQuestion } from '../../core/api/list-offsets.ts'
+export { type Acks } from '../../core/api/produce.ts'
+export { type ListTransactionsRequest } from '../../core/api/transactions.ts'
+export { type ClientQuotaKey, type QuotaKey } from '../../core/config/client-quotas.ts'
+export { type RecordHeader } from '../../core/record/batch-writer.ts'
+export { type Acl, type AclFilter } from '../../core/security/acl.ts'
+export { type LogLevel } from '../../engine/ports/telemetry.ts'

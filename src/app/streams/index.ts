@@ -59,11 +59,12 @@ export { type Serde, type Windowed } from '../../base/serde.ts'
 export { type StandardSchema } from '../../engine/client/serde.ts'
 export { serde } from '../sdk/serde.ts'
 export { topic, type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
-export { StreamsApp } from '../../engine/streams/streams-app.ts'
+export { type ModuleUrl, StreamsApp } from '../../engine/streams/streams-app.ts'
 export { type StoreView } from '../../engine/streams/store-view.ts'
 export { type StoreRow } from '../../core/topology/stores/store.ts'
 export { type TaskMetrics } from '../../engine/streams/task-host.ts'
 export {
+  type FailedRecord,
   type FailureAnswer,
   type StreamsEvent,
   type StreamsClient,

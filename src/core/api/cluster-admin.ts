@@ -95,6 +95,11 @@ export const configResource = shape({
   /** Only of a user: the quotas hold for this user together with this client id ('': with any). */
   clientId: optional(text),
 })
+/**
+ * The topic, broker, group or other resource whose configuration is read or changed.
+ *
+ * @interface
+ */
 export type ConfigResource = Value<typeof configResource>
 
 export const alterConfigs = {

@@ -98,6 +98,11 @@ export type ConsumerGroupHeartbeatResponse = Value<typeof consumerGroupHeartbeat
 
 /** `classic`: members assign the partitions among themselves. `streams`: members share out tasks. `share`: they share out records. */
 export const groupType = word(['consumer', 'classic', 'streams', 'share'])
+/**
+ * The protocol of a group.
+ *
+ * @useDeclaredType
+ */
 export type GroupType = Value<typeof groupType>
 
 /** Every state. */
@@ -117,6 +122,11 @@ export const groupStates = [
  * Reconciling, and NotReady of a streams group whose topics are missing or do not fit.
  */
 export const groupState = word(groupStates)
+/**
+ * The state of a group.
+ *
+ * @useDeclaredType
+ */
 export type GroupState = Value<typeof groupState>
 
 /** One group in a list. */

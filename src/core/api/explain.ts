@@ -28,5 +28,10 @@ export const explain = {
   /** The newest events, in order; none for a topic or broker that neither exists nor appears in the retained metadata log. */
   response: shape({ events: list(pastEvent) }),
 }
+/**
+ * The topic, broker or other subject whose history is requested.
+ *
+ * @interface
+ */
 export type ExplainRequest = Value<typeof explain.request>
 export type ExplainResponse = Value<typeof explain.response>

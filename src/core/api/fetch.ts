@@ -19,6 +19,11 @@ import {
 
 /** `committed`: only below the last stable offset; `uncommitted`: below the high watermark. */
 export const isolation = word(['committed', 'uncommitted'])
+/**
+ * Whether a consumer reads only committed transactional records.
+ *
+ * @useDeclaredType
+ */
 export type Isolation = Value<typeof isolation>
 
 /** Where one partition is to be read. */

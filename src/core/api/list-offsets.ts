@@ -27,6 +27,11 @@ export const offsetQuestion = either(
   shape({ type: exactly('max-timestamp') }),
   shape({ type: exactly('at-time'), timestampMs: whole }),
 )
+/**
+ * Which offset of a partition to look up.
+ *
+ * @useDeclaredType
+ */
 export type OffsetQuestion = Value<typeof offsetQuestion>
 
 /** The answer for one partition. */

@@ -173,6 +173,11 @@ const difference = shape({
   key: optional(text),
   message: text,
 })
+/**
+ * Something that differs between the source and this cluster after a promotion.
+ *
+ * @interface
+ */
 export type MirrorDifference = Value<typeof difference>
 
 /** The result of comparing a topic with the source at its promotion. `problems` names what mirrors never copy, such as quotas. */

@@ -19,6 +19,11 @@ import {
 
 /** 0: answer at once; 1: durable on the leader; `all`: on every member of the maximal ISR. */
 export const acks = either(exactly(0), exactly(1), exactly('all'))
+/**
+ * The acknowledgements that a produce request waits for.
+ *
+ * @useDeclaredType
+ */
 export type Acks = Value<typeof acks>
 
 /** One or more whole batches (v2) for one partition, back to back. */

@@ -35,6 +35,8 @@ export const compatibilityLevels = [
 /**
  * Schema compatibility level. `BACKWARD`: a new schema can read records written with the latest version. `FORWARD`: the
  * reverse. `TRANSITIVE` levels check against all versions.
+ *
+ * @useDeclaredType
  */
 export type CompatibilityLevel = (typeof compatibilityLevels)[number]
 
@@ -56,11 +58,19 @@ const reference = shape({
   subject: text,
   version,
 })
-/** A reference to another registered schema that defines a type used by this one. */
+/**
+ * A reference to another registered schema that defines a type used by this one.
+ *
+ * @interface
+ */
 export type SchemaReference = Value<typeof reference>
 
 const schemaText = shape({ type: word(schemaTypes), text, references: list(reference) })
-/** A schema as it is registered. */
+/**
+ * A schema as it is registered.
+ *
+ * @interface
+ */
 export type SchemaText = Value<typeof schemaText>
 
 const schemaImport = shape({ name: text, text })
@@ -76,7 +86,11 @@ const subjectVersion = shape({
   /** Its text is empty unless texts were asked for. */
   schema: schemaText,
 })
-/** One version of a subject. */
+/**
+ * One version of a subject.
+ *
+ * @interface
+ */
 export type SubjectVersion = Value<typeof subjectVersion>
 
 const settings = shape({
@@ -85,7 +99,11 @@ const settings = shape({
   normalize: optional(flag),
   mode: optional(word(schemaModes)),
 })
-/** Settings of one subject, or the global settings. */
+/**
+ * Settings of one subject, or the global settings.
+ *
+ * @interface
+ */
 export type SchemaSettings = Value<typeof settings>
 
 /** Set by the broker that passes a request on: the next one does not pass it on again. */

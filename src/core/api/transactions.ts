@@ -152,6 +152,11 @@ export const listTransactions = {
     awaitedBrokers: some(nodeId),
   }),
 }
+/**
+ * Filters for listing transactions.
+ *
+ * @interface
+ */
 export type ListTransactionsRequest = Value<typeof listTransactions.request>
 export type ListTransactionsResponse = Value<typeof listTransactions.response>
 

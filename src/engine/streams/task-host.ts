@@ -8,7 +8,11 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { judgeFailure } from './failures.ts'
 import { type Outputs } from './outputs.ts'
 import { type StateFolder } from './state-folder.ts'
-import { type FailedRecord, type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
+import {
+  type FailedRecord,
+  type ProcessStreamsOptions,
+  type StreamsClient,
+} from './streams-options.ts'
 import { type TaskPlan } from './planned-tasks.ts'
 
 /** The parts that all tasks of a process share. */

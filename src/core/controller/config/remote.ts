@@ -4,7 +4,12 @@
  */
 import { type TopicId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
-import { clusterResource, dynamicSetting, topicResource, isStoreRequired } from '../../config/effective-config.ts'
+import {
+  clusterResource,
+  dynamicSetting,
+  topicResource,
+  isStoreRequired,
+} from '../../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix, restoreKey } from '../../config/remote-settings.ts'
 import { knowsExtensions, refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
