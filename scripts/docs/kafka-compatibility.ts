@@ -156,7 +156,7 @@ function otherSettings(): readonly string[] {
       Object.entries(idleTopicSettings).flatMap(([key, { doc }]) => (doc === idleDoc ? key : [])),
     ),
     '### Ignored broker settings',
-    'These are accepted but have no effect. A node lists the ones in its configuration when it starts.',
+    'These are accepted but have no effect. A node lists the ones in its configuration when it starts. One exception: through Kafka’s admin API, `log.flush.interval.messages` sets `log.flush`.',
     list(withoutEffect.filter((key) => !rejected.includes(key))),
   ]
 }

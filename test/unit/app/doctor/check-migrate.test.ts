@@ -13,7 +13,12 @@ const partition = {
   leaderEpoch: 0,
   replicaCount: 3,
 }
-const surveyed = { sourceId: 'kafka', topics: [], problems: [], leftOut: [] }
+const surveyed = {
+  sourceId: 'kafka',
+  topics: [],
+  problems: [],
+  leftOut: { differences: [], problems: [] },
+}
 const source: SourceFacts = {
   surveyed,
   partitions: [partition],
