@@ -92,7 +92,7 @@ export function apiErrorOf(cause: unknown): ApiError {
     : new ApiError(
         0,
         'NO_ANSWER',
-        'The node of this console does not answer: it may be down, or out of reach. Every broker serves the console.',
+        'The node is not responding. It may be down or unreachable. Open the console on another broker.',
       )
 }
 
@@ -129,6 +129,6 @@ function errorOf(status: number, body: unknown): ApiError {
   return new ApiError(
     status,
     error?.code ?? 'NOT_READY',
-    error?.message ?? `The node answers with status ${status}: it may be starting.`,
+    error?.message ?? `The node returned status ${status}. It may still be starting.`,
   )
 }

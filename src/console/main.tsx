@@ -77,12 +77,12 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
       </nav>
       <main ref={main} tabIndex={-1}>
         <Outdated />
-        {page?.(name, tab) ?? <Head title="There is no such page" />}
+        {page?.(name, tab) ?? <Head title="Page not found" />}
       </main>
       <footer>
         <span>
           Node {known.nodeId}
-          {!known.allowsChanges && ', read only'} · <a href="api/v1/openapi.json">API</a>
+          {!known.allowsChanges && ', read-only'} · <a href="api/v1/openapi.json">API</a>
         </span>
         {known.hasLogins && (
           <span>
@@ -114,7 +114,7 @@ function Outdated(): VNode | null {
   if (useAnswer('GET /node').value?.hasController !== false) return null
   return (
     <Note tone="bad">
-      No controller is active, so this is the last that was heard, and may be true no more.
+      No controller is active. This page shows the last known state, which may be stale.
     </Note>
   )
 }

@@ -262,7 +262,7 @@ test('while a coordinator is away, each command that shows what it keeps fails, 
       new RegExp(`^status [13]\\n[^]*no leader now: sluice topic describe ${topic}\\n$`),
     ),
   )
-  await expectSaid('doctor --timeout 1s', /^BAD +Nobody can say which transactions are open/m)
+  await expectSaid('doctor --timeout 1s', /^BAD +Could not list open transactions/m)
 })
 
 test('without an active controller, each command that shows state says so', async () => {

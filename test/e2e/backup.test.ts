@@ -79,7 +79,9 @@ test('Kafka’s client reads committed records from the store, and from the topi
   })
   const kafka = new Kafka({ brokers: running.bootstrap.split(','), logLevel: logLevel.NOTHING })
   expect(await readByKafka(kafka, 'orders')).toEqual(['first', 'last'])
-  expect((await on('doctor')).stdout).toMatch(/has \d+ bytes of records, and 0 bytes wait/)
+  expect((await on('doctor')).stdout).toMatch(
+    /has \d+ bytes of records; the upload backlog is 0 bytes/,
+  )
   expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
     /orders .* 1 +6 +\d+ bytes +\d+ s ago/,
   )

@@ -281,15 +281,15 @@ test.runIf(hasBrowser)(
   'a reader finds why a consumer stands still, and what the bad record looks like',
   async () => {
     await page.goto(base)
-    await page.getByText('does not get past offset 1').waitFor(patiently)
-    await page.getByRole('link', { name: 'Look at the record' }).click()
+    await page.getByText('is stuck at offset 1').waitFor(patiently)
+    await page.getByRole('link', { name: 'View the record' }).click()
     await page.getByText('This is not valid JSON').waitFor()
     expect(await page.locator('pre').allInnerTexts()).toEqual([markup, broken])
     expect(await page.locator('dd').allInnerTexts()).toEqual([markup, 'null'])
 
     // A consumer that has crashed at a record has left its group.
     await page.goto(`${base}#/groups/careful`)
-    await page.getByRole('link', { name: 'Look at the next record' }).click()
+    await page.getByRole('link', { name: 'View the next record' }).click()
     await page.locator('pre').getByText('one').waitFor()
 
     await page.goto(`${base}#/topics/orders`)
@@ -490,6 +490,6 @@ test('settings hide records and forbid changes; behind a proxy the printed key o
   ).toEqual(['orders'])
 
   await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
-  await page.getByText('answers only its own machine').waitFor()
+  await page.getByText('accepts only local requests').waitFor()
   proxy.closeAllConnections()
 })

@@ -89,7 +89,7 @@ test('an advertised address where nobody listens is explained, with status 1', a
   const { status, stdout } = await sluice(['doctor', 'connect', `127.0.0.1:${port}`])
   expect(status).toBe(1)
   expect(stdout).toMatch(
-    /^ok .*: cluster elsewhere\.\nBAD .*nobody listens there: .*advertised\.listeners of broker 7/,
+    /^ok .*: cluster elsewhere\.\nBAD .*no process is listening\): .*advertised\.listeners of broker 7/,
   )
 })
 

@@ -101,7 +101,7 @@ const checks: Readonly<Record<string, () => Promise<boolean>>> = {
   'safe-to-stop': async () => succeeds('broker', 'safe-to-stop', '1001'),
   doctor: async () => {
     const { stdout } = await sluice(['doctor', '--bootstrap', running.bootstrap])
-    return stdout.includes('Every log directory takes records') || !stdout.includes('2001')
+    return stdout.includes('Every log directory is writable') || !stdout.includes('2001')
   },
 }
 

@@ -45,7 +45,7 @@ test('bad input is named, and looking at a topic does not make it', async () => 
   await expect(api.ask('GET /topics/{topic}/config', { name: 'typo' })).rejects.toThrow('404')
   await api.ask('GET /topics/{topic}/queue', { name: 'typo' }).catch(() => undefined)
   await expect(api.ask(records, { name: 'orders', asked: { max: 0 } })).rejects.toThrow(
-    'query.max is not a whole number from 1 to',
+    'query.max is not an integer from 1 to',
   )
   await expect(api.ask(records, { name: 'orders', asked: { from: 'noon' } })).rejects.toThrow(
     /400 .* not 'noon'/,
@@ -54,11 +54,11 @@ test('bad input is named, and looking at a topic does not make it', async () => 
     'partitions 0 to 2',
   )
   await expect(api.ask(records, { name: 'orders', asked: { cursor: '0:5-1' } })).rejects.toThrow(
-    'no cursor',
+    'Invalid cursor',
   )
   await expect(
     api.ask('POST /topics', { asked: { name: 'a', partition: 1 } as never }),
-  ).rejects.toThrow('write partitions')
+  ).rejects.toThrow('use partitions')
   await expect(
     api.ask('POST /topics', { asked: { name: 'orders' }, dryRun: true }),
   ).rejects.toThrow('409')

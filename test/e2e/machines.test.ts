@@ -74,9 +74,7 @@ test('both brokers lead partitions, and count as one machine', async () => {
     { id: 1001, machine: 1, leads: two, holds: two },
   ])
   const stop = await on('broker', 'safe-to-stop', '1')
-  expect(stop.stdout).toContain(
-    'orders-0, orders-1, orders-2, orders-3 could be neither read nor written',
-  )
+  expect(stop.stdout).toContain('orders-0, orders-1, orders-2, orders-3 would go offline')
   expect((await on('broker', 'drain', '1')).status).toBe(1)
 })
 

@@ -145,14 +145,16 @@ test('a source that cannot be reached as it is described is refused with what to
   const impossible = await run('doctor', 'migrate', ...from(), '--except', 'a;b')
   expect(impossible.stderr).toContain('No topic can match a;b')
   const itself = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
-  expect(itself.stderr).toContain('is this cluster itself')
+  expect(itself.stderr).toContain('are the same cluster')
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
 })
 
 test('a topic moves in with its group, under every kind of login, and moves back', async () => {
   const doctor = await run('doctor', 'migrate', ...from())
   expect(doctor.stdout).toMatch(/^ok +The source has 1 topics with 1 partitions/)
-  expect(doctor.stdout).toMatch(/BAD +Kafka tells no passwords. Users who need one here: ann/)
+  expect(doctor.stdout).toMatch(
+    /BAD +Kafka does not export passwords. Set a password in this cluster for: ann/,
+  )
   const quotas = 'Quotas are not copied: 1, the first of user ann.'
   expect(doctor.stdout).toContain(quotas)
   const producer = there.producer()

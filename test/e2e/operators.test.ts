@@ -132,5 +132,5 @@ test('the recipe for losing nothing fails a cluster of one, with status 1', asyn
   await client.admin.createTopic('alone')
   const { status, stdout } = await on('doctor', '--no-loss', 'alone')
   expect(status).toBe(1)
-  expect(stdout).toMatch(/^BAD {2}Each record of alone is kept on one broker alone/)
+  expect(stdout).toMatch(/^BAD {2}Topic alone has a partition with only 1 replica/)
 }, 100_000)

@@ -63,7 +63,7 @@ export async function askPort(
   timeoutMs: number,
   tls?: CallerTls,
 ): Promise<FoundServer> {
-  if (address.host === '') return { type: 'unresolved', text: 'there is no name' }
+  if (address.host === '') return { type: 'unresolved', text: 'empty host name' }
   try {
     await lookup(address.host)
   } catch (cause) {
@@ -150,13 +150,12 @@ async function whoSaidNothing(address: Address, heard: Heard, how: How): Promise
   const { timeoutMs, tls } = how
   if (tls === undefined && (await speaksTls(address, timeoutMs)))
     return { type: 'tls', text: 'a TLS handshake' }
-  if (!heard.isEnded) return { type: 'silent', text: `no answer within ${timeoutMs} ms` }
+  if (!heard.isEnded) return { type: 'silent', text: `no response within ${timeoutMs} ms` }
   const versions = await exchange(address, writeRequest(apiVersionsApi.key, 0), how)
   const answer = 'bytes' in versions ? bodyOf(versions.bytes) : undefined
   if (answer === undefined)
-    return { type: 'stranger', text: 'it ends the connection without a word' }
-  if (servesClients(answer))
-    return { type: 'sasl', text: 'it ends the connection of who has not logged in' }
+    return { type: 'stranger', text: 'it closes the connection without a response' }
+  if (servesClients(answer)) return { type: 'sasl', text: 'it closes unauthenticated connections' }
   return { type: 'controller', text: 'it has no metadata for clients' }
 }
 
@@ -233,18 +232,18 @@ function clusterOf(body: Uint8Array): FoundServer {
     return { type: 'cluster', clusterId: clusterId ?? '', brokers: told }
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
-    return { type: 'stranger', text: `it answers with ${cause.message}` }
+    return { type: 'stranger', text: `malformed response: ${cause.message}` }
   }
 }
 
 function recognise(bytes: Uint8Array): FoundServer {
   const text = Buffer.from(bytes.subarray(0, 60)).toString('latin1')
   const [first = ''] = text.split(/[\r\n]/)
-  if (bytes[0] === 0x15 && bytes[1] === 3) return { type: 'tls', text: 'an alert of TLS' }
+  if (bytes[0] === 0x15 && bytes[1] === 3) return { type: 'tls', text: 'a TLS alert' }
   if (text.startsWith('HTTP/')) return { type: 'http', text: first }
   // Servers begin with a SETTINGS frame: three bytes of length, then its type, on stream 0.
   if (bytes[0] === 0 && bytes[3] === 4) return { type: 'http2', text: 'HTTP/2' }
-  return { type: 'stranger', text: `it says “${first}”` }
+  return { type: 'stranger', text: `it sent “${first}”` }
 }
 
 function codeOf(cause: unknown): string {

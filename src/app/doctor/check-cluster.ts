@@ -57,7 +57,7 @@ function checkSuperUsers({ superUsers }: ClusterFacts): readonly Finding[] {
     for (const remark of remarksOnSuperUsers(setting))
       byRemark.set(remark, [...(byRemark.get(remark) ?? []), id])
   return Array.from(byRemark, ([remark, ids]) =>
-    bad('super-users', `${remark} Correct it or take it out, on broker ${ids.join(', ')}.`),
+    bad('super-users', `${remark} Correct or remove it on broker ${ids.join(', ')}.`),
   )
 }
 
@@ -66,7 +66,7 @@ function asOfNow(check: Check): Check {
   return (facts) => {
     const finding = check(facts)
     if (facts.quorum !== undefined || !finding.isOk) return finding
-    const why = 'Not known while no controller is active; the last that was heard'
+    const why = 'Unknown while no controller is active. Last known state'
     return bad(finding.check, `${why}: ${finding.message}`)
   }
 }
@@ -78,24 +78,24 @@ const brokers: Check = ({ metadata }) => {
   const [first] = away
   const count = metadata.brokers.length
   if (first === undefined)
-    return ok('brokers', count === 1 ? 'The only broker serves.' : `All ${count} brokers serve.`)
-  const advice = `start what is down, or see why: sluice why broker ${first}`
-  return bad('brokers', `Broker ${away.join(', ')} does not serve: ${advice}`)
+    return ok('brokers', count === 1 ? 'The only broker is up.' : `All ${count} brokers are up.`)
+  const advice = `start it if it is down, or see why: sluice why broker ${first}`
+  return bad('brokers', `Broker ${away.join(', ')} is fenced: ${advice}`)
 }
 
 const quorum: Check = ({ quorum: known }) => {
   if (known === undefined) {
-    const why = 'No controller is active, so nothing can be changed and nothing fails over'
+    const why = 'No controller is active, so metadata cannot change and partitions cannot fail over'
     return bad(
       'controller',
-      `${why}: start controllers until a majority of them runs. If most of their disks are lost: sluice quorum recover --help`,
+      `${why}: start a majority of the controllers. If most of their disks are lost: sluice quorum recover --help`,
     )
   }
   const late = known.voters.filter(({ lagMs }) => lagMs > voterLagMsMax)
   if (late.length === 0)
-    return ok('controller', `A controller is active, and every voter follows it.`)
+    return ok('controller', `A controller is active, and all voters are caught up.`)
   const ids = late.map(({ nodeId }) => nodeId).join(', ')
-  const why = `Controller ${ids} is away or far behind, and one more failure may stop the quorum`
+  const why = `Controller ${ids} is down or lagging, and one more failure may stop the quorum`
   return bad(
     'controller',
     `${why}: start it, or if its disk is lost see: sluice quorum remove-voter --help`,
@@ -115,7 +115,7 @@ const leaders: Check = ({ metadata, directories, silent }) => {
       ],
     },
   )
-  return bad('leaders', `${named(places)} cannot be read or written: there is no leader. ${advice}`)
+  return bad('leaders', `No leader for ${named(places)}: reads and writes fail. ${advice}`)
 }
 
 const replicas: Check = ({ metadata }) => {
@@ -124,7 +124,10 @@ const replicas: Check = ({ metadata }) => {
     return neighbours(metadata) ?? ok('replicas', 'Every replica is in sync.')
   const why = `Replicas of ${named(places)} are out of sync, and one more failure may stop writes`
   const ids = brokersOutOfSync(metadata.topics.flatMap(({ partitions }) => partitions))
-  return bad('replicas', `${why}: look whether broker ${ids.join(', ')} is down, slow or full.`)
+  return bad(
+    'replicas',
+    `${why}: check whether broker ${ids.join(', ')} is down, slow or out of disk space.`,
+  )
 }
 
 /** Finds partitions with two replicas on one machine. During a move only those count that are to stay. */
@@ -135,35 +138,36 @@ function neighbours(metadata: ClusterFacts['metadata']): Finding | undefined {
     return new Set(staying.map((id) => machines.get(id) ?? id)).size < staying.length
   })
   if (places.length === 0) return undefined
-  const why = `Two replicas of ${named(places)} are on one machine, and would fail together`
-  return bad('replicas', `${why}. Given a machine for each, this parts them: sluice reassign apply`)
+  const why = `Two replicas of ${named(places)} are on the same host and would fail together`
+  return bad(
+    'replicas',
+    `${why}. With one host per replica available, separate them: sluice reassign apply`,
+  )
 }
 
 const disks: Check = ({ metadata, directories, silent }) => {
   if (silent.length > 0) {
-    const who = `Broker ${silent.join(', ')} serves, but does not answer this machine`
+    const who = `Broker ${silent.join(', ')} is up but does not respond to this host`
     return bad(
       'disks',
-      `${who}, so its disks are not known. Why it does not, says: sluice doctor connect`,
+      `${who}, so the state of its disks is unknown. To diagnose the connection: sluice doctor connect`,
     )
   }
   const trouble = directories.filter(({ state }) => state !== 'online')
-  const whose = metadata.brokers.some(({ isFenced }) => isFenced)
-    ? ' of the brokers that serve'
-    : ''
-  if (trouble.length === 0) return ok('disks', `Every log directory${whose} takes records.`)
+  const whose = metadata.brokers.some(({ isFenced }) => isFenced) ? ' of the running brokers' : ''
+  if (trouble.length === 0) return ok('disks', `Every log directory${whose} is writable.`)
   const places = trouble.map(({ broker, path, state }) => `${path} of broker ${broker} is ${state}`)
-  const advice = 'make room, shorten retention, or put the disk right and restart its broker'
+  const advice = 'free disk space, reduce retention, or repair the disk and restart its broker'
   return bad('disks', `${places.join(', ')}: ${advice}. See: sluice logdirs list`)
 }
 
 const transactions: Check = ({ hanging }) => {
   if (hanging === undefined)
-    return bad('transactions', 'Nobody can say which transactions are open: see the lines above.')
+    return bad('transactions', 'Could not list open transactions: see the findings above.')
   const [first] = hanging
-  if (first === undefined) return ok('transactions', 'No transaction is open for long.')
-  const why = `Transactions of ${named(hanging)} are open for over a minute, and readers of committed records wait`
-  return bad('transactions', `${why}. This ends one: ${commandLine('transaction abort', [first])}`)
+  if (first === undefined) return ok('transactions', 'No transaction is hanging.')
+  const why = `Transactions of ${named(hanging)} have been open for over a minute and block read_committed consumers`
+  return bad('transactions', `${why}. To abort one: ${commandLine('transaction abort', [first])}`)
 }
 
 type DescribedPartition = MetadataResponse['topics'][number]['partitions'][number]

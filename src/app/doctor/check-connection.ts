@@ -28,11 +28,10 @@ export async function checkConnection(
   const first = {
     isOk: true,
     check: 'bootstrap',
-    message: `${place} answers: cluster ${clusterId}.`,
+    message: `${place} responds: cluster ${clusterId}.`,
   }
   if (brokers.length === 0) {
-    const message =
-      'The cluster has no broker that is up: start one, or see why it is fenced: sluice broker list'
+    const message = 'No broker is up: start one, or see why it is fenced: sluice broker list'
     return [first, { isOk: false, check: 'brokers', message }]
   }
   const checked = await mapBounded(askedAtOnceMax, brokers, async (broker) =>
@@ -55,53 +54,53 @@ function checkBroker(
   const place = addressText(broker)
   const check = `broker-${id}`
   const wrong = (why: string, advice: string): Finding => {
-    const message = `Broker ${id} sends clients to ${place}, which ${why}: ${advice}.`
+    const message = `Broker ${id} advertises ${place}, which ${why}: ${advice}.`
     return { isOk: false, check, message }
   }
-  const reachable = `set advertised.listeners of broker ${id} to an address that clients reach it at`
+  const reachable = `set advertised.listeners of broker ${id} to an address that clients can reach`
   if (isLoopback(broker.host) && !isLoopback(bootstrap.host))
-    return wrong('is the machine of each client itself', reachable)
-  if (isWildcard(broker.host)) return wrong('is no address to go to', reachable)
+    return wrong('is a loopback address', reachable)
+  if (isWildcard(broker.host)) return wrong('is a wildcard address', reachable)
   const twin = brokers.find((other) => other.id !== id && addressText(other) === place)
   if (twin !== undefined) {
-    const advice = `give each broker an address or port of its own in advertised.listeners`
-    return wrong(`is also where broker ${twin.id} sends them`, advice)
+    const advice = `give each broker a unique address or port in advertised.listeners`
+    return wrong(`is also advertised by broker ${twin.id}`, advice)
   }
   if (found.type !== 'cluster')
     return wrong(troubles[found.type](found.text), brokerAdvice(found.type, reachable))
   if (found.clusterId !== clusterId)
     return wrong(`belongs to another cluster (${found.clusterId})`, reachable)
-  return { isOk: true, check, message: `Broker ${id} is reached at ${place}.` }
+  return { isOk: true, check, message: `Broker ${id} is reachable at ${place}.` }
 }
 
 /** Says what is wrong with an address; the sentence begins with the address itself. */
 const troubles: Readonly<Record<Trouble, (text: string) => string>> = {
   unresolved: (text) => `cannot be resolved here (${text})`,
-  refused: () => 'takes no connection, since nobody listens there',
+  refused: () => 'refuses the connection (no process is listening)',
   unreachable: (text) => `cannot be reached from here (${text})`,
-  silent: (text) => `does not answer (${text})`,
-  tls: () => 'speaks TLS, and this client does not encrypt',
-  untrusted: (text) => `gives no encrypted connection (${text.replace(/\.$/, '')})`,
-  controller: () => 'is a controller of Kafka, which serves no clients',
-  sasl: () => 'is reached, and wants a login before it says more (SASL)',
+  silent: (text) => `does not respond (${text})`,
+  tls: () => 'requires TLS, but this client uses plaintext',
+  untrusted: (text) => `fails the TLS handshake (${text.replace(/\.$/, '')})`,
+  controller: () => 'is a Kafka controller, which does not serve clients',
+  sasl: () => 'is reachable but requires SASL authentication',
   http2: () =>
-    'speaks gRPC but serves no clients, as the metadata quorum does (controller.listener.names)',
+    'is a gRPC port that does not serve clients, such as a controller listener (controller.listener.names)',
   http: (text) => `is a web server (${text})`,
   stranger: (text) => `is neither Sluice nor Kafka (${text})`,
 }
 
-const clientPort = 'take the port that listeners names for clients, 7092 unless set'
+const clientPort = 'use the client port from listeners (default 7092)'
 
 const bootstrapAdvice: Readonly<Record<Trouble, string>> = {
-  unresolved: 'check the name, or take an IP address',
+  unresolved: 'check the host name, or use an IP address',
   refused:
-    'start the node, or let its listeners name an address of the network (127.0.0.1 is reached from its own machine only)',
-  unreachable: 'check the address and the network between',
-  silent: 'look for a firewall between, a paused process, or a wrong address',
-  tls: 'name its authority with --tls-ca FILE (tls: { ca } in programs, security.protocol=SSL for clients of Kafka)',
-  untrusted: 'compare the certificates of both sides, and listener.security.protocol.map',
-  controller: 'take the port that listeners names for clients, 9092 unless set',
-  sasl: 'give programs a name and a password: sasl: { username, password }, sasl.jaas.config for clients of Kafka, --user for commands such as sluice topic list',
+    'start the node, or set its listeners to a network address (127.0.0.1 is reachable only from the same host)',
+  unreachable: 'check the address and the network route',
+  silent: 'check for a firewall, a paused process, or a wrong address',
+  tls: 'pass its CA certificate with --tls-ca FILE (tls: { ca } in the SDK, security.protocol=SSL in Kafka clients)',
+  untrusted: 'check the client and server certificates, and listener.security.protocol.map',
+  controller: 'use the client port from listeners (default 9092)',
+  sasl: 'provide credentials with sasl: { username, password } in the SDK, sasl.jaas.config in Kafka clients, or --user for commands such as sluice topic list',
   http2: clientPort,
   http: `${clientPort}; http.listener is for health and metrics`,
   stranger: clientPort,
@@ -112,10 +111,10 @@ function brokerAdvice(trouble: Trouble, reachable: string): string {
     case 'unresolved':
       return `${reachable}, or add the name to their DNS`
     case 'refused':
-      return `if the broker runs, ${reachable} (of a container: the published port)`
+      return `if the broker runs, ${reachable} (for a container, the published port)`
     case 'unreachable':
     case 'silent':
-      return `open the way (firewall, security group), or ${reachable}`
+      return `allow the traffic (firewall, security group), or ${reachable}`
     case 'untrusted':
       return `give the broker a certificate that its clients trust and that names this host, or ${reachable}`
     default:

@@ -55,7 +55,7 @@ export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly
     return [
       bad(
         'source',
-        'The source is this cluster itself: --from names the other one, --bootstrap this one.',
+        'The source and the target are the same cluster. Pass the source in --from and the target in --bootstrap.',
       ),
     ]
   return [
@@ -66,7 +66,7 @@ export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly
     ...checkFeatures(source),
     ok(
       'clients',
-      'Kafka tells nobody which versions its clients have: try each program against a copy before the switch.',
+      'Kafka does not report client versions: test each application against a mirror topic before the cutover.',
     ),
   ]
 }
@@ -79,12 +79,12 @@ function checkSource(
   const hasIds = partitions.every(({ topicId }) => topicId !== undefined)
   return [
     partitions.length === 0
-      ? bad('source', 'The source shows no topic that matches.')
-      : ok('source', `The source has ${sizes} to copy.`),
+      ? bad('source', 'The source has no matching topics.')
+      : ok('source', `The source has ${sizes} to mirror.`),
     ...unreached.map((why) =>
       bad(
         'source',
-        `A broker of the source cannot be asked from here: ${why}. Look at advertised.listeners there.`,
+        `A source broker is unreachable from this host: ${why}. Check advertised.listeners on the source.`,
       ),
     ),
     ...(hasIds
@@ -92,7 +92,7 @@ function checkSource(
       : [
           bad(
             'ids',
-            'The source is older than Kafka 2.8, and its topics have no ids: make none of them again during the copy, which might not notice.',
+            'The source is older than Kafka 2.8, and its topics have no IDs. Do not recreate a topic while it is mirrored: the mirror might not detect it.',
           ),
         ]),
     ...(level >= extensionsLevel
@@ -125,29 +125,29 @@ function checkTopics(
     ...where(
       'names',
       (_, name) => target.topics.includes(name) && target.copies.get(name) !== surveyed.sourceId,
-      'the name is taken here. Delete what is here, or leave it out by --except.',
+      'the topic already exists in this cluster. Delete it here, or exclude it with --except.',
     ),
     ...where(
       'format',
       (configs) => /^0\.(8|9|10)/.test(configs['message.format.version'] ?? ''),
-      'records in the formats before Kafka 0.11 cannot be copied. MirrorMaker 2 takes them.',
+      'message formats older than Kafka 0.11 cannot be mirrored. Use MirrorMaker 2 instead.',
     ),
     ...where(
       'tiered',
       (configs) => configs['remote.storage.enable'] === 'true',
-      'old records are in an object store. They are copied to the disks here, and need more room than is counted.',
+      'tiered storage is enabled. Remote data is copied to local disks and is not included in the size estimate.',
     ),
     ...where(
       'tombstones',
       (configs) =>
         configs['cleanup.policy']?.includes('compact') === true &&
         Number(configs['delete.retention.ms']) < tombstoneMsMin,
-      'a copy that is further behind than delete.retention.ms may miss deletions and markers, and stops. Raise it at the source while the copy runs.',
+      'a mirror that lags by more than delete.retention.ms may miss tombstones and transaction markers, and stops. Increase it on the source while mirroring.',
     ),
   ]
   return findings.length > 0
     ? findings
-    : [ok('settings', 'Names and settings of all topics work here.')]
+    : [ok('settings', 'All topic names and settings are compatible.')]
 }
 
 function checkRoom(
@@ -159,17 +159,17 @@ function checkRoom(
   if (bytes === undefined)
     return bad(
       'room',
-      'The source does not tell its sizes: the login needs the right Describe on the cluster.',
+      'The source does not report partition sizes: the source user needs the Describe permission on the cluster.',
     )
-  const sizes = `${gigabytes(bytes * replicaCount)} with ${replicaCount} replicas, and the brokers here have room for ${gigabytes(freeBytes)}`
+  const sizes = `${gigabytes(bytes * replicaCount)} with ${replicaCount} replicas, and this cluster has ${gigabytes(freeBytes)} free`
   if (bytes * replicaCount > freeBytes)
-    return bad('room', `The topics take ${sizes}: add disks, or copy fewer.`)
+    return bad('room', `The topics need ${sizes}: add disks, or mirror fewer topics.`)
   if (most > brokerCount)
     return bad(
       'room',
-      `Partitions have up to ${most} replicas at the source, and ${brokerCount} brokers run here: add brokers first.`,
+      `Partitions have up to ${most} replicas on the source, but this cluster has ${brokerCount} brokers: add brokers first.`,
     )
-  return ok('room', `The topics take ${sizes}.`)
+  return ok('room', `The topics need ${sizes}.`)
 }
 
 function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
@@ -177,7 +177,7 @@ function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
     return [
       bad(
         'feature',
-        'The source does not tell the settings of its brokers, so plug-ins are not checked: the login needs the right DescribeConfigs on the cluster.',
+        'The source does not report its broker configuration, so plugins are not checked: the source user needs the DescribeConfigs permission on the cluster.',
       ),
     ]
   return Object.entries(brokerFeatures).flatMap(([key, harmless]) => {
@@ -186,7 +186,7 @@ function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
       ? []
       : bad(
           'feature',
-          `The source's brokers have ${key}=${value}, and Sluice has no such thing: see to it that nobody depends on it.`,
+          `The source's brokers have ${key}=${value}, which Sluice does not support: make sure that no client depends on it.`,
         )
   })
 }
@@ -204,29 +204,27 @@ function checkPeople(
   const when = (holds: boolean, check: string, message: string): readonly Finding[] =>
     holds ? [bad(check, message)] : []
   return [
-    ok('groups', `The offsets of ${groups.length - shared.length} groups come along.`),
+    ok('groups', `The offsets of ${groups.length - shared.length} groups will be migrated.`),
     ...when(
       shared.length > 0,
       'share-groups',
-      `The positions of share groups do not come along: let ${someOf(shared)} finish before the switch.`,
+      `Share group offsets are not migrated: let ${someOf(shared)} finish before the cutover.`,
     ),
-    ...(aclCount > 0 && hasAuthorizer
-      ? [ok('acls', `${aclCount} access entries come along.`)]
-      : []),
+    ...(aclCount > 0 && hasAuthorizer ? [ok('acls', `${aclCount} ACLs will be migrated.`)] : []),
     ...when(
       aclCount > 0 && !hasAuthorizer,
       'acls',
-      `The source has ${aclCount} access entries for these topics, and everybody may do everything here: set authorizer.class.name on every node.`,
+      `The source has ${aclCount} ACLs for these topics, but authorization is disabled in this cluster: set authorizer.class.name on every node.`,
     ),
     ...when(
       leftOutAclCount > 0,
       'acls',
-      `${leftOutAclCount} access entries are about the cluster itself, or about things that Sluice lacks, and stay behind: add those that you need by hand.`,
+      `${leftOutAclCount} ACLs apply to the cluster resource or to unsupported features and are not migrated: add the ones you need manually.`,
     ),
     ...when(
       strangers.length > 0,
       'users',
-      `Kafka tells no passwords. Users who need one here: ${someOf(strangers, 20)}.`,
+      `Kafka does not export passwords. Set a password in this cluster for: ${someOf(strangers, 20)}.`,
     ),
     ...quotaProblems.map((problem) => bad('quotas', problem)),
   ]

@@ -58,18 +58,18 @@ export function checkNoLoss(facts: NoLossFacts): readonly Finding[] {
 
 const replicas: Check = ({ topic, replicaCount: count }) => {
   const check = 'replication-factor'
-  if (count >= 3) return ok(check, `Each record of ${topic} is kept on ${count} brokers.`)
-  const where = count === 1 ? 'one broker alone' : `${count} brokers`
-  const advice = `make it anew with --replication-factor 3, and copy its records`
-  return bad(check, `Each record of ${topic} is kept on ${where}: ${advice}.`)
+  if (count >= 3) return ok(check, `Topic ${topic} has ${count} replicas per partition.`)
+  const where = count === 1 ? '1 replica' : `${count} replicas`
+  const advice = `recreate it with --replication-factor 3 and copy its records`
+  return bad(check, `Topic ${topic} has a partition with only ${where}: ${advice}.`)
 }
 
 const minInSync: Check = ({ topic, replicaCount, config }) => {
   const check = 'min.insync.replicas'
   const set = Number(config.get(check))
   const count = set === -1 ? (replicaCount >= 3 ? 2 : 1) : set
-  if (count >= 2) return ok(check, `A producer hears of a record when ${count} brokers have it.`)
-  const why = 'A record may be acknowledged that one broker alone has'
+  if (count >= 2) return ok(check, `Writes with acks=all require ${count} in-sync replicas.`)
+  const why = 'A record may be acknowledged while only one broker has it'
   const advice =
     replicaCount < 2 ? 'the topic needs more replicas first.' : setting(topic, `${check}=2`)
   return bad(check, `${why}: ${advice}`)
@@ -80,7 +80,7 @@ const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, isOfPast = false })
   if (isOfPast)
     return bad(
       check,
-      'No controller is active, so nobody knows which replicas are in sync. See: sluice doctor',
+      'No controller is active, so the in-sync replicas are unknown. See: sluice doctor',
     )
   if (outOfSync.length === 0) return ok(check, 'Every replica is in sync.')
   const where = `${topic}-${outOfSync.join(',')}`
@@ -90,17 +90,17 @@ const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, isOfPast = false })
 
 const uncleanElection: Check = ({ topic, config }) => {
   const check = 'unclean.leader.election.enable'
-  if (config.get(check) !== 'true') return ok(check, 'Only a replica that has everything may lead.')
-  const why = 'A replica that lacks acknowledged records may lead'
+  if (config.get(check) !== 'true') return ok(check, 'Unclean leader election is disabled.')
+  const why = 'A replica that lacks acknowledged records may become leader'
   return bad(check, `${why}: ${setting(topic, `${check}=false`)}`)
 }
 
 const flush: Check = ({ topic, config }) => {
   const check = 'flush'
   if (config.get(check) === 'ack')
-    return ok(check, 'Records are on disk before a producer hears of them.')
+    return ok(check, 'Records are flushed to disk before they are acknowledged.')
   const why =
-    'Records are acknowledged before they are on disk, and a power cut of all brokers takes them'
+    'Records are acknowledged before they are flushed, so a power failure on all brokers can lose them'
   return bad(check, `${why}: ${setting(topic, 'flush=ack')}`)
 }
 
@@ -110,18 +110,18 @@ const sizeLimit: Check = ({ topic, config }) => {
   if (config.get('cleanup.policy') === 'compact')
     return ok(
       check,
-      'The newest record of each key stays; older ones go by design (cleanup.policy).',
+      'Compaction keeps only the latest record of each key (cleanup.policy=compact).',
     )
-  if (bytes === '-1') return ok(check, 'No record is deleted because others come.')
-  const why = `A partition of more than ${bytes ?? '?'} bytes loses its oldest records, read or not`
+  if (bytes === '-1') return ok(check, 'Size-based retention is off (retention.bytes=-1).')
+  const why = `A partition of more than ${bytes ?? '?'} bytes loses its oldest records, even if unconsumed`
   return bad(check, `${why}: ${setting(topic, `${check}=-1`)}`)
 }
 
 const retention: Check = ({ config }) => {
   const check = 'retention.ms'
   const ms = retentionMsOf(config)
-  const text = `Records are deleted after ${timeOf(ms)}, read or not; --group G looks whether it is in time.`
-  return ok(check, ms === Infinity ? 'Records are never deleted for their age.' : text)
+  const text = `Records are deleted after ${timeOf(ms)}, even if unconsumed. Use --group G to check that a group keeps up.`
+  return ok(check, ms === Infinity ? 'Time-based retention is off.' : text)
 }
 
 type GroupFacts = NonNullable<NoLossFacts['group']>
@@ -129,7 +129,7 @@ type GroupFacts = NonNullable<NoLossFacts['group']>
 function unreadRecords({ topic, config }: NoLossFacts, { name, partitions }: GroupFacts): Finding {
   const check = 'retention.ms'
   const ms = retentionMsOf(config)
-  const advice = `add members to the group, or keep records longer (retention.ms of ${topic})`
+  const advice = `add members to the group, or increase retention.ms of ${topic}`
   const missed = partitions.filter(({ committed, start }) => (committed ?? start) < start)
   if (missed.length > 0) {
     const why = `Group ${name} missed records of ${partitionsText(topic, missed)}, which were deleted before it read them`
@@ -140,7 +140,7 @@ function unreadRecords({ topic, config }: NoLossFacts, { name, partitions }: Gro
       Math.max(committed ?? 0, start) < Math.min(youngFrom, end),
   )
   if (late.length > 0 && ms !== Infinity) {
-    const why = `Group ${name} is half of the ${timeOf(ms)} behind after which records of ${partitionsText(topic, late)} are deleted`
+    const why = `Group ${name} lags by more than half of the retention time (${timeOf(ms)}) on ${partitionsText(topic, late)}`
     return bad(check, `${why}: ${advice}.`)
   }
   return ok(check, `Group ${name} reads records long before they are deleted.`)
@@ -151,9 +151,10 @@ function commits({ topic }: NoLossFacts, { name, partitions }: GroupFacts): Find
   const open = partitions.filter(
     ({ committed, start, end }) => committed === undefined && end > start,
   )
-  if (open.length === 0) return ok(check, `Group ${name} knows where to go on in every partition.`)
-  const why = `Group ${name} has committed nothing for ${partitionsText(topic, open)}, and skips what is there if it starts at the latest`
-  const advice = `start its consumers with from: 'earliest' (Kafka's clients: auto.offset.reset=earliest)`
+  if (open.length === 0)
+    return ok(check, `Group ${name} has committed offsets for all non-empty partitions.`)
+  const why = `Group ${name} has no committed offset for ${partitionsText(topic, open)}, and skips existing records if it starts at the latest offset`
+  const advice = `start its consumers with from: 'earliest' (Kafka clients: auto.offset.reset=earliest)`
   return bad(check, `${why}: ${advice}.`)
 }
 
@@ -165,16 +166,16 @@ function offsetsRetention(
   const neededMs = Math.min(retentionMsOf(config), weekMs)
   const time = timeOf(offsetsRetentionMs)
   if (offsetsRetentionMs >= neededMs)
-    return ok(check, `Group ${name} may be away for ${time} and still knows where to go on.`)
-  const why = `Group ${name} forgets where to go on when it is away for ${time}, while records stay longer`
+    return ok(check, `Group ${name} keeps its committed offsets for ${time} of inactivity.`)
+  const why = `Group ${name} loses its committed offsets after ${time} of inactivity, but records are retained longer`
   return bad(check, `${why}: set ${check}=${neededMs / 60_000} on the brokers.`)
 }
 
 function offsetsReplicas({ name, offsetsReplicaCount: count }: GroupFacts): Finding {
   const check = 'offsets.topic.replication.factor'
-  if (count >= 2) return ok(check, `Where group ${name} goes on is kept on ${count} brokers.`)
-  const advice = 'start more brokers, and the cluster copies it by itself'
-  return bad(check, `Where group ${name} goes on is kept on one broker alone: ${advice}.`)
+  if (count >= 2) return ok(check, `The committed offsets of group ${name} have ${count} replicas.`)
+  const advice = 'start more brokers, and the cluster adds replicas automatically'
+  return bad(check, `The committed offsets of group ${name} have only 1 replica: ${advice}.`)
 }
 
 function setting(topic: string, change: string): string {

@@ -23,8 +23,8 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
     const topics = [...new Set(ofBroker.flatMap(({ affectedTopics }) => affectedTopics))]
     const affected = topics.length === 0 ? '' : ` Affected topics: ${topics.toSorted().join(', ')}.`
     if (failingMs === undefined) return [bad(check, `On broker ${broker}, ${problem}.${affected}`)]
-    const what = `The object store has failed broker ${broker} for ${roughTime(failingMs)}: ${problem}`
-    const backlog = `Records stay on the brokers meanwhile, and ${waiting} wait. ${roomLeft(directories)}`
+    const what = `The object store has been failing on broker ${broker} for ${roughTime(failingMs)}: ${problem}`
+    const backlog = `Records stay on the brokers meanwhile; the upload backlog is ${waiting}. ${roomLeft(directories)}`
     return [bad(check, `${what}.${affected} ${backlog}`)]
   })
   if (findings.length > 0) return findings
@@ -38,7 +38,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
     return [
       bad(
         check,
-        `Brokers have different object stores, ${each.join(', ')}: give all the same remote.log.storage.url.`,
+        `Brokers have different object stores, ${each.join(', ')}: set the same remote.log.storage.url on all brokers.`,
       ),
     ]
   }
@@ -46,7 +46,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
   return [
     ok(
       check,
-      `${[...urls.keys()].join()} has ${stored} of records, and ${waiting} wait for their upload.`,
+      `${[...urls.keys()].join()} has ${stored} of records; the upload backlog is ${waiting}.`,
     ),
   ]
 }
@@ -60,8 +60,9 @@ function roomLeft(directories: readonly StoreDirectory[]): string {
     return [{ broker, path, perSecond, hours }]
   })
   const [first] = lasting.toSorted((one, other) => one.hours - other.hours)
-  if (first === undefined) return 'The disks do not fill while nothing is written to such topics.'
+  if (first === undefined)
+    return 'Disk usage is not growing, because no tiered topic is being written to.'
   const { broker, path, perSecond, hours } = first
   const left = hours < 10 ? hours.toFixed(1) : String(Math.floor(hours))
-  return `At ${roughBytes(perSecond)} a second, ${path} of broker ${broker} has room for ${left} hours; then producers are refused.`
+  return `At ${roughBytes(perSecond)} per second, ${path} of broker ${broker} will be full in ${left} hours; writes are then rejected.`
 }

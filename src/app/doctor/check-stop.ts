@@ -41,7 +41,7 @@ function checkPartitions(leftOf: LeftOf, facts: StopFacts): Finding {
   const isAlone: IsWanted = ({ isr }) => isr.length > 0 && leftOf(isr) === 0
   const alone = placesWhere(facts, isAlone)
   if (alone.length === 0) return ok('partitions', 'Every partition has another replica in sync.')
-  const why = `${named(alone)} could be neither read nor written, since no other replica is in sync`
+  const why = `${named(alone)} would go offline, because no other replica is in sync`
   const others = outOfSync(facts, isAlone)
   const wait = others === '' ? '' : `wait for broker ${others}, or `
   return bad('partitions', `${why}: ${wait}give the topic more replicas.`)
@@ -57,7 +57,7 @@ function checkWrites(leftOf: LeftOf, facts: StopFacts): Finding {
   }
   const short = placesWhere(facts, isShort)
   if (short.length === 0) return ok('writes', 'Enough replicas stay in sync for acks=all.')
-  const why = `${named(short)} would take no records with acks=all (min.insync.replicas)`
+  const why = `${named(short)} would reject writes with acks=all (min.insync.replicas)`
   const others = outOfSync(facts, isShort)
   const advice =
     others === '' ? 'give the topic more replicas' : `wait until broker ${others} is in sync`
@@ -83,10 +83,13 @@ function checkQuorum(
     ({ nodeId, lagMs }) => lagMs <= voterLagMsMax && !silentVoters.includes(nodeId),
   )
   if (others.length === voters.length || left.length > voters.length / 2)
-    return ok('controller', 'A majority of the controllers stays.')
-  const why = `Only ${left.length} of ${voters.length} controllers would be left, which is no majority`
+    return ok('controller', 'A majority of the controllers remains available.')
+  const why = `Only ${left.length} of ${voters.length} controllers would be left, which is not a majority`
   const away = others.filter((voter) => !left.includes(voter))
   const ids = away.map(({ nodeId }) => nodeId).join(', ')
-  const who = ids === '' ? '' : ` Controller ${ids} is away or far behind.`
-  return bad('controller', `${why}: nothing could be changed, and nothing would fail over.${who}`)
+  const who = ids === '' ? '' : ` Controller ${ids} is down or lagging.`
+  return bad(
+    'controller',
+    `${why}: metadata could not change and partitions could not fail over.${who}`,
+  )
 }

@@ -70,5 +70,5 @@ async function buildIfOld(): Promise<void> {
 }
 
 function missing(name: string): HttpRefusal {
-  return new HttpRefusal(404, 'NOT_FOUND', `The console has no file ${name.slice(0, 100)} here.`)
+  return new HttpRefusal(404, 'NOT_FOUND', `Console file ${name.slice(0, 100)} was not found.`)
 }

@@ -20,7 +20,7 @@ export interface LedPartition {
 
 export const noLeader = refuse(
   'LEADER_NOT_AVAILABLE',
-  'It has no leader: start the brokers that hold it.',
+  'The partition has no leader: start the brokers that host its replicas.',
 )
 
 /** An outcome for each partition, in order. Where no record is as late as a time, that is the high watermark. */

@@ -190,7 +190,7 @@ export class Reach {
   /** Throws `HttpRefusal` on a node that is only a controller. */
   requireBroker(): void {
     if (this.shared.listen.topics !== undefined) return
-    const message = `Node ${this.shared.listen.nodeId} is only a controller: ask the HTTP port of a broker.`
+    const message = `Node ${this.shared.listen.nodeId} is only a controller: use the HTTP port of a broker.`
     throw new HttpRefusal(421, 'NOT_A_BROKER', message)
   }
 
@@ -212,7 +212,7 @@ export class Reach {
     topic: name,
     action,
   }: ChangeScheduledRequest): Promise<Refusal | undefined> {
-    if (name === undefined) return refuse('INVALID_REQUEST', 'Name the topic of the records.')
+    if (name === undefined) return refuse('INVALID_REQUEST', 'Specify the topic of the records.')
     const operations = action === 'retry' ? (['delete', 'write'] as const) : (['delete'] as const)
     const rights = operations.map((operation) => ({
       operation,

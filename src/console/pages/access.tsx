@@ -34,7 +34,7 @@ const password = { label: 'Password', is: 'password', isNeeded: true } as const
 export function Access(): VNode {
   return (
     <>
-      <Head title="Access" facts={['Who can log in, who may do what, and how much']} />
+      <Head title="Access" facts={['Users, ACLs and quotas']} />
       <Users />
       <Rights />
       <Quotas />
@@ -60,11 +60,11 @@ function Users(): VNode {
           <Table
             label="Users"
             rows={rows}
-            empty="No users. They count on listeners with the protocol SASL_PLAINTEXT or SASL_SSL."
+            empty="No users. Users authenticate on SASL_PLAINTEXT and SASL_SSL listeners."
             columns={[
               { head: 'User', cell: ({ name }) => visible(name) },
               {
-                head: 'Logs in by',
+                head: 'SASL mechanisms',
                 is: 'extra',
                 cell: ({ mechanisms }) =>
                   mechanisms.map(({ mechanism }) => <Badge tone="plain">{mechanism}</Badge>),
@@ -103,16 +103,19 @@ function Rights(): VNode {
   const answer = useAnswer('GET /acls', {}, 5000)
   const add = (
     <ChangeButton
-      title="Add right"
+      title="Add ACL"
       endpoint="POST /acls"
       fields={{
         principal: { label: 'Principal', hint: 'User:ann', isNeeded: true },
         permission: { label: 'Permission', options: ['allow', 'deny'] },
         operation: { label: 'Operation', options: operations },
-        resourceType: { label: 'On', options: ['topic', 'group', 'transactional-id', 'cluster'] },
-        name: { label: 'Name, or * for all', value: '*', isNeeded: true },
-        patternType: { label: 'The name is', options: ['literal', 'prefixed'] },
-        host: { label: 'From the address', value: '*', isNeeded: true },
+        resourceType: {
+          label: 'Resource type',
+          options: ['topic', 'group', 'transactional-id', 'cluster'],
+        },
+        name: { label: 'Resource name (* for all)', value: '*', isNeeded: true },
+        patternType: { label: 'Pattern type', options: ['literal', 'prefixed'] },
+        host: { label: 'Host', value: '*', isNeeded: true },
       }}
       question={(values) => ({
         asked: {
@@ -123,13 +126,13 @@ function Rights(): VNode {
     />
   )
   return (
-    <Section title="Rights" aside={answer.value && add}>
+    <Section title="ACLs" aside={answer.value && add}>
       <Loaded answer={answer}>
         {(rows) => (
           <Table
-            label="Rights"
+            label="ACLs"
             rows={rows}
-            empty="No entries yet: add one for each user who is no super user."
+            empty="No ACLs yet. Add ACLs for each user that is not a super user."
             columns={rightColumns}
           />
         )}
@@ -145,7 +148,7 @@ const rightColumns: readonly Column<Acl>[] = [
     cell: ({ principal }) => visible(principal),
   },
   {
-    head: 'Right',
+    head: 'Permission',
     cell: ({ permission, operation }) => (
       <Badge tone={permission === 'allow' ? 'good' : 'bad'}>
         {permission} {operation}
@@ -153,7 +156,7 @@ const rightColumns: readonly Column<Acl>[] = [
     ),
   },
   {
-    head: 'On',
+    head: 'Resource',
     by: ({ name }) => name,
     cell: ({ resourceType, name, patternType }) => (
       <>
@@ -162,7 +165,7 @@ const rightColumns: readonly Column<Acl>[] = [
       </>
     ),
   },
-  { head: 'From', is: 'extra', cell: ({ host }) => (host === '*' ? 'anywhere' : host) },
+  { head: 'Host', is: 'extra', cell: ({ host }) => (host === '*' ? 'any' : host) },
   {
     head: '',
     is: 'buttons',
@@ -170,7 +173,7 @@ const rightColumns: readonly Column<Acl>[] = [
       <ChangeButton
         isDangerous
         label="Remove"
-        title="Remove right"
+        title="Remove ACL"
         endpoint="POST /acls/remove"
         question={() => ({ asked })}
       />
@@ -180,19 +183,19 @@ const rightColumns: readonly Column<Acl>[] = [
 
 function Quotas(): VNode {
   const answer = useAnswer('GET /quotas', {}, 5000)
-  const owners = { user: 'user', clientId: 'client id', ip: 'address' }
+  const owners = { user: 'user', clientId: 'client ID', ip: 'IP address' }
   const add = (
     <ChangeButton
       title="Set quota"
       endpoint="PATCH /quotas"
       fields={{
-        type: { label: 'Of', options: Object.values(owners) },
-        name: { label: 'Name', hint: 'all who have none of their own' },
+        type: { label: 'Entity type', options: Object.values(owners) },
+        name: { label: 'Name', hint: 'leave empty for the default quota' },
         key: { label: 'Quota', options: quotaKeys },
-        value: { label: 'Value, for each broker', is: 'number', isNeeded: true },
+        value: { label: 'Value (per broker)', is: 'number', isNeeded: true },
       }}
       question={({ type, name, key, value }) => {
-        if (!Number.isFinite(Number(value))) throw new Error(`${value} is no number.`)
+        if (!Number.isFinite(Number(value))) throw new Error(`${value} is not a number.`)
         const [owner = ''] = Object.entries(owners).find(([, label]) => label === type) ?? []
         return { asked: { [owner]: name, quotas: { [key]: Number(value) } } }
       }}
@@ -204,18 +207,18 @@ function Quotas(): VNode {
         {(all) => (
           <Table
             label="Quotas"
-            empty="No quotas: everybody may use as much as the brokers give."
+            empty="No quotas are set."
             rows={all.flatMap(({ quotas, ...owner }) =>
               Object.entries(quotas).map(([key, value]) => ({ owner, key, value })),
             )}
             columns={[
               {
-                head: 'Of',
+                head: 'Entity',
                 cell: ({ owner }) =>
                   Object.entries(owner)
                     .map(
                       ([type, name]) =>
-                        `${owners[type as keyof typeof owners]} ${name === '' ? '(all others)' : visible(name)}`,
+                        `${owners[type as keyof typeof owners]} ${name === '' ? '(default)' : visible(name)}`,
                     )
                     .join(', '),
               },

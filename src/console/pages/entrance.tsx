@@ -30,7 +30,7 @@ export function Entrance({
       {refusal.status === 401 && (
         <form onSubmit={submit}>
           <Choice
-            label="Log in by"
+            label="Login method"
             options={{ password: 'Password', token: 'Access token' }}
             value={way.value}
             choose={(value) => (way.value = value)}

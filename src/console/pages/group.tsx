@@ -35,7 +35,7 @@ export function Group({ name }: { readonly name: string }): VNode {
           <>
             {group.standstill && (
               <Standing group={name} standstill={group.standstill}>
-                It stands still.
+                This group is stuck.
               </Standing>
             )}
             {group.topology.length > 0 && (
@@ -50,7 +50,7 @@ export function Group({ name }: { readonly name: string }): VNode {
                 <Table
                   label="Records by partition"
                   rows={group.partitions}
-                  empty="It has read nothing yet."
+                  empty="The group has not consumed any records yet."
                   columns={[partitionColumn, ...sharedColumns]}
                 />
               )}
@@ -71,7 +71,7 @@ export function Group({ name }: { readonly name: string }): VNode {
 
 function Buttons({ group: { group: name, partitions } }: { readonly group: GroupView }): VNode {
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
-  const every = 'every topic that it has read'
+  const every = 'all consumed topics'
   return (
     <>
       <ChangeButton
@@ -80,7 +80,7 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
         fields={{
           to: {
             label:
-              'To: earliest, latest, an offset, a time such as 2026-11-23T08:00Z, or +10 and -10 to shift',
+              'Reset to: earliest, latest, an offset, a time such as 2026-11-23T08:00Z, or +10 and -10 to shift',
             value: 'earliest',
             isNeeded: true,
           },
@@ -125,7 +125,7 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
     <Table
       label="Lag by partition"
       rows={partitions}
-      empty="It has no partitions and has committed nothing."
+      empty="No assigned partitions or committed offsets."
       columns={[
         partitionColumn,
         {
@@ -135,7 +135,7 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
             <div class="measure">
               <Meter share={(lag ?? 0) / greatest} tone="warn" />
               {lag === null ? <Badge tone="bad">no leader</Badge> : count(lag)}
-              {stillMs >= stillMsMin && <Badge tone="warn">still for {duration(stillMs)}</Badge>}
+              {stillMs >= stillMsMin && <Badge tone="warn">stuck for {duration(stillMs)}</Badge>}
             </div>
           ),
         },
@@ -149,12 +149,16 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
               <a href={recordLink({ ...row, offset: row.committed })}>{count(row.committed)}</a>
             ),
         },
-        { head: 'End', is: 'number extra', cell: ({ end }) => count(end) },
+        { head: 'End offset', is: 'number extra', cell: ({ end }) => count(end) },
         {
-          head: 'Read by',
+          head: 'Consumer',
           is: 'extra',
           cell: ({ member }) =>
-            member === null ? <span class="dim">nobody</span> : visible(clients.get(member) ?? ''),
+            member === null ? (
+              <span class="dim">unassigned</span>
+            ) : (
+              visible(clients.get(member) ?? '')
+            ),
         },
       ]}
     />
@@ -170,7 +174,7 @@ export function Members({ group: { members, type } }: { readonly group: GroupVie
     <Table
       label="Members"
       rows={members}
-      empty="No consumer of this group runs."
+      empty="No active members."
       columns={[
         {
           head: 'Client',

@@ -22,7 +22,7 @@ export function Groups(): VNode {
       <Head title="Groups" facts={facts} />
       <Unheard />
       <div class="toolbar">
-        <Finder label="Find a group, or a topic that it reads" />
+        <Finder label="Find a group by name or topic" />
       </div>
       <Loaded answer={answer}>
         {(rows) => (
@@ -34,10 +34,10 @@ export function Groups(): VNode {
               )}
             empty={
               rows.length > 0 ? (
-                'No group has that in its name.'
+                'No matching groups.'
               ) : (
                 <NoneYet>
-                  No groups yet. One begins with its first consumer:{' '}
+                  No groups yet. Start a consumer to create one:{' '}
                   <code>sluice consume orders --group billing</code>
                 </NoneYet>
               )
@@ -82,7 +82,7 @@ const columns: readonly Column<GroupRow>[] = [
     ),
   },
   {
-    head: 'Reads',
+    head: 'Topics',
     is: 'extra',
     cell: ({ topics }) => (
       <span class="readers">
@@ -98,8 +98,8 @@ const columns: readonly Column<GroupRow>[] = [
 export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstill'>): VNode {
   if (state === 'Empty')
     return <Badge tone={standstill === null ? 'plain' : 'warn'}>no members</Badge>
-  if (standstill !== null) return <Badge tone="bad">stands still</Badge>
-  if (state === 'Unknown') return <Badge tone="warn">coordinator silent</Badge>
+  if (standstill !== null) return <Badge tone="bad">stuck</Badge>
+  if (state === 'Unknown') return <Badge tone="warn">coordinator unavailable</Badge>
   return (
     <Badge tone={state === 'Stable' ? 'good' : 'warn'}>
       {state.replaceAll(/(?<=.)[A-Z]/g, ' $&').toLowerCase()}
@@ -115,12 +115,12 @@ export function Standing(props: {
 }): VNode {
   const { group, standstill } = props
   const { cause, message, topic } = standstill
-  const past = [link(['why'], { type: 'group', name: group }), 'See who came and went'] as const
+  const past = [link(['why'], { type: 'group', name: group }), 'View membership history'] as const
   const showsRecords = node.value?.showsRecords === true
   const next = {
-    record: showsRecords ? [recordLink(standstill), 'Look at the record'] : past,
-    transaction: [link(['transactions']), 'See open transactions'],
-    'no-leader': [link(['topics', topic, 'partitions']), 'See the partitions'],
+    record: showsRecords ? [recordLink(standstill), 'View the record'] : past,
+    transaction: [link(['transactions']), 'View open transactions'],
+    'no-leader': [link(['topics', topic, 'partitions']), 'View partitions'],
     'no-members': past,
     'no-owner': past,
     rebalance: past,
@@ -131,7 +131,7 @@ export function Standing(props: {
       {cause === 'no-members' && showsRecords && (
         <>
           {' · '}
-          <a href={recordLink(standstill)}>Look at the next record</a>
+          <a href={recordLink(standstill)}>View the next record</a>
         </>
       )}
     </Note>

@@ -65,7 +65,7 @@ export function Overview(): VNode {
         </Loaded>
       </Section>
       {behind.length > 0 && (
-        <Section title="Furthest behind" aside={<a href={link(['groups'])}>All groups</a>}>
+        <Section title="Highest lag" aside={<a href={link(['groups'])}>All groups</a>}>
           <GroupTable rows={behind.slice(0, shownCountMax)} empty="" />
         </Section>
       )}
@@ -84,13 +84,13 @@ function Standstills({ groups }: { readonly groups: readonly GroupRow[] }): VNod
         ({ group, standstill }) =>
           standstill && (
             <Standing group={group} standstill={standstill}>
-              <Named to="groups" name={group} /> stands still.
+              <Named to="groups" name={group} /> is stuck.
             </Standing>
           ),
       )}
       {still.length > 3 && (
         <Note tone="warn">
-          <a href={link(['groups'])}>{count(still.length - 3)} more stand still.</a>
+          <a href={link(['groups'])}>More stuck groups: {count(still.length - 3)}</a>
         </Note>
       )}
     </>
@@ -123,10 +123,10 @@ const brokerColumns: readonly Column<BrokerView>[] = [
     cell: ({ endpoints: [first], rack }) =>
       `${first?.host ?? ''}:${first?.port ?? ''}${rack === null ? '' : ` (${rack})`}`,
   },
-  { head: 'Leads', is: 'number', cell: ({ leaderCount }) => count(leaderCount) },
-  { head: 'Holds', is: 'number extra', cell: ({ replicaCount }) => count(replicaCount) },
+  { head: 'Leaders', is: 'number', cell: ({ leaderCount }) => count(leaderCount) },
+  { head: 'Replicas', is: 'number extra', cell: ({ replicaCount }) => count(replicaCount) },
   {
-    head: 'Stored',
+    head: 'Size',
     is: 'number extra',
     cell: ({ directories }) => size(directories && sum(directories.map(({ bytes }) => bytes))),
   },

@@ -23,8 +23,8 @@ export const sharedColumns: readonly Column<{
     cell: ({ lag, shared }) =>
       count(lag === null ? lag : Math.max(0, lag - (shared?.inFlight ?? 0))),
   },
-  { head: 'To try again', is: 'number extra', cell: ({ shared }) => count(shared?.retrying) },
-  { head: 'Given up', is: 'number', cell: ({ shared }) => count(shared?.dead) },
+  { head: 'Retrying', is: 'number extra', cell: ({ shared }) => count(shared?.retrying) },
+  { head: 'Dead', is: 'number', cell: ({ shared }) => count(shared?.dead) },
 ]
 
 /** Nothing marks a topic of dead letters but its records, so the list goes by the names that people give them. */
@@ -40,7 +40,7 @@ export function Queues({ name }: { readonly name: string | undefined }): VNode {
         title={name}
         facts={[
           <>
-            What waits or is dead in <Named to="topics" name={name} />
+            Scheduled and dead-letter records in <Named to="topics" name={name} />
           </>,
         ]}
       />
@@ -58,20 +58,20 @@ function AllQueues(): VNode {
   )
   return (
     <>
-      <Head title="Queues" facts={['What is in flight, waiting and dead']} />
-      <Section title="Workers">
+      <Head title="Queues" facts={['Share groups, scheduled records and dead-letter topics']} />
+      <Section title="Share groups">
         <Unheard />
         <Workers />
       </Section>
-      <Section title="Records for later">
+      <Section title="Scheduled records">
         <Loaded answer={later}>
           {(rows) => (
             <Table
-              label="Records for later"
+              label="Scheduled records"
               rows={rows}
               empty={
                 <>
-                  Nothing waits for its time. This does:{' '}
+                  No scheduled records. To schedule one:{' '}
                   <code>echo call | sluice produce reminders --delay 10m</code>
                 </>
               }
@@ -84,13 +84,13 @@ function AllQueues(): VNode {
           )}
         </Loaded>
       </Section>
-      <Section title="Topics of dead letters">
+      <Section title="Dead-letter topics">
         <Loaded answer={topics}>
           {(rows) => (
             <Table
-              label="Topics of dead letters"
+              label="Dead-letter topics"
               rows={rows.filter(({ name }) => letterName.test(name))}
-              empty="No topic has dead, dlq or dlt in its name. The dead letters in any other are in its tab “Queue”."
+              empty="No topic name contains dead, dlq or dlt. For any other topic, open its “Queue” tab."
               columns={[
                 { head: 'Topic', cell: ({ name }) => named(name) },
                 { head: 'Records', is: 'number', cell: ({ recordCount }) => count(recordCount) },
@@ -113,7 +113,7 @@ function Workers(): VNode {
           rows={groups.filter(({ shared }) => shared !== null)}
           empty={
             <NoneYet>
-              No share group yet. This is a worker:{' '}
+              No share groups yet. To start a worker:{' '}
               <code>sluice consume jobs --share --group resize</code>
             </NoneYet>
           }
@@ -147,9 +147,9 @@ export function Queue({ name }: { readonly name: string }): VNode {
         <>
           {dead.count > 0 && <Dead name={name} dead={dead} />}
           {waiting.count > 0 && (
-            <Section title={`${counted(waiting.count, 'record')} for later`}>
+            <Section title={counted(waiting.count, 'scheduled record')}>
               <Table
-                label="Records for later"
+                label="Scheduled records"
                 rows={waiting.records}
                 empty=""
                 columns={[
@@ -183,7 +183,11 @@ export function Queue({ name }: { readonly name: string }): VNode {
                     head: '',
                     is: 'buttons',
                     cell: ({ scheduleId: id }) => (
-                      <Ways name={name} asked={{ id }} labels={['Deliver now', 'Never deliver']} />
+                      <Ways
+                        name={name}
+                        asked={{ id }}
+                        labels={['Deliver now', 'Cancel delivery']}
+                      />
                     ),
                   },
                 ]}
@@ -191,7 +195,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
             </Section>
           )}
           {dead.count + waiting.count === 0 && (
-            <p class="empty">No record waits for its time here, and there are no dead letters.</p>
+            <p class="empty">No scheduled or dead-letter records.</p>
           )}
         </>
       )}
@@ -203,26 +207,28 @@ function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView[
   return (
     <>
       <Section
-        title={`${counted(dead.count, 'dead letter')}, by reason`}
+        title={`${counted(dead.count, 'dead-letter record')}, by reason`}
         aside={
           <span class="actions">
-            <Ways name={name} asked={{ all: true }} labels={['Put all back', 'Give all up']} />
+            <Ways name={name} asked={{ all: true }} labels={['Retry all', 'Delete all']} />
           </span>
         }
       >
         <Table label="Reasons" rows={dead.reasons} empty="" columns={reasonColumns(name, dead)} />
       </Section>
       <Section
-        title={dead.count > dead.letters.length ? `The first ${dead.letters.length}` : 'Letters'}
+        title={
+          dead.count > dead.letters.length ? `First ${dead.letters.length} records` : 'Records'
+        }
       >
         <Table
-          label="Letters"
+          label="Dead-letter records"
           rows={dead.letters}
           empty=""
           columns={[
             { head: 'Time', is: 'extra', cell: ({ atMs }) => time(atMs).slice(0, 19) },
             {
-              head: 'From',
+              head: 'Source',
               is: 'extra',
               cell: ({ topic, group }) => (
                 <>
@@ -258,7 +264,7 @@ function reasonColumns(
   return [
     { head: 'Reason', is: 'wide', cell: ({ reason }) => visible(reason) },
     {
-      head: 'Letters',
+      head: 'Records',
       cell: (row) => (
         <div class="measure">
           <Meter share={row.count / dead.count} tone="warn" />
@@ -281,7 +287,7 @@ function Ways(props: {
   readonly asked: Takes<'POST /topics/{topic}/queue/retry'>
   readonly labels?: readonly [string, string]
 }): VNode {
-  const { name, asked, labels: [back, away] = ['Put back', 'Give up'] } = props
+  const { name, asked, labels: [back, away] = ['Retry', 'Delete'] } = props
   return (
     <>
       <ChangeButton

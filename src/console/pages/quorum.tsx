@@ -42,11 +42,11 @@ export function Quorum(): VNode {
         </div>
       ) : (
         <Note tone="plain">
-          Node {nodeId} is only a controller. Topics and groups are in the console of any broker, at
-          its <code>http.listener</code>
+          Node {nodeId} is a controller-only node. For topics and groups, open the console of any
+          broker at its <code>http.listener</code>
           {brokerHosts.length > 0
-            ? `: brokers run on ${brokerHosts.join(', ')}.`
-            : '; none serves now.'}
+            ? `. Brokers run on ${brokerHosts.join(', ')}.`
+            : '. No broker is available.'}
         </Note>
       )}
     </>
@@ -61,12 +61,12 @@ function Replicas({
   if (voters.length === 0)
     return leaderId === null || node.value?.roles.includes('broker') === true ? (
       <Note tone="bad">
-        <b>No leader of the quorum answers.</b> Nothing can be changed and nothing fails over: start
-        controllers until most of them run.
+        <b>No quorum leader is responding.</b> Metadata cannot change and partitions cannot fail
+        over. Start a majority of the controllers.
       </Note>
     ) : (
       <Note tone="good">
-        <b>Node {leaderId} leads.</b> Only it knows how far each voter is.
+        <b>Node {leaderId} is the leader.</b> Only the leader reports voter lag.
       </Note>
     )
   const upCount = voters.filter(({ lagMs }) => lagMs < lateMs).length
@@ -78,10 +78,10 @@ function Replicas({
   return (
     <>
       <Note tone={upCount < voters.length ? 'warn' : 'good'}>
-        <b>Node {leaderId} leads.</b> {upCount} of {counted(voters.length, 'voter')} up to date:{' '}
-        {spareCount > 0 ? `${spareCount} may fail.` : 'one more failure stops the quorum.'}
+        <b>Node {leaderId} is the leader.</b> {upCount} of {counted(voters.length, 'voter')} up to
+        date: {spareCount > 0 ? `${spareCount} may fail.` : 'one more failure stops the quorum.'}
       </Note>
-      <Section title="Replicas of the metadata log">
+      <Section title="Metadata log replicas">
         <Table
           label="Replicas"
           rows={rows}
@@ -93,12 +93,16 @@ function Replicas({
               cell: ({ role, lagMs }) => (
                 <>
                   <Badge tone={role === 'leader' ? 'good' : 'plain'}>{role}</Badge>
-                  {lagMs >= lateMs && <Badge tone="bad">away for {duration(lagMs)}</Badge>}
+                  {lagMs >= lateMs && <Badge tone="bad">lagging for {duration(lagMs)}</Badge>}
                 </>
               ),
             },
-            { head: 'Log end', is: 'number', cell: ({ logEndOffset }) => count(logEndOffset) },
-            { head: 'Behind', is: 'number', cell: ({ lag }) => counted(lag, 'record') },
+            {
+              head: 'Log end offset',
+              is: 'number',
+              cell: ({ logEndOffset }) => count(logEndOffset),
+            },
+            { head: 'Lag', is: 'number', cell: ({ lag }) => counted(lag, 'record') },
             {
               head: 'Last fetch',
               is: 'number extra',
@@ -106,7 +110,7 @@ function Replicas({
                 role === 'leader' ? '–' : `${duration(lastFetchMs)} ago`,
             },
             {
-              head: 'Directory',
+              head: 'Directory ID',
               is: 'extra',
               cell: ({ directoryId }) => <span class="mono dim">{directoryId}</span>,
             },
@@ -126,7 +130,7 @@ function Branch({ path }: { readonly path: string }): VNode {
       {({ value, children }) => (
         <>
           {children.length === 0 && Object.keys(value ?? {}).length === 0 && (
-            <i class="dim">nothing</i>
+            <i class="dim">empty</i>
           )}
           <dl>
             {Object.entries(value ?? {}).map(([key, field]) => (

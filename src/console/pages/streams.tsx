@@ -19,7 +19,7 @@ export function Streams(): VNode {
           applications.length === 0 ? (
             <p class="empty">
               <NoneYet>
-                No application has run yet. One shows here once a <code>StreamsApp</code> of{' '}
+                No applications yet. An application appears here when a <code>StreamsApp</code> from{' '}
                 <code>sluice/streams</code> starts.
               </NoneYet>
             </p>

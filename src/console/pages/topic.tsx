@@ -38,12 +38,12 @@ export function Topic({
   const [tab] = shown.find(([key]) => key === wanted) ?? shown[0] ?? []
   const facts = topic && [
     counted(topic.partitions.length, 'partition'),
-    `${topic.replicationFactor} ${topic.replicationFactor === 1 ? 'copy' : 'copies'}`,
+    `replication factor ${topic.replicationFactor}`,
     ...(topic.recordCount === null ? [] : [counted(topic.recordCount, 'record')]),
     ...(topic.bytes === null ? [] : [size(topic.bytes)]),
     ...(topic.rate === null ? [] : [`${rate(topic.rate)} written`]),
     <>
-      read by <Readers readers={topic.readers} countMax={4} />
+      consumed by <Readers readers={topic.readers} countMax={4} />
     </>,
   ]
   return (
@@ -54,7 +54,7 @@ export function Topic({
       <Loaded answer={answer}>
         {(known) => (
           <>
-            <nav class="tabs" aria-label="Of this topic">
+            <nav class="tabs" aria-label="Topic sections">
               {shown.map(([key, label]) => (
                 <a
                   href={link(['topics', name, key])}
@@ -86,9 +86,9 @@ function Buttons({ name }: { readonly name: string }): VNode {
         fields={{
           key: { label: 'Key', hint: 'none' },
           value: { label: 'Value', is: 'lines', hint: '{"item": "tea"}' },
-          empty: { label: 'An empty value is', options: ['empty', 'null (a tombstone)'] },
+          empty: { label: 'Send an empty value as', options: ['empty', 'null (a tombstone)'] },
           headers: { label: 'Headers', is: 'lines', hint: 'trace=x1' },
-          partition: { label: 'Partition', is: 'number', hint: 'by the key' },
+          partition: { label: 'Partition', is: 'number', hint: 'chosen by key' },
         }}
         question={({ key, value, empty, headers, partition }) => {
           const pairs = pairsIn(headers)
@@ -136,7 +136,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
         endpoint="POST /topics/{topic}/partitions"
         fields={{
           total: {
-            label: 'Partitions in all',
+            label: 'Total partitions',
             is: 'number',
             value: String(partitions.length + 1),
             isNeeded: true,
@@ -180,10 +180,10 @@ function partitionColumns(name: string): readonly Column<PartitionRow>[] {
       cell: (partition) =>
         partition.replicas.map((id) => <Replica id={id} partition={partition} />),
     },
-    { head: 'Epoch', is: 'number extra', cell: ({ leaderEpoch }) => leaderEpoch },
-    { head: 'Start', is: 'number extra', cell: ({ startOffset }) => count(startOffset) },
+    { head: 'Leader epoch', is: 'number extra', cell: ({ leaderEpoch }) => leaderEpoch },
+    { head: 'Start offset', is: 'number extra', cell: ({ startOffset }) => count(startOffset) },
     {
-      head: 'End',
+      head: 'End offset',
       is: 'number',
       by: ({ highWatermark }) => highWatermark ?? -1,
       cell: ({ highWatermark }) => count(highWatermark),
@@ -204,9 +204,9 @@ function Replica({
   readonly id: number
   readonly partition: PartitionRow
 }): VNode {
-  if (partition.addingReplicas.includes(id)) return <Badge tone="warn">broker {id} moving in</Badge>
+  if (partition.addingReplicas.includes(id)) return <Badge tone="warn">adding broker {id}</Badge>
   if (partition.removingReplicas.includes(id))
-    return <Badge tone="warn">broker {id} moving out</Badge>
+    return <Badge tone="warn">removing broker {id}</Badge>
   return partition.isr.includes(id) ? (
     <Badge tone="plain">{id}</Badge>
   ) : (
@@ -215,10 +215,10 @@ function Replica({
 }
 
 const sources: Readonly<Record<string, string>> = {
-  topic: 'this topic',
-  static: 'the node’s settings',
-  cluster: 'the cluster',
-  broker: 'the broker',
+  topic: 'topic override',
+  static: 'static broker config',
+  cluster: 'cluster default',
+  broker: 'dynamic broker config',
 }
 
 function Settings({ name }: { readonly name: string }): VNode {
@@ -232,7 +232,7 @@ function Settings({ name }: { readonly name: string }): VNode {
         {(rows) => (
           <Table
             label="Settings"
-            empty="No setting has that in its name."
+            empty="No matching settings."
             rows={rows
               .filter(({ key }) => isFound(key))
               .toSorted(
@@ -271,7 +271,7 @@ function settingColumns(
       ),
     },
     {
-      head: 'From',
+      head: 'Source',
       cell: ({ source }) =>
         source === 'default' ? (
           <span class="dim">default</span>

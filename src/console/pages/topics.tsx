@@ -26,8 +26,8 @@ export function Topics(): VNode {
           endpoint="POST /topics"
           fields={{
             name: { label: 'Name', isNeeded: true },
-            partitions: { label: 'Partitions', is: 'number', hint: 'the cluster’s default' },
-            copies: { label: 'Replication factor', is: 'number', hint: 'the cluster’s default' },
+            partitions: { label: 'Partitions', is: 'number', hint: 'cluster default' },
+            copies: { label: 'Replication factor', is: 'number', hint: 'cluster default' },
             config: { label: 'Settings', is: 'lines', hint: 'retention.ms=86400000' },
           }}
           question={({ name, partitions, copies, config }) => ({
@@ -53,7 +53,7 @@ export function Topics(): VNode {
             rows={rows.filter(({ name }) => isFound(name))}
             empty={
               rows.length > 0 ? (
-                'No topic has that in its name.'
+                'No matching topics.'
               ) : (
                 <>
                   No topics yet. Create one here, or: <code>sluice topic create orders</code>
@@ -75,9 +75,9 @@ const columns: readonly Column<TopicRow>[] = [
       <>
         <Named to="topics" name={name} />{' '}
         {leaderlessCount > 0 ? (
-          <Badge tone="bad">{leaderlessCount} without leader</Badge>
+          <Badge tone="bad">{leaderlessCount} offline</Badge>
         ) : (
-          outOfSyncCount > 0 && <Badge tone="warn">{outOfSyncCount} out of sync</Badge>
+          outOfSyncCount > 0 && <Badge tone="warn">{outOfSyncCount} under-replicated</Badge>
         )}
       </>
     ),
@@ -88,7 +88,11 @@ const columns: readonly Column<TopicRow>[] = [
     by: ({ partitions }) => partitions,
     cell: ({ partitions }) => count(partitions),
   },
-  { head: 'Copies', is: 'number extra', cell: ({ replicationFactor }) => replicationFactor },
+  {
+    head: 'Replication factor',
+    is: 'number extra',
+    cell: ({ replicationFactor }) => replicationFactor,
+  },
   {
     head: 'Records',
     is: 'number extra',
@@ -97,7 +101,7 @@ const columns: readonly Column<TopicRow>[] = [
   },
   { head: 'Size', is: 'number', by: ({ bytes }) => bytes ?? -1, cell: ({ bytes }) => size(bytes) },
   {
-    head: 'Written',
+    head: 'Write rate',
     is: 'number',
     by: (row) => row.rate ?? -1,
     cell: (row) => (
@@ -108,7 +112,7 @@ const columns: readonly Column<TopicRow>[] = [
     ),
   },
   {
-    head: 'Read by',
+    head: 'Consumer groups',
     is: 'extra',
     by: ({ readers }) => sum(readers.map(({ lag }) => lag)),
     cell: ({ readers }) => <Readers readers={readers} countMax={2} />,
@@ -126,7 +130,7 @@ export function Readers({
       {shown.map(({ group, lag }) => (
         <span>
           <Named to="groups" name={group} />{' '}
-          <span class="dim">{lag === 0 ? 'up to date' : `${short(lag)} behind`}</span>
+          <span class="dim">{lag === 0 ? 'up to date' : `lag ${short(lag)}`}</span>
         </span>
       ))}
       {readers.length > countMax && (

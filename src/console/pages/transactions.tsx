@@ -14,24 +14,24 @@ export function Transactions(): VNode {
   const hangingCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
   const facts = all && [
     `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
-    counted(all.length, 'transactional id'),
+    counted(all.length, 'transactional ID'),
   ]
   return (
     <>
       <Head title="Transactions" facts={facts} />
       {unheardBrokers.length > 0 && (
         <Note tone="warn">
-          No answer from broker {unheardBrokers.join(' and ')}, so transactions may be missing here.
+          No response from broker {unheardBrokers.join(' and ')}, so transactions may be missing.
         </Note>
       )}
       {hangingCount > 0 && (
         <Note tone="warn">
-          <b>{counted(hangingCount, 'transaction')} open for over a minute.</b> Readers of committed
-          records wait behind each, until it ends or times out.
+          <b>{counted(hangingCount, 'transaction')} open for over a minute.</b> An open transaction
+          blocks read_committed consumers until it ends or times out.
         </Note>
       )}
       <div class="toolbar">
-        <Finder label="Find a transactional id" />
+        <Finder label="Find a transactional ID" />
       </div>
       <Loaded answer={answer}>
         {(rows) => (
@@ -41,12 +41,12 @@ export function Transactions(): VNode {
             rows={rows.filter(({ transactionalId }) => isFound(transactionalId))}
             empty={
               rows.length > 0 ? (
-                'No id has that in it.'
+                'No matching transactional IDs.'
               ) : unheardBrokers.length > 0 ? (
-                'None is known.'
+                'None found on the responding brokers.'
               ) : (
                 <>
-                  No producer has used a transaction. This does:{' '}
+                  No transactions yet. To run one:{' '}
                   <code>sluice produce orders --transactional-id import</code>
                 </>
               )
@@ -60,7 +60,7 @@ export function Transactions(): VNode {
 
 const columns: readonly Column<TransactionView>[] = [
   {
-    head: 'Transactional id',
+    head: 'Transactional ID',
     cell: ({ transactionalId: name }) => (
       <a class="name" href={link(['why'], { type: 'transaction', name })}>
         {visible(name)}
@@ -82,7 +82,7 @@ const columns: readonly Column<TransactionView>[] = [
       startedAtMs === null ? '–' : duration(Math.max(0, Date.now() - startedAtMs)),
   },
   {
-    head: 'Time-out',
+    head: 'Timeout',
     is: 'number extra',
     cell: ({ timeoutMs }) => (timeoutMs === null ? '–' : duration(timeoutMs)),
   },

@@ -19,11 +19,8 @@ export function Why(): VNode {
   const subject = (type === undefined ? {} : { type, name }) as Subject
   const facts =
     type === undefined
-      ? ['What happened in the cluster, the newest first']
-      : [
-          `What happened to the ${type} ${visible(name)}`,
-          <a href={link(['why'])}>The whole cluster</a>,
-        ]
+      ? ['Cluster events, newest first']
+      : [`Events of ${type} ${visible(name)}`, <a href={link(['why'])}>All cluster events</a>]
   return (
     <>
       <Head title="Why" facts={facts} />
@@ -49,9 +46,7 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
           <>
             {found.length === 0 && (
               <p class="empty">
-                {events.length > 0
-                  ? 'No event has that in it.'
-                  : 'Nothing has happened that the cluster still knows of.'}
+                {events.length > 0 ? 'No matching events.' : 'No events in the retained history.'}
               </p>
             )}
             <ol class="timeline">
@@ -139,7 +134,7 @@ function Run(props: {
         {told(first)}
         {others.length > 0 && (
           <details>
-            <summary>{others.length} more events of that moment</summary>
+            <summary>{others.length} more events at the same time</summary>
             {others.map(told)}
           </details>
         )}

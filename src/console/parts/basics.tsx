@@ -74,7 +74,7 @@ export function Loaded<T>({
       {error !== undefined && (
         <Note tone={error.status === 403 || error.status === 409 ? 'plain' : 'bad'}>
           <Sentence text={error.message} />
-          {atMs !== undefined && ` Shown as it was at ${clock(atMs)}.`}
+          {atMs !== undefined && ` Showing data from ${clock(atMs)}.`}
         </Note>
       )}
       {value !== undefined
@@ -211,7 +211,7 @@ export function Copy({
   const copy = ({ currentTarget }: { readonly currentTarget: HTMLElement }): void => {
     toClipboard(text, currentTarget).then(
       () => (said.value = 'Copied'),
-      () => (said.value = 'Not allowed'),
+      () => (said.value = 'Copy failed'),
     )
     setTimeout(() => (said.value = label), 1500)
   }

@@ -274,7 +274,7 @@ export function Input(props: {
 /** The number in a field under the API's name; nothing for an empty field. */
 export function numberField<N extends string>(name: N, text: string): Partial<Record<N, number>> {
   if (text.trim() === '') return {}
-  if (!/^\s*-?\d+\s*$/.test(text)) throw new Error(`${text} is no whole number.`)
+  if (!/^\s*-?\d+\s*$/.test(text)) throw new Error(`${text} is not an integer.`)
   return { [name]: Number(text) } as Record<N, number>
 }
 
@@ -283,7 +283,7 @@ export function pairsIn(text: string): readonly (readonly [string, string])[] {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   return lines.map((line) => {
     const at = line.indexOf('=')
-    if (at < 1) throw new Error(`Write name=value, one a line, not: ${line}`)
+    if (at < 1) throw new Error(`Expected one name=value per line, but got: ${line}`)
     return [line.slice(0, at).trim(), line.slice(at + 1)]
   })
 }

@@ -13,8 +13,8 @@ const range = signal<'recent' | 'day'>('recent')
 
 /** Colours that hold on light and on dark, since a canvas does not follow the theme. */
 const sorts = {
-  rate: { title: 'Records written', unit: 'a second', colour: '#12a0ad' },
-  lag: { title: 'Lag', unit: 'records wait', colour: '#d98324' },
+  rate: { title: 'Records written', unit: 'per second', colour: '#12a0ad' },
+  lag: { title: 'Lag', unit: 'records', colour: '#d98324' },
 }
 const height = 150
 const axis = { stroke: '#7d8896', font: '11px system-ui, sans-serif', ticks: { show: false } }
@@ -29,14 +29,14 @@ export function History({
   const options = { recent: '15 minutes', day: 'Day' }
   const aside = (
     <Choice
-      label="Time shown"
+      label="Time range"
       options={options}
       value={range.value}
       choose={(value) => (range.value = value)}
     />
   )
   return (
-    <Section title="Over time" aside={aside}>
+    <Section title="History" aside={aside}>
       <Loaded answer={answer}>
         {(history) => (
           <div class="charts">
@@ -95,15 +95,15 @@ function Chart({
     plot.current?.setData([times.slice(first), points.slice(first)])
   }, [history])
   const none = history.isKept
-    ? 'The first points come within seconds.'
-    : 'This node has no room left for its history.'
+    ? 'Collecting data…'
+    : 'No history: this node has reached its history limit.'
   return (
     <figure class="chart">
       <figcaption>
         <span>{title}</span> <b>{short(known.at(-1))}</b> <span class="dim">{unit}</span>
         <span class="pointed dim" ref={pointed} aria-hidden="true" />
       </figcaption>
-      <div ref={box} role="img" aria-label={`${title}: at most ${short(Math.max(0, ...known))}`} />
+      <div ref={box} role="img" aria-label={`${title}: peak ${short(Math.max(0, ...known))}`} />
       {known.length === 0 && <p class="over dim">{none}</p>}
     </figure>
   )

@@ -89,7 +89,7 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
     )
     const stores = changelogs.map((topic) => own(topic).replace(/-changelog$/, ''))
     boxes.set(`part ${id}`, {
-      title: `Part ${id}: ${counted(tasks.length, 'task')}`,
+      title: `Subtopology ${id}: ${counted(tasks.length, 'task')}`,
       detail: stores.length === 0 ? 'no stores' : `stores: ${stores.join(', ')}`,
     })
     for (const topic of [...reads, ...writes]) {
@@ -97,7 +97,7 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
       boxes.set(topic, {
         title: own(topic),
         topic,
-        detail: lag === 0 ? 'up to date' : `${short(lag)} behind`,
+        detail: lag === 0 ? 'up to date' : `lag ${short(lag)}`,
       })
     }
     return [

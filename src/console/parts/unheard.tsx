@@ -13,13 +13,15 @@ export function Unheard(): VNode | null {
   if (ids.length === 0) return null
   return (
     <Note tone="warn">
-      {ids.length === 1 ? `Broker ${ids.join()} gives` : `Brokers ${ids.join(' and ')} give`} no
-      answer, so groups may be missing here, or be shown as they were last seen.
+      {ids.length === 1 ? `Broker ${ids.join()} is` : `Brokers ${ids.join(' and ')} are`} not
+      responding, so groups may be missing or stale.
     </Note>
   )
 }
 
 /** The text of an empty list, unless a broker that gives no answer may have what belongs in it. */
 export function NoneYet({ children }: { readonly children: ComponentChildren }): VNode {
-  return <>{useUnheardBrokers().length === 0 ? children : 'None is known.'}</>
+  return (
+    <>{useUnheardBrokers().length === 0 ? children : 'None found on the responding brokers.'}</>
+  )
 }

@@ -30,13 +30,13 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
       {record.truncated && (
         <Note tone="plain">
           This record is truncated: it has a key of {record.truncated.keyBytes} bytes, a value of{' '}
-          {record.truncated.valueBytes} bytes and {record.truncated.headerCount} headers. Read all
-          of it with sluice consume.
+          {record.truncated.valueBytes} bytes and {record.truncated.headerCount} headers. Use sluice
+          consume to read the whole record.
         </Note>
       )}
       {key !== null && <Bytes title="Key" field={key} readable={record.readableKey} />}
       {value === null ? (
-        <Note tone="plain">It has no value: in a compacted topic it deletes its key.</Note>
+        <Note tone="plain">Tombstone (null value). In a compacted topic, it deletes its key.</Note>
       ) : (
         <Bytes title="Value" field={value} readable={record.readableValue} />
       )}
@@ -66,11 +66,11 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
         <Copy label="Copy record" text={lineOf(record)} />
         <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />
         <ChangeButton
-          title="Send again"
+          title="Resend"
           endpoint="POST /topics/{topic}/records"
           fields={{
             to: {
-              label: 'To the topic',
+              label: 'Target topic',
               value: typeof source === 'string' ? source : topic,
               isNeeded: true,
             },
@@ -131,7 +131,7 @@ function Bytes(props: {
           {title}{' '}
           <span class="dim">
             {size(bytes.length)}
-            {readable && `, by schema ${readable.schemaId}`}
+            {readable && `, schema ${readable.schemaId}`}
           </span>
         </h3>
         <span class="actions">
@@ -163,7 +163,7 @@ function Bytes(props: {
         {form.value === 'hex' && hexDump(bytes.subarray(0, lengthMax))}
       </pre>
       {(form.value === 'hex' ? bytes : text).length > lengthMax && (
-        <p class="dim">Only its beginning is shown: a copy has all of it.</p>
+        <p class="dim">Truncated for display. Use Copy to get the full content.</p>
       )}
     </div>
   )

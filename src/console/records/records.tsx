@@ -78,7 +78,7 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
         <p class="empty">{emptyText(records, { isLive, topic, asked })}</p>
       )}
       {isOpen && asked.isolation === undefined && (
-        <p class="dim">Records behind an open transaction are shown only with “Uncommitted”.</p>
+        <p class="dim">Select “Uncommitted” to see records after an open transaction.</p>
       )}
     </>
   )
@@ -108,12 +108,12 @@ function emptyText(
 ): string {
   if (of.isLive) return 'Waiting for new records…'
   if (reading.isRunning) return 'Reading…'
-  if (reading.cursor !== null) return 'Nothing found so far.'
+  if (reading.cursor !== null) return 'No matches yet.'
   if (of.topic.recordCount === 0)
     return `No records yet. Write one with “Produce”, or: echo hello | sluice produce ${of.topic.name}`
   return of.asked.where === undefined
-    ? 'There are no records from there on.'
-    : 'No record fits the search.'
+    ? 'No records at or after this position.'
+    : 'No records match the search.'
 }
 
 function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode {
@@ -140,7 +140,7 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
       />
       <button type="submit">Search</button>
       <select
-        aria-label="Where to begin"
+        aria-label="Start position"
         value={start}
         disabled={live === 'on'}
         onChange={({ currentTarget }) => {
@@ -207,7 +207,7 @@ function Progress({
         {counted(records.length, 'record')}
         {isLive && leftOutCount > 0 && (
           <>
-            , a sample: <b>{count(leftOutCount)} left out</b>
+            , sampled: <b>{count(leftOutCount)} skipped</b>
           </>
         )}
         {!isLive && isSearch && ` found, ${count(passedCount)} of ${count(total)} searched`}
@@ -294,7 +294,7 @@ function Row({
             </Badge>
           )}
           {readableValue && <Badge tone="plain">schema {readableValue.schemaId}</Badge>}
-          {isBroken && <Badge tone="warn">broken JSON</Badge>}
+          {isBroken && <Badge tone="warn">invalid JSON</Badge>}
           {value !== null && typeof value !== 'string' && <Badge tone="plain">binary</Badge>}
           <Glimpse field={value} />
         </td>

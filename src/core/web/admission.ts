@@ -65,7 +65,7 @@ export function refusalOfPage(
   if (!isOwnName)
     return forbidden(
       'UNKNOWN_HOST',
-      `This node does not go by the name ${JSON.stringify(name.slice(0, 100))}: ask its address, or add the name to http.host.names.`,
+      `Unknown host name ${JSON.stringify(name.slice(0, 100))}: use the node’s IP address, or add the name to http.host.names.`,
     )
   if (isPage && visit.fetchDest === 'document') return undefined
   const isFramed = ['iframe', 'frame', 'embed', 'object'].includes(visit.fetchDest)
@@ -75,7 +75,7 @@ export function refusalOfPage(
       ? visit.origin === '' || visit.origin.toLowerCase().replace(/^https?:\/\//, '') === host
       : visit.fetchSite === 'same-origin' || visit.fetchSite === 'none'
   if (isOwnPage && !isFramed) return undefined
-  return forbidden('FOREIGN_PAGE', 'Pages of other origins and frames get no answer here.')
+  return forbidden('FOREIGN_PAGE', 'Requests from other origins and from frames are not allowed.')
 }
 
 /** The rules for a request without credentials: with `http.anonymous.enable`, those of a cluster without authentication. */
@@ -101,19 +101,19 @@ export function refusalOfCaller(
   if (rules.needsCertificate && !visit.hasCertificate)
     return forbidden(
       'CERTIFICATE_REQUIRED',
-      'This cluster knows its callers by their certificates: use https, and show one.',
+      'This cluster requires a client certificate: use HTTPS and present one.',
     )
   if (rules.needsLogin) {
     if (visit.isLocal || visit.isEncrypted || rules.takesPlainLogins) return undefined
     const next = rules.hasTls
-      ? 'use https, at the same port'
-      : 'give a listener the protocol SASL_SSL, or put a proxy that encrypts before this port and set http.plaintext.login.enable=true'
-    return forbidden('TLS_REQUIRED', `Other machines log in over TLS only: ${next}.`)
+      ? 'use HTTPS on the same port'
+      : 'configure a SASL_SSL listener, or put a TLS-terminating proxy in front of this port and set http.plaintext.login.enable=true'
+    return forbidden('TLS_REQUIRED', `Remote clients must authenticate over TLS: ${next}.`)
   }
   if (visit.isLocal || visit.hasCertificate || isInvited || rules.opensToOthers) return undefined
   return forbidden(
     'KEY_REQUIRED',
-    'This cluster asks for no login, so it answers only its own machine: open the link that the node printed at its start, or set http.remote.access.enable=true.',
+    'Authentication is disabled, so this node accepts only local requests: open the link that the node printed at startup, or set http.remote.access.enable=true.',
   )
 }
 

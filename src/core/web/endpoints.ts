@@ -54,29 +54,29 @@ interface Row<T, G, K> {
 const position = 'earliest, latest, an offset, -10 for ten before the end, or a time in ISO 8601'
 
 const reading = {
-  from: said(`Where to begin: ${position}. Default: earliest; latest with follow.`, text),
-  until: said('Where to end, in the same words. Default: latest.', text),
+  from: said(`Start position: ${position}. Default: earliest; latest with follow.`, text),
+  until: said('End position, in the same format as from. Default: latest.', text),
   partition: said('Default: all.', index),
-  order: said('Which records come first. Default: oldest.', word(['oldest', 'newest'])),
+  order: said('Sort order. Default: oldest first.', word(['oldest', 'newest'])),
   max: said(
-    'Most records in the answer, with follow in a second. Default 100.',
+    'Maximum number of records per response, or per second with follow. Default: 100.',
     between(1, 10_000),
   ),
   where: said(
-    'Terms that must all hold: tea key=ann value.total>100 header.trace:ab -is:json',
+    'Search terms, all of which must match: tea key=ann value.total>100 header.trace:ab -is:json',
     text,
   ),
   isolation: said('Default: committed.', word(['committed', 'uncommitted'])),
-  cursor: said('Of the answer before; it takes the place of from, until and partition.', text),
+  cursor: said('The cursor of the previous response. It replaces from, until and partition.', text),
 }
 
 const following = {
   follow: said(
-    'Answers with server-sent events, without end: `record`, and `progress` with leftOutCount and problems.',
+    'Streams server-sent events indefinitely: `record`, and `progress` with leftOutCount and problems.',
     flag,
   ),
   sample: said(
-    'With follow: leave records out rather than fall behind. Default: true without from.',
+    'With follow: skip records instead of falling behind. Default: true without from.',
     flag,
   ),
 }
@@ -87,7 +87,7 @@ const newRecord = object(
     key: views.jsonBytes,
     headers: views.headersView,
     headerOrder: list(text),
-    partition: said('Default: by the key, as Kafka chooses.', index),
+    partition: said('Default: chosen by key, as in Kafka.', index),
     timestampMs: said('Default: now.', whole),
     topic: said('Ignored, so that a record can be sent as it was read.', text),
     offset: said('Ignored too.', whole),
@@ -98,7 +98,7 @@ const newRecord = object(
 
 const history = {
   range: said(
-    'The last day by minutes, or the last 15 minutes by 5 s. Default: day.',
+    'The last day at 1-minute resolution, or the last 15 minutes at 5 s. Default: day.',
     word(['day', 'recent']),
   ),
   topic: text,
@@ -113,25 +113,25 @@ const snapshot = said(
 const letters = object(
   {},
   {
-    id: said('One dead letter, or one record that waits.', text),
-    reason: said('Or the dead letters whose reason contains this.', text),
-    exactReason: said('Or the dead-letter records with exactly this reason.', text),
-    all: said('Or all dead letters.', flag),
+    id: said('The ID of one dead-letter record or scheduled record.', text),
+    reason: said('Selects the dead-letter records whose reason contains this string.', text),
+    exactReason: said('Selects the dead-letter records with exactly this reason.', text),
+    all: said('Selects all dead-letter records.', flag),
     snapshot,
   },
 )
 
 export const endpoints = {
   'GET /openapi.json': plain('This API as an OpenAPI document', nothing, anything),
-  'GET /node': plain('The node that answers, and who asks', nothing, views.nodeView),
+  'GET /node': plain('This node and the principal of the caller', nothing, views.nodeView),
   'POST /session': plain(
-    'Trades a login or the printed key for a token: send it as `Authorization: Session TOKEN`',
+    'Exchanges credentials or the printed key for a token: send it as `Authorization: Session TOKEN`',
     nothing,
     object({ token: text }),
   ),
   'DELETE /session': plain('Ends the session', nothing, nothing),
 
-  'GET /doctor': plain('What is wrong, in sentences', nothing, views.doctorView),
+  'GET /doctor': plain('The findings of the cluster health checks', nothing, views.doctorView),
   'GET /brokers': plain('Brokers with their disks', nothing, list(views.brokerView)),
   'GET /history': plain(
     'Rate and lag over time, of the cluster, a topic or a group',
@@ -140,16 +140,16 @@ export const endpoints = {
   ),
   'GET /quorum': plain('The metadata quorum', nothing, views.quorumView),
   'GET /metadata': plain(
-    'One place of the metadata tree',
+    'One path of the metadata tree',
     object({}, { path: text }),
     views.treeView,
   ),
   'GET /why': plain(
-    'What happened lately and why, oldest first: to one thing, or to the cluster',
+    'Recent events and their causes, oldest first, for one resource or the whole cluster',
     object({}, { type: views.subjectType, name: text }),
     object({
       events: list(views.eventView),
-      leftOut: said('What was not asked, in sentences.', list(text)),
+      leftOut: said('Messages that describe which events are omitted.', list(text)),
     }),
   ),
 
@@ -164,26 +164,26 @@ export const endpoints = {
   'GET /topics/{topic}': plain('A topic with its partitions', nothing, views.topicView),
   'DELETE /topics/{topic}': change('Deletes a topic and its records', nothing),
   'POST /topics/{topic}/partitions': change(
-    'Raises the number of partitions',
+    'Increases the number of partitions',
     object({ partitions: index }),
   ),
-  'POST /topics/{topic}/elect': change('Gives leadership back to the first replicas', nothing),
+  'POST /topics/{topic}/elect': change('Elects the preferred leaders', nothing),
   'GET /topics/{topic}/config': plain(
-    'Settings, each with where it comes from',
+    'The topic configuration, with the source of each value',
     nothing,
     list(views.settingView),
   ),
   'PATCH /topics/{topic}/config': change(
-    'Sets settings, and unsets those that are null',
+    'Changes the topic configuration; null unsets a key',
     dictionary(nullable(text)),
   ),
   'GET /topics/{topic}/records': shows(
-    'Reads or searches for one step of at most 3 s and 64 MiB, or follows',
+    'Reads or searches records in one step of at most 3 s and 64 MiB, or follows the topic',
     object({}, { ...reading, ...following }),
     views.stepView,
   ),
   'POST /topics/{topic}/search': shows(
-    'The same step, for cursors that are too long for a URL',
+    'Reads or searches records, for cursors that are too long for a URL',
     object({}, reading),
     views.stepView,
   ),
@@ -192,55 +192,58 @@ export const endpoints = {
     object({ records: list(newRecord) }),
   ),
 
-  'GET /queues': plain('The topics that have records for later', nothing, list(views.queueRow)),
+  'GET /queues': plain('Topics with scheduled records', nothing, list(views.queueRow)),
   'GET /topics/{topic}/queue': shows(
-    'Records that wait for their time, and dead letters by reason; it reads all letters',
+    'Scheduled records, and dead-letter records by reason; scans all dead-letter records',
     object({}, { reason: text }),
     views.queueView,
   ),
   'POST /topics/{topic}/queue/retry': change(
-    'Puts dead letters back; a record that waits is due at once',
+    'Retries dead-letter records, or delivers a scheduled record now',
     letters,
   ),
   'POST /topics/{topic}/queue/delete': change(
-    'Gives dead letters up; a record that waits is cancelled',
+    'Deletes dead-letter records, or cancels a scheduled record',
     letters,
   ),
 
   'GET /groups': plain('All groups with their lag', nothing, list(views.groupRow)),
   'GET /groups/{group}': plain('A group: members, and lag by partition', nothing, views.groupView),
-  'DELETE /groups/{group}': change('Forgets a group without members', nothing),
+  'DELETE /groups/{group}': change('Deletes an inactive group', nothing),
   'POST /groups/{group}/reset': change(
-    'Sets where a group without members goes on',
+    'Resets the committed offsets of an inactive group',
     object(
       {},
       {
         to: said('earliest, latest, an offset or a time.', text),
-        shift: said('Instead: so many records further, or back.', whole),
+        shift: said(
+          'Instead of to: shifts the offsets by this many records; negative values rewind.',
+          whole,
+        ),
         topic: text,
         partition: index,
         snapshot,
       },
     ),
   ),
-  'GET /streams': plain('Applications that process streams', nothing, list(views.groupView)),
+  'GET /streams': plain('Stream-processing applications', nothing, list(views.groupView)),
 
   'GET /transactions': plain(
-    'Transactional ids, open ones first',
+    'Transactional IDs, those with an open transaction first',
     nothing,
     list(views.transactionView),
   ),
   'POST /transactions/{id}/abort': change('Aborts an open transaction', nothing),
 
-  'GET /users': plain('Users who can log in', nothing, list(views.userView)),
-  'PUT /users/{user}': change('Makes a user, or sets its password', object({ password: text })),
-  'DELETE /users/{user}': change('Takes a user away', nothing),
-  'GET /acls': plain('Who may do what', nothing, list(views.aclView)),
-  'POST /acls': change('Adds an entry', views.aclView),
-  'POST /acls/remove': change('Removes an entry', views.aclView),
-  'GET /quotas': plain('Everybody who has quotas', nothing, list(views.quotaView)),
+  'GET /users': plain('All users', nothing, list(views.userView)),
+  'PUT /users/{user}': change('Creates a user, or sets its password', object({ password: text })),
+  'DELETE /users/{user}': change('Deletes a user', nothing),
+  'GET /acls': plain('All ACLs', nothing, list(views.aclView)),
+  'POST /acls': change('Adds an ACL', views.aclView),
+  'POST /acls/remove': change('Removes an ACL', views.aclView),
+  'GET /quotas': plain('All quotas, by entity', nothing, list(views.quotaView)),
   'PATCH /quotas': change(
-    'Sets quotas of one owner, and unsets those that are null',
+    'Sets the quotas of one entity; null unsets a quota',
     object({ quotas: dictionary(nullable(real)) }, views.quotaOwner),
   ),
 } as const satisfies Readonly<Record<string, Endpoint>>

@@ -105,12 +105,12 @@ function wrongWithFields(
     const near = nearestWord(name, names)
     const hint =
       near === undefined
-        ? `it has ${names.length > 0 ? names.join(', ') : 'none'}`
-        : `write ${near}`
+        ? `valid fields: ${names.length > 0 ? names.join(', ') : 'none'}`
+        : `use ${near}`
     return `${path} has no field ${JSON.stringify(name.slice(0, 100))}: ${hint}`
   })
   const missing = required.find((name) => !Object.hasOwn(value, name))
-  return wrong ?? (missing === undefined ? undefined : `${path} lacks ${missing}`)
+  return wrong ?? (missing === undefined ? undefined : `${path} is missing ${missing}`)
 }
 
 function hasType({ type, enum: words, minimum, maximum }: Schema, value: unknown): boolean {
@@ -140,13 +140,11 @@ function hasType({ type, enum: words, minimum, maximum }: Schema, value: unknown
 function expected({ type, enum: words, minimum, maximum, required = [] }: Schema): string {
   if (words !== undefined) return `one of ${words.join(', ')}`
   if (type === 'integer')
-    return minimum === undefined
-      ? 'a whole number'
-      : `a whole number from ${minimum} to ${maximum ?? ''}`
+    return minimum === undefined ? 'an integer' : `an integer from ${minimum} to ${maximum ?? ''}`
   if (type === 'object')
     return required.length > 0 ? `an object with ${required.join(', ')}` : 'an object'
   const names = {
-    string: 'a text',
+    string: 'a string',
     number: 'a number',
     boolean: 'true or false',
     null: 'null',

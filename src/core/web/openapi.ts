@@ -38,7 +38,7 @@ function operationOf(
     name: 'dryRun',
     in: 'query',
     schema: flag,
-    description: 'Only says what it would do.',
+    description: 'Previews the change without applying it.',
   }
   const events = 'follow' in properties && { 'text/event-stream': { schema: text } }
   return {
@@ -61,9 +61,9 @@ function operationOf(
     ],
     ...(hasBody && { requestBody: { required: true, content: contentOf(takes) } }),
     responses: {
-      200: { description: 'Done.', content: { ...contentOf(gives), ...events } },
+      200: { description: 'Success.', content: { ...contentOf(gives), ...events } },
       default: {
-        description: 'Refused or failed.',
+        description: 'The request was rejected or failed.',
         content: contentOf({ $ref: '#/components/schemas/Error' }),
       },
     },

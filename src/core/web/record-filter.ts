@@ -35,7 +35,7 @@ const termForm =
 
 /** The terms of a text; none for an empty one. */
 export function parseFilter(text: string): Outcome<readonly Term[]> {
-  if (text.length > lengthMax) return wrong(`A search has at most ${lengthMax} characters.`)
+  if (text.length > lengthMax) return wrong(`A search can have at most ${lengthMax} characters.`)
   const terms: Term[] = []
   const trimmed = text.trim()
   for (let at = 0; at < trimmed.length; at = termForm.lastIndex) {
@@ -45,18 +45,18 @@ export function parseFilter(text: string): Outcome<readonly Term[]> {
     const operand = quoted?.replaceAll(/\\(["\\])/g, '$1') ?? bare
     if (quoted === undefined && (bare === '' || /^"[^"]*$/.test(bare)))
       return wrong(
-        `${whole.trim()} is not whole: write a word or "some words" after the sign, without a space.`,
+        `${whole.trim()} is incomplete: put a word or "some words" directly after the operator.`,
       )
     if (field === 'any' && quoted === undefined && /^(?:[=:<>]|[!<>=]=)$/.test(bare))
       return wrong(
-        `Write ${bare} without spaces around it, as in value.total>100; to find the sign itself, put it in quotes.`,
+        `Write ${bare} without spaces around it, as in value.total>100. To search for the operator itself, quote it.`,
       )
     if (field === 'is' && !sorts.includes(operand))
       return wrong(`is: takes ${sorts.join(', ')}, not ${operand}.`)
     const isNegated = (minus !== undefined) !== (operator === '!=')
     terms.push({ isNegated, field, path, operator: operator.replace('!', ''), operand } as Term)
   }
-  if (terms.length > termCountMax) return wrong(`A search has at most ${termCountMax} terms.`)
+  if (terms.length > termCountMax) return wrong(`A search can have at most ${termCountMax} terms.`)
   return { ok: true, value: terms }
 }
 

@@ -29,7 +29,7 @@ export function standstillOf(
     return at(
       leaderless,
       'no-leader',
-      `${nameOf(leaderless)} has no leader that answers, so nobody can read it. Start the brokers that hold it.`,
+      `${nameOf(leaderless)} has no available leader, so it cannot be consumed. Start the brokers that host its replicas.`,
     )
   const waiting = partitions
     .filter((each) => lagOf(each) > 0 && (memberCount === 0 || each.stillMs >= stillMsMax))
@@ -40,31 +40,31 @@ export function standstillOf(
     return at(
       worst,
       'no-members',
-      'Records wait and the group has no members: its consumers have stopped, crashed or lost their connection.',
+      'The group has lag but no members: its consumers have stopped, crashed or lost their connection.',
     )
   if (state !== 'Stable')
     return at(
       worst,
       'rebalance',
-      `The group is in the state ${state}: its members have not agreed on who reads what. Its timeline says who came or went.`,
+      `The group is in state ${state}: its rebalance has not completed. The timeline shows which members joined or left.`,
     )
   const { offset, lastStableOffset = Infinity, owner } = worst
   if (offset >= lastStableOffset)
     return at(
       worst,
       'transaction',
-      `A transaction is open at offset ${lastStableOffset} of ${nameOf(worst)}, and readers of committed records wait for its end.`,
+      `A transaction is open at offset ${lastStableOffset} of ${nameOf(worst)} and blocks read_committed consumers.`,
     )
   if (owner === undefined)
     return at(
       worst,
       'no-owner',
-      `No member reads ${nameOf(worst)}: the group has read that topic before, and its members do not subscribe to it.`,
+      `No member is assigned ${nameOf(worst)}: the group consumed that topic before, but no member subscribes to it now.`,
     )
   return at(
     worst,
     'record',
-    `The consumer "${owner}" does not get past offset ${offset} of ${nameOf(worst)}: it fails or hangs at that record or one soon after, or does not commit.`,
+    `The consumer "${owner}" is stuck at offset ${offset} of ${nameOf(worst)}: it fails or hangs on that record or one shortly after, or does not commit.`,
   )
 }
 

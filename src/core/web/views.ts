@@ -20,7 +20,7 @@ import {
 } from './json-schema.ts'
 
 const ids = list(whole)
-const rate = said('Records a second, of late.', nullable(real))
+const rate = said('Recent rate, in records per second.', nullable(real))
 
 export const nodeView = object({
   nodeId: whole,
@@ -31,14 +31,14 @@ export const nodeView = object({
   showsRecords: said('The setting http.records.enable.', flag),
   allowsChanges: said('The setting http.changes.enable.', flag),
   hasController: said(
-    'False while no controller is active: other answers are then the last that was heard.',
+    'False while no controller is active. Other responses then show the last known state.',
     flag,
   ),
   unheardBrokers: said(
-    'Brokers of whose groups the last survey has not heard: lists lack those, or have them in the state Unknown.',
+    'Brokers whose groups the last status poll missed. Those groups are missing from lists or have the state Unknown.',
     ids,
   ),
-  brokerHosts: said('Of a node that is only a controller: where brokers are.', list(text)),
+  brokerHosts: said('On a controller-only node: the hosts of the brokers.', list(text)),
 })
 export type NodeView = Json<typeof nodeView>
 
@@ -57,13 +57,13 @@ export const brokerView = object({
   leaderCount: whole,
   replicaCount: whole,
   directories: said(
-    'Null when it does not answer, or the caller may not describe the cluster.',
+    'Null if the broker does not respond, or the caller may not describe the cluster.',
     nullable(
       list(
         object({
           path: text,
           state: text,
-          bytes: said('Of its logs.', whole),
+          bytes: said('Total size of the logs in this directory.', whole),
           freeBytes: nullable(whole),
           totalBytes: nullable(whole),
         }),
@@ -78,8 +78,8 @@ const topicFacts = {
   id: text,
   isInternal: flag,
   replicationFactor: whole,
-  recordCount: said('Offsets between the starts and the ends of its partitions.', nullable(whole)),
-  bytes: said('On disk, of one copy.', nullable(whole)),
+  recordCount: said('End offset minus start offset, summed over all partitions.', nullable(whole)),
+  bytes: said('Size on disk of one replica of each partition.', nullable(whole)),
   rate,
   readers: list(object({ group: text, lag: whole })),
 }
@@ -87,9 +87,9 @@ const topicFacts = {
 export const topicRow = object({
   ...topicFacts,
   partitions: whole,
-  trend: said('Its rate in the last quarter of an hour.', list(real)),
+  trend: said('The rate over the last 15 minutes.', list(real)),
   leaderlessCount: whole,
-  outOfSyncCount: said('Partitions with a replica that is not in sync.', whole),
+  outOfSyncCount: said('Number of under-replicated partitions.', whole),
 })
 export type TopicRow = Json<typeof topicRow>
 
@@ -107,7 +107,10 @@ export const topicView = object({
       removingReplicas: ids,
       startOffset: nullable(whole),
       highWatermark: nullable(whole),
-      lastStableOffset: said('Readers of committed records go no further.', nullable(whole)),
+      lastStableOffset: said(
+        'read_committed consumers read only up to this offset.',
+        nullable(whole),
+      ),
       bytes: nullable(whole),
     }),
   ),
@@ -123,18 +126,18 @@ export const settingView = object({
 })
 
 export const jsonBytes = said(
-  'A text where the bytes are UTF-8, else their base64; null for none.',
+  'A string if the bytes are valid UTF-8, otherwise base64; null if absent.',
   nullable(either(text, object({ base64: text }))),
 )
 export type JsonBytes = Json<typeof jsonBytes>
 
 export const headersView = said(
-  'By name; a name that repeats has an array.',
+  'Headers by name. A repeated name has an array of values.',
   dictionary(either(jsonBytes, list(jsonBytes))),
 )
 
 const readableView = said(
-  'Where a schema of the registry reads the bytes: their JSON, as a text.',
+  'The decoded JSON as a string, if a registered schema decodes the bytes.',
   object({ schemaId: whole, json: text }, { message: text }),
 )
 
@@ -151,7 +154,10 @@ export const recordView = object(
   {
     readableKey: readableView,
     readableValue: readableView,
-    headerOrder: said('Only where the object would lose the order.', list(text)),
+    headerOrder: said(
+      'Present only if the headers object does not preserve their order.',
+      list(text),
+    ),
     truncated: said(
       'Only on a record that is too large to show whole: its full sizes. Key, value and headers are then only the first part. Read the whole record with a consumer.',
       object({ keyBytes: whole, valueBytes: whole, headerCount: whole }),
@@ -167,29 +173,29 @@ const problemsView = said(
 
 export const stepView = object({
   records: list(recordView),
-  cursor: said('Goes on behind these records; null when all is read.', nullable(text)),
-  passedCount: said('Offsets that this step has put behind it.', whole),
-  leftCount: said('Offsets that are still to be read.', whole),
+  cursor: said('Resumes after these records; null at the end.', nullable(text)),
+  passedCount: said('Number of offsets that this step scanned.', whole),
+  leftCount: said('Number of offsets that remain to be read.', whole),
   problems: problemsView,
 })
 export type StepView = Json<typeof stepView>
 
 const standstillView = said(
-  'Why the group does not get on although records wait; null while it does.',
+  'Why the group is stuck despite having lag; null if it is making progress.',
   nullable(
     object({
       cause: word(['no-leader', 'no-members', 'rebalance', 'no-owner', 'transaction', 'record']),
       message: text,
       topic: text,
       partition: whole,
-      offset: said('The next record that it has to deal with.', whole),
+      offset: said('Offset of the next record that the group must process.', whole),
     }),
   ),
 )
 export type Standstill = NonNullable<Json<typeof standstillView>>
 
 const sharedView = said(
-  'Of a share group: records that workers hold, that wait for another try, and that were given up since it began.',
+  'For a share group: records in flight, awaiting a retry, and dead since the group was created.',
   nullable(object({ inFlight: whole, retrying: whole, dead: whole })),
 )
 
@@ -206,7 +212,7 @@ export const groupRow = object({
   ...groupFacts,
   protocolType: text,
   memberCount: whole,
-  trend: said('Its lag in the last quarter of an hour.', list(real)),
+  trend: said('The lag over the last 15 minutes.', list(real)),
   topics: list(text),
 })
 export type GroupRow = Json<typeof groupRow>
@@ -232,16 +238,16 @@ export const groupView = object({
       lag: nullable(whole),
       member: nullable(text),
       shared: sharedView,
-      stillMs: said('For so long at least it has not moved while records waited.', whole),
+      stillMs: said('Minimum time for which the offset has not advanced despite lag.', whole),
     }),
   ),
   topology: said(
-    'The parts of an application that processes streams; empty for other groups.',
+    'The subtopologies of a stream-processing application; empty for other groups.',
     list(
       object({
         id: text,
         reads: list(text),
-        writes: said('Its own topics that lead to other parts.', list(text)),
+        writes: said('Repartition topics that feed other subtopologies.', list(text)),
         changelogs: list(text),
       }),
     ),
@@ -251,12 +257,12 @@ export type GroupView = Json<typeof groupView>
 
 export const queueRow = object({
   topic: text,
-  waitingCount: said('Records that wait for their time.', whole),
-  deadCount: said('Those that could not be delivered.', whole),
+  waitingCount: said('Number of scheduled records.', whole),
+  deadCount: said('Number of scheduled records that could not be delivered.', whole),
 })
 
 const glimpsed = {
-  key: said('Key and value are cut after 1024 bytes.', jsonBytes),
+  key: said('Key and value are truncated to 1024 bytes.', jsonBytes),
   value: jsonBytes,
   valueBytes: whole,
 }
@@ -301,7 +307,7 @@ export const quorumView = object({
   logStartOffset: nullable(whole),
   snapshot: nullable(object({ endOffset: whole, epoch: whole })),
   voters: said(
-    'Empty when no leader answers: the rest is what this node knows.',
+    'Empty if no leader responds. The other fields then show the local state of this node.',
     list(quorumReplica),
   ),
   observers: list(quorumReplica),
@@ -327,11 +333,14 @@ export type EventView = Json<typeof eventView>
 const points = list(nullable(real))
 
 export const historyView = object({
-  startMs: said('The time of the first point, since 1970.', real),
+  startMs: said('Time of the first point, in milliseconds since the Unix epoch.', real),
   stepMs: whole,
-  rate: said('Records a second; null where this node did not look.', points),
-  lag: said('Records that waited.', points),
-  isKept: said('False when the node had no room left for this topic or group.', flag),
+  rate: said('Records per second; null where this node has no sample.', points),
+  lag: said('Lag, in records.', points),
+  isKept: said(
+    'False if the history limit of the node left no capacity for this topic or group.',
+    flag,
+  ),
 })
 export type HistoryView = Json<typeof historyView>
 
@@ -371,14 +380,17 @@ export const changeView = object(
   {
     isDone: said('False with dryRun.', flag),
     summary: said('What the change does.', text),
-    command: said('The command that does the same.', text),
+    command: said('The equivalent CLI command.', text),
   },
   {
     offsets: said(
-      'Of a reset.',
+      'For an offset reset: the old and new offsets.',
       list(object({ topic: text, partition: whole, from: nullable(whole), to: whole })),
     ),
-    snapshot: said('Send it with the change to limit that to what this dry run showed.', text),
+    snapshot: said(
+      'Send it with the change to limit the change to what this dry run showed.',
+      text,
+    ),
     records: said('Where records were written.', list(object({ partition: whole, offset: whole }))),
   },
 )

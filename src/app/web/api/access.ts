@@ -13,12 +13,12 @@ export const accessHandlers = {
 
   'PUT /users/{user}': async ({ reach, name, asked: { password } }) => {
     if (password === '')
-      throw new SluiceError('INVALID_ARGUMENT', 'A password has at least one letter.')
+      throw new SluiceError('INVALID_ARGUMENT', 'The password must not be empty.')
     await requireRight(reach, 'alter', 'cluster')
     const { users } = reach.client().admin
     const isKnown = (await users.list()).some((user) => user.name === name)
     return {
-      summary: isKnown ? `Gives the user ${name} another password.` : `Makes the user ${name}.`,
+      summary: isKnown ? `Changes the password of user ${name}.` : `Creates user ${name}.`,
       command: commandLine('user set', [name]),
       run: doing(async () => users.set(name, password)),
     }
@@ -27,7 +27,7 @@ export const accessHandlers = {
   'DELETE /users/{user}': async ({ reach, name }) => {
     await requireRight(reach, 'alter', 'cluster')
     return {
-      summary: `Takes the user ${name} away: nobody can log in by this name any more. Its rights stay.`,
+      summary: `Deletes user ${name}, who can then no longer authenticate. Its ACLs are kept.`,
       command: commandLine('user remove', [name]),
       run: doing(async () => reach.client().admin.users.remove(name)),
     }
@@ -38,7 +38,7 @@ export const accessHandlers = {
   'POST /acls': async ({ reach, asked }) => {
     await requireRight(reach, 'alter', 'cluster')
     return {
-      summary: `Adds an entry: ${sentenceOf(asked)}.`,
+      summary: `Adds an ACL: ${sentenceOf(asked)}.`,
       command: aclCommand('add', asked),
       run: doing(async () => reach.client().admin.acls.add([asked])),
     }
@@ -56,14 +56,11 @@ export const accessHandlers = {
     })
     const moreCount = alike.filter((acl) => aclKey(acl) !== aclKey(asked)).length
     if (moreCount === alike.length)
-      throw new SluiceError(
-        'RESOURCE_NOT_FOUND',
-        `There is no entry that says: ${sentenceOf(asked)}.`,
-      )
+      throw new SluiceError('RESOURCE_NOT_FOUND', `No such ACL: ${sentenceOf(asked)}.`)
     const more =
-      moreCount === 0 ? '' : ` The command would remove ${counted(moreCount, 'similar one')} too.`
+      moreCount === 0 ? '' : ` The command would also remove ${counted(moreCount, 'similar ACL')}.`
     return {
-      summary: `Removes the entry: ${sentenceOf(asked)}.${more}`,
+      summary: `Removes the ACL: ${sentenceOf(asked)}.${more}`,
       command: aclCommand('remove', asked),
       run: doing(async () => acls.remove(asked)),
     }
@@ -74,7 +71,7 @@ export const accessHandlers = {
   'PATCH /quotas': async ({ reach, asked: { quotas, ...owner } }) => {
     entityOf(owner) // refuses what owns no quotas
     if (Object.keys(quotas).length === 0)
-      throw new SluiceError('INVALID_ARGUMENT', 'Name at least one quota.')
+      throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one quota.')
     await requireRight(reach, 'alter-configs', 'cluster')
     const words = Object.entries({
       user: owner.user,
@@ -104,9 +101,9 @@ function sentenceOf({
 }: Acl): string {
   const named =
     patternType === 'prefixed'
-      ? `every ${resourceType} that begins with ${name}`
+      ? `every ${resourceType} with the prefix ${name}`
       : `the ${resourceType} ${name}`
-  const right = `${permission === 'allow' ? 'has' : 'is denied'} the right ${operation}`
+  const right = `${permission === 'allow' ? 'has' : 'is denied'} the ${operation} permission`
   return `${principal} ${right} on ${resourceType === 'cluster' ? 'the cluster' : named}${host === '*' ? '' : ` from ${host}`}`
 }
 

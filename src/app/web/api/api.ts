@@ -61,13 +61,13 @@ async function answer(
     throw HttpRefusal.denial({
       status: 403,
       code: 'RECORDS_HIDDEN',
-      message: 'This node shows no records over HTTP: http.records.enable is false.',
+      message: 'Reading records over HTTP is disabled on this node: http.records.enable is false.',
     })
   if (kind === 'change' && !reach.allowsChanges)
     throw HttpRefusal.denial({
       status: 403,
       code: 'CHANGES_FORBIDDEN',
-      message: 'This node changes nothing over HTTP: http.changes.enable is false.',
+      message: 'Changes over HTTP are disabled on this node: http.changes.enable is false.',
     })
   const isGet = endpoint.startsWith('GET')
   const inQuery = isGet ? takes : kind === 'change' ? changeQuery : object({})

@@ -143,17 +143,18 @@ export const clusterHandlers = {
     const node = findNode(await readLiveTree(reach.client().admin, how), path)
     if (node !== undefined && !silent.some((id) => path.endsWith(`/broker/${id}`)))
       return { value: node.value ?? null, children: listNames(node) }
-    if (node === undefined) throw new HttpRefusal(404, 'NOT_FOUND', `There is nothing at ${path}.`)
+    if (node === undefined)
+      throw new HttpRefusal(404, 'NOT_FOUND', `Metadata path ${path} does not exist.`)
     throw new HttpRefusal(
       503,
       'BROKER_UNREACHABLE',
-      'That broker does not answer, and only it knows its settings.',
+      'The broker is not responding, so its configuration is unavailable.',
     )
   },
 
   'GET /why': async ({ reach, asked: { type, name = '' } }) => {
     if (type === undefined) return timelineOf(reach)
-    if (type === 'broker') wholeNumber(name, { what: 'The name of a broker', max: 0x7fffffff })
+    if (type === 'broker') wholeNumber(name, { what: 'The broker ID', max: 0x7fffffff })
     return { events: await eventsOf(reach, { type, name }), leftOut: [] }
   },
 } satisfies Partial<Handlers>
@@ -201,7 +202,7 @@ async function timelineOf(
   ): readonly ExplainRequest[] => {
     if (isCheap && names.length <= timelineCountMax) return names.map((name) => ({ type, name }))
     leftOut.add(
-      `The events of ${type}s are too many for one timeline: ask for those of one ${type}.`,
+      `There are too many ${type} events for one timeline: request the events of one ${type}.`,
     )
     return []
   }
@@ -212,7 +213,7 @@ async function timelineOf(
   ]
   const seesNodes = reach.maySee('cluster', clusterName)
   if (!seesNodes)
-    leftOut.add('The events of brokers and controllers take the right to describe the cluster.')
+    leftOut.add('Broker and controller events require the describe permission on the cluster.')
   const subjects: readonly ExplainRequest[] = [
     ...(seesNodes ? nodes : []),
     ...few('topic', topics, cluster.metadataOffset <= timelineLogLengthMax),
@@ -230,6 +231,6 @@ async function timelineOf(
   )
   const events = found.flat().toSorted((one, other) => one.at.localeCompare(other.at))
   if (events.length > eventCountMax)
-    leftOut.add(`${events.length - eventCountMax} older events are left out.`)
+    leftOut.add(`${events.length - eventCountMax} older events are omitted.`)
   return { events: events.slice(-eventCountMax), leftOut: [...leftOut] }
 }

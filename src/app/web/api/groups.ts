@@ -25,7 +25,7 @@ export const groupHandlers = {
     await requireRight(reach, 'delete', 'group', [name])
     const { partitions } = await emptyGroupOf(reach, name)
     return {
-      summary: `Forgets the group ${name} and where it is in ${counted(partitions.length, 'partition')}.`,
+      summary: `Deletes group ${name} and its committed offsets for ${counted(partitions.length, 'partition')}.`,
       command: commandLine('group delete', [name]),
       run: doing(async () => reach.client().admin.groups.delete(name)),
     }
@@ -34,9 +34,9 @@ export const groupHandlers = {
   'POST /groups/{group}/reset': async ({ reach, name, asked }) => {
     const { to, shift, topic, partition } = asked
     if (partition !== undefined && topic === undefined)
-      throw new SluiceError('INVALID_ARGUMENT', 'A partition needs a topic.')
+      throw new SluiceError('INVALID_ARGUMENT', 'Specify a topic together with the partition.')
     if ((to === undefined) === (shift === undefined))
-      throw new SluiceError('INVALID_ARGUMENT', 'Say where the group goes on: either to or shift.')
+      throw new SluiceError('INVALID_ARGUMENT', 'Specify exactly one reset target: to or shift.')
     const target = targetOf(to === undefined ? { shift: String(shift) } : { to })
     await requireRight(reach, 'read', 'group', [name])
     await emptyGroupOf(reach, name)
@@ -51,7 +51,7 @@ export const groupHandlers = {
     if (offsets.length === 0)
       throw new SluiceError(
         'INVALID_ARGUMENT',
-        `Group ${name} has committed nothing: name a topic.`,
+        `Group ${name} has no committed offsets: specify a topic.`,
       )
     const sumOf = (sign: number): number =>
       offsets.reduce((sum, one) => sum + Math.max(0, sign * (one.to - (one.from ?? one.to))), 0)
@@ -107,7 +107,7 @@ export const groupHandlers = {
     if (state !== 'ongoing')
       throw new SluiceError('INVALID_TXN_STATE', `${name} has no open transaction.`)
     return {
-      summary: `Aborts the open transaction of ${name}: its records never count, and its producer can start a new one.`,
+      summary: `Aborts the open transaction of ${name}. read_committed consumers never see its records, and its producer can start a new transaction.`,
       command: commandLine('transaction abort', [name]),
       run: doing(async () => transactions.abort(name)),
     }

@@ -77,37 +77,40 @@ async function planLetters(
         return undefined
       throw new SluiceError(
         'RESOURCE_NOT_FOUND',
-        `The record ${id} does not wait: it was delivered or deleted before.`,
+        `Record ${id} is no longer scheduled: it was already delivered or deleted.`,
       )
     }
     return {
       summary:
-        verb === 'retry' ? `Delivers the record ${id} now.` : `The record ${id} never arrives.`,
+        verb === 'retry'
+          ? `Delivers the record ${id} now.`
+          : `Cancels the delivery of record ${id}.`,
       command,
       run,
     }
   }
-  if (count === 0) throw new SluiceError('RESOURCE_NOT_FOUND', `${name} has no such dead letter.`)
+  if (count === 0)
+    throw new SluiceError('RESOURCE_NOT_FOUND', `${name} has no matching dead-letter record.`)
   const origins = [...new Set(letters.map(({ topic }) => topic))].join(', ')
-  const which = counted(count, 'dead letter')
+  const which = counted(count, 'dead-letter record')
   return {
     summary:
       verb === 'retry'
-        ? `Puts ${which} back, into ${origins}${count > letters.length ? ' or wherever they came from' : ''}. Every group that reads there gets them.`
-        : `Gives ${which} up.`,
+        ? `Resends ${which} to ${origins}${count > letters.length ? ' and any other source topics' : ''}. Every group that consumes those topics receives them.`
+        : `Deletes ${which}.`,
     command,
     snapshot,
     run: async () => {
       if (verb === 'delete')
         return {
-          summary: `Gave ${counted(await deadLetters.delete(name, choice), 'dead letter')} up.`,
+          summary: `Deleted ${counted(await deadLetters.delete(name, choice), 'dead-letter record')}.`,
         }
       const done = await deadLetters.retry(name, choice)
-      const summary = `Put ${counted(done.count, 'dead letter')} back.`
+      const summary = `Retried ${counted(done.count, 'dead-letter record')}.`
       if (done.incompleteCount === 0) return { summary }
       throw new SluiceError(
         'MESSAGE_TOO_LARGE',
-        `${summary} ${done.incompleteCount} stay: they have only the place of their record, which was too large for ${name}.`,
+        `${summary} ${done.incompleteCount} not retried: they hold only the location of the original record, which was too large for ${name}.`,
       )
     },
   }
@@ -128,7 +131,7 @@ async function lettersOf(
     const command = commandLine('queue list', [topic])
     throw new SluiceError(
       'TIMED_OUT',
-      `The dead letters of ${topic} were not counted within ${countingMsMax / 1000} s. This takes its time: ${command}`,
+      `Counting the dead-letter records of ${topic} timed out after ${countingMsMax / 1000} s. Use the CLI instead: ${command}`,
       { cause },
     )
   }

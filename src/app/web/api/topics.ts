@@ -36,7 +36,7 @@ export const topicHandlers = {
     const { partitions, replicationFactor, config = {} } = options
     const size =
       partitions === undefined
-        ? 'as many partitions as the cluster gives'
+        ? 'the default number of partitions'
         : counted(partitions, 'partition')
     return {
       summary: `Creates the topic ${name} with ${size}.`,
@@ -62,9 +62,10 @@ export const topicHandlers = {
     await requireRight(reach, 'delete', 'topic', [name])
     const { recordCount, readers } = (await SeenSurvey.of(reach)).topicRow(topic)
     const records = recordCount === null ? 'records' : counted(recordCount, 'record')
-    const read = readers.length === 0 ? '' : ` It is read by ${counted(readers.length, 'group')}.`
+    const read =
+      readers.length === 0 ? '' : ` It is consumed by ${counted(readers.length, 'group')}.`
     return {
-      summary: `Deletes the topic ${name} and its ${records}, for good.${read}`,
+      summary: `Permanently deletes the topic ${name} and its ${records}.${read}`,
       command: commandLine('topic delete', [name]),
       run: doing(async () => reach.client().admin.deleteTopic(name)),
     }
@@ -75,7 +76,7 @@ export const topicHandlers = {
     const request = { topics: [{ name, partitionCount: partitions }], validateOnly: true }
     throwItem(valueOf(await reach.ask('create-partitions', request)).topics)
     return {
-      summary: `Takes ${name} from ${before} to ${partitions} partitions, for good. New records of a key may go to another partition than its old ones.`,
+      summary: `Increases ${name} from ${before} to ${partitions} partitions. This cannot be undone, and existing keys may map to different partitions.`,
       command: commandLine('topic alter', [name], { partitions }),
       run: doing(async () => reach.client().admin.createPartitions(name, partitions)),
     }
@@ -91,7 +92,7 @@ export const topicHandlers = {
       )
       .map(({ partition }) => ({ topic: name, partition }))
     return {
-      summary: `Gives ${counted(moving.length, 'partition')} of ${name} back to their first replica, which is in sync.`,
+      summary: `Elects the preferred leader for ${counted(moving.length, 'partition')} of ${name}.`,
       command: commandLine('elect preferred', [], { topic: name }),
       run: doing(async () => {
         const elected = moving.length === 0 ? [] : await reach.client().admin.electLeaders(moving)
@@ -122,7 +123,7 @@ export const topicHandlers = {
       ...(value !== null && { value }),
     }))
     if (changes.length === 0)
-      throw new SluiceError('INVALID_ARGUMENT', 'Name at least one setting.')
+      throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one setting.')
     const alter = async (validateOnly: boolean): Promise<void> => {
       const resources = [{ resource: { type: 'topic', name } as const, changes }]
       throwItem(valueOf(await reach.ask('alter-configs', { resources, validateOnly })).resources)
@@ -145,7 +146,7 @@ export const topicHandlers = {
       const message = `Topic ${name} has partitions 0 to ${partitions.length - 1}, not ${wrong?.partition ?? ''}.`
       throw new SluiceError(
         'INVALID_ARGUMENT',
-        wrong === undefined ? 'There is no record.' : message,
+        wrong === undefined ? 'Specify at least one record.' : message,
       )
     }
     const { plain, lines } = await parseRecords(reach, records)

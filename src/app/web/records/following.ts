@@ -38,7 +38,7 @@ export async function followRecords(
 ): Promise<WebAnswer> {
   const stranger = (['until', 'order'] as const).find((key) => asked[key] !== undefined)
   if (stranger !== undefined)
-    throw invalid(`follow has no ${stranger}: it gives records as they come.`)
+    throw invalid(`follow cannot be combined with ${stranger}: it streams records as they arrive.`)
   const { search, topic } = await searchOf(reach, name, asked)
   const cursor = header('last-event-id') === '' ? asked.cursor : header('last-event-id')
   const from = positionOf(asked.from ?? 'latest', 'from')
@@ -97,7 +97,7 @@ class Follower {
       throw new HttpRefusal(
         404,
         'UNKNOWN_TOPIC_ID',
-        `The topic ${topic.name} was deleted and made again.`,
+        `The topic ${topic.name} was deleted and recreated.`,
       )
     const known = await rangesOf(search, chosen(topic, partitions), {})
     const ranges = known.ranges.map((range) => this.#newIn(range))

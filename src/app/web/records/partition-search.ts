@@ -27,7 +27,7 @@ const fetchBytes = 1024 * 1024
 const windowFetchCountMax = 4
 const nothingCame = refuse(
   'REQUEST_TIMED_OUT',
-  'Its leader has given no records yet: go on from the cursor.',
+  'The leader has not returned any records yet: resume from the cursor.',
 )
 
 export class PartitionSearch {

@@ -156,7 +156,7 @@ export function cursorIn(cursor: string, topic: SeenTopic): readonly OffsetRange
   const ranges = rangesIn(cursor, topic.partitions.length)
   if (ranges !== undefined) return ranges
   throw invalid(
-    `That is no cursor of the topic ${topic.name}: give the one of the answer before, or none.`,
+    `Invalid cursor for topic ${topic.name}: pass the cursor of the previous response, or omit it.`,
   )
 }
 

@@ -71,7 +71,7 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     if (reached >= range.to || plainBytes > plainBytesMax || isEnough()) break
     const wrong = verifyBatch(bytes, at)
-    if (wrong !== undefined) throw new MalformedBytesError(`a batch of the leader: ${wrong}`)
+    if (wrong !== undefined) throw new MalformedBytesError(`a batch from the leader: ${wrong}`)
     try {
       const cursor = await cursorAt(bytes, at, compressor)
       plainBytes += cursor?.bytes === bytes ? batchBytes(bytes, at) : (cursor?.bytes.length ?? 0)

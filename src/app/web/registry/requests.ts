@@ -27,12 +27,12 @@ const unsupportedFields = {
   ruleSet: 'rules and encryption',
   defaultRuleSet: 'rules and encryption',
   overrideRuleSet: 'rules and encryption',
-  metadata: 'metadata of schemas, which belongs to rules',
-  defaultMetadata: 'metadata of schemas, which belongs to rules',
-  overrideMetadata: 'metadata of schemas, which belongs to rules',
-  compatibilityGroup: 'compatibility groups, which belong to rules',
-  schemaTagsToAdd: 'tags, which belong to rules',
-  alias: 'aliases of subjects',
+  metadata: 'schema metadata (part of rules)',
+  defaultMetadata: 'schema metadata (part of rules)',
+  overrideMetadata: 'schema metadata (part of rules)',
+  compatibilityGroup: 'compatibility groups (part of rules)',
+  schemaTagsToAdd: 'tags (part of rules)',
+  alias: 'subject aliases',
 }
 
 /** Clients send `null`, `{}` or `{"tags":[]}` for what they do not use. */
@@ -44,7 +44,7 @@ function isEmpty(value: unknown): boolean {
 function bodyOf(request: WebRequest): RequestBody {
   const body = request.json()
   if (typeof body !== 'object' || body === null || Array.isArray(body))
-    throw refusal(422, 'The body has to be a JSON object.')
+    throw refusal(422, 'The body must be a JSON object.')
   const fields = body as RequestBody // decoder
   for (const [name, what] of Object.entries(unsupportedFields))
     if (!isEmpty(fields[name])) throw unsupported(`${what} (${name})`)
@@ -78,14 +78,14 @@ export function versionIn({ params }: WebRequest): number {
   if (isNumber(Number(text), 1) && /^\d+$/.test(text)) return Number(text)
   throw refusal(
     42202,
-    `${JSON.stringify(text)} is no version: it is 1 to ${schemaNumberMax}, or "latest".`,
+    `Invalid version ${JSON.stringify(text)}: use 1 to ${schemaNumberMax}, or "latest".`,
   )
 }
 
 export function idIn({ params }: WebRequest): number {
   const text = params['id'] ?? ''
   if (isNumber(Number(text), 0) && /^\d+$/.test(text)) return Number(text)
-  throw refusal(40403, `There is no schema with the id ${JSON.stringify(text)}.`)
+  throw refusal(40403, `There is no schema with ID ${JSON.stringify(text)}.`)
 }
 
 function isNumber(value: unknown, min: number): value is number {
@@ -102,14 +102,15 @@ export function schemaIn(request: WebRequest): {
 } {
   const { schema: text, schemaType, references, id, version } = bodyOf(request)
   const type = schemaTypes.find((one) => one === (isEmpty(schemaType) ? 'AVRO' : schemaType))
-  if (type === undefined) throw refusal(42201, `schemaType is one of ${schemaTypes.join(', ')}.`)
+  if (type === undefined)
+    throw refusal(42201, `schemaType must be one of ${schemaTypes.join(', ')}.`)
   if (typeof text !== 'string')
     throw refusal(
       42201,
-      'The field "schema" has to be a text: {"schema":"{\\"type\\":\\"string\\"}"}.',
+      'The field "schema" must be a string: {"schema":"{\\"type\\":\\"string\\"}"}.',
     )
   const given: unknown = references ?? []
-  if (!Array.isArray(given)) throw refusal(42201, 'The field "references" has to be a list.')
+  if (!Array.isArray(given)) throw refusal(42201, 'The field "references" must be an array.')
   return {
     schema: { type, text, references: given.map(referenceOf) },
     ...(isNumber(id, 1) && { id }),
@@ -121,7 +122,7 @@ function referenceOf(given: unknown): SchemaReference {
   const { name, subject, version } = (given ?? {}) as RequestBody // decoder
   if (typeof name === 'string' && typeof subject === 'string' && isNumber(version, latestVersion))
     return { name, subject: plainSubject(subject), version }
-  throw refusal(42201, 'A reference is {"name":"…","subject":"…","version":1}.')
+  throw refusal(42201, 'A reference must have the form {"name":"…","subject":"…","version":1}.')
 }
 
 export function configIn(request: WebRequest): SchemaSettings {
@@ -132,7 +133,10 @@ export function configIn(request: WebRequest): SchemaSettings {
     (one) => typeof given === 'string' && one === given.toUpperCase(),
   )
   if (compatibility === undefined && !(isEmpty(given) && typeof normalize === 'boolean'))
-    throw refusal(42203, `The compatibility is one of ${compatibilityLevels.join(', ')}.`)
+    throw refusal(
+      42203,
+      `The compatibility level must be one of ${compatibilityLevels.join(', ')}.`,
+    )
   return {
     ...(compatibility !== undefined && { compatibility }),
     ...(typeof normalize === 'boolean' && { normalize }),
@@ -142,7 +146,7 @@ export function configIn(request: WebRequest): SchemaSettings {
 export function modeIn(request: WebRequest): SchemaSettings {
   const given = bodyOf(request)['mode']
   const mode = schemaModes.find((one) => typeof given === 'string' && one === given.toUpperCase())
-  if (mode === undefined) throw refusal(42204, `The mode is one of ${schemaModes.join(', ')}.`)
+  if (mode === undefined) throw refusal(42204, `The mode must be one of ${schemaModes.join(', ')}.`)
   return { mode }
 }
 

@@ -76,7 +76,7 @@ function route(method: Method, path: string, answer: RouteHandler): Route<Regist
 /** With the code that the mode `READONLY` gives. */
 function changeForbidden(): HttpRefusal {
   const message =
-    'This node changes nothing over HTTP: http.changes.enable is false. Ask another node, or see: sluice schema add --help'
+    'Changes over HTTP are disabled on this node: http.changes.enable is false. Use another node, or see: sluice schema add --help'
   return HttpRefusal.denial(refusal(42205, message))
 }
 
@@ -99,7 +99,7 @@ function refusalOf({ code, message }: Refusal): HttpRefusal {
   if (own !== undefined) return refusal(own, message)
   if (code.endsWith('AUTHORIZATION_FAILED')) return refusal(40301, message)
   if (code === 'INVALID_REQUEST' && message.endsWith('is not served here'))
-    return refusal(421, 'This node is only a controller: ask the HTTP port of a broker.')
+    return refusal(421, 'This node is only a controller: use the HTTP port of a broker.')
   if (code === 'POLICY_VIOLATION') return refusal(42205, message)
   if (code === 'THROTTLED') return refusal(42901, message)
   return refusal(isRetriable(code) ? 50301 : 400, message)
@@ -263,7 +263,7 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
       return json(inForce)
     throw refusal(
       name === 'mode' ? 40409 : 40408,
-      `The subject ${JSON.stringify(subjectIn(request))} has no ${name} of its own.`,
+      `The subject ${JSON.stringify(subjectIn(request))} has no subject-level ${name} setting.`,
     )
   }
   const put: RouteHandler = async (request, ask) => {
@@ -288,9 +288,9 @@ const refusedPaths = {
   '/contexts': 'contexts',
   '/exporters': 'exporters',
   '/dek-registry': 'encryption',
-  '/schemas/guids': 'GUIDs of schemas',
-  '/subjects/{subject}/metadata': 'metadata of schemas, which belongs to rules',
-  '/subjects/{subject}/versions/{version}/tags': 'tags, which belong to rules',
+  '/schemas/guids': 'schema GUIDs',
+  '/subjects/{subject}/metadata': 'schema metadata (part of rules)',
+  '/subjects/{subject}/versions/{version}/tags': 'tags (part of rules)',
 }
 
 const refusedRoutes = Object.entries(refusedPaths).flatMap(([root, what]) =>

@@ -78,7 +78,7 @@ test('two replicas on one machine are found, unless one of them is about to leav
   const metadata = { brokers: shared, topics: [{ name: 'orders', partitions }] }
   const wrong = checkCluster(cluster([], { metadata })).filter(({ isOk }) => !isOk)
   expect(wrong.map(({ message }) => message)).toEqual([
-    expect.stringMatching(/^Two replicas of orders-0 are on one machine.*sluice reassign apply$/),
+    expect.stringMatching(/^Two replicas of orders-0 are on the same host.*sluice reassign apply$/),
   ])
 })
 
@@ -88,7 +88,7 @@ test('without an active controller nothing that the metadata say is well', () =>
   expect(wellKnown).toEqual(['disks', 'transactions'])
   expect(found[1]?.message).toMatch(/^No controller is active/)
   expect(found[0]?.message).toMatch(
-    /^Not known while no controller is active; .*: All 3 brokers serve\.$/,
+    /^Unknown while no controller is active\. .*: All 3 brokers are up\.$/,
   )
 })
 
@@ -98,7 +98,7 @@ test.each<[string, ClusterFacts, RegExp]>([
   [
     'a broker that is down',
     { ...sound, metadata: { ...sound.metadata, brokers: brokers(2) } },
-    /Broker 2 does not serve: start what is down, or see why: sluice why broker 2$/,
+    /Broker 2 is fenced: start it if it is down, or see why: sluice why broker 2$/,
   ],
   [
     'a replica out of sync',
@@ -108,12 +108,12 @@ test.each<[string, ClusterFacts, RegExp]>([
   [
     'a full disk',
     { ...sound, directories: [{ broker: 3, path: '/data', state: 'full' }] },
-    /^\/data of broker 3 is full: make room/,
+    /^\/data of broker 3 is full: free disk space/,
   ],
   [
     'a broker that this machine does not reach',
     { ...sound, directories: [], silent: [2] },
-    /^Broker 2 serves, but does not answer this machine, .*: sluice doctor connect$/,
+    /^Broker 2 is up but does not respond to this host, .*: sluice doctor connect$/,
   ],
   [
     'a transaction that hangs',

@@ -35,13 +35,13 @@ test.each<[string, AdvertisedBroker, FoundServer | undefined, RegExp]>([
     'localhost, told to other machines',
     { id: 2, host: 'localhost', port: 7092 },
     undefined,
-    /localhost:7092, which is the machine of each client itself: set advertised\.listeners of broker 2/,
+    /localhost:7092, which is a loopback address: set advertised\.listeners of broker 2/,
   ],
   [
     'the address of all interfaces',
     { id: 2, host: '0.0.0.0', port: 7092 },
     undefined,
-    /0\.0\.0\.0:7092, which is no address to go to: set advertised\.listeners/,
+    /0\.0\.0\.0:7092, which is a wildcard address: set advertised\.listeners/,
   ],
   [
     'a name that is known inside a network of containers only',
@@ -53,13 +53,13 @@ test.each<[string, AdvertisedBroker, FoundServer | undefined, RegExp]>([
     'a port that was not published',
     { id: 2, host: 'node-2', port: 7092 },
     { type: 'refused', text: 'ECONNREFUSED' },
-    /nobody listens there: if the broker runs, set advertised\.listeners .*published port/,
+    /no process is listening\): if the broker runs, set advertised\.listeners .*published port/,
   ],
   [
     'an address behind a firewall',
     { id: 2, host: '10.0.0.2', port: 7092 },
     { type: 'silent', text: 'no connection within 3000 ms' },
-    /does not answer \(no connection within 3000 ms\): open the way/,
+    /does not respond \(no connection within 3000 ms\): allow the traffic/,
   ],
   [
     'a broker of another cluster',
@@ -81,5 +81,5 @@ test('two brokers at one address are told apart from a cluster that works', asyn
     { id: 2, host: 'proxy.example', port: 7092 },
   ])
   expect(found.map(({ isOk }) => isOk)).toEqual([true, false, false])
-  expect(found[1]?.message).toContain('is also where broker 2 sends them')
+  expect(found[1]?.message).toContain('is also advertised by broker 2')
 })

@@ -47,7 +47,7 @@ test.each<[string, NoLossFacts, string, RegExp]>([
     'a second copy alone',
     { ...withSetting('min.insync.replicas', '2'), replicaCount: 2 },
     'replication-factor',
-    /kept on 2 brokers: make it anew with --replication-factor 3/,
+    /only 2 replicas: recreate it with --replication-factor 3/,
   ],
   [
     'a replica that is away',
@@ -78,7 +78,7 @@ test.each<[string, NoLossFacts, string, RegExp]>([
     'a group that is too slow',
     withGroup({ partitions: [{ ...read, committed: 120 }] }),
     'retention.ms',
-    /half of the 7 days behind after which records of orders-0 are deleted/,
+    /more than half of the retention time \(7 days\) on orders-0/,
   ],
   [
     'a group that was too slow',
@@ -90,19 +90,19 @@ test.each<[string, NoLossFacts, string, RegExp]>([
     'a partition without a commit',
     withGroup({ partitions: [{ partition: 2, start: 0, end: 9, youngFrom: 0 }] }),
     'auto.offset.reset',
-    /nothing for orders-2.*from: 'earliest'/,
+    /no committed offset for orders-2.*from: 'earliest'/,
   ],
   [
     'offsets that are forgotten before the records',
     withGroup({ offsetsRetentionMs: dayMs }),
     'offsets.retention.minutes',
-    /away for 24 hours.*offsets\.retention\.minutes=10080/,
+    /after 24 hours of inactivity.*offsets\.retention\.minutes=10080/,
   ],
   [
     'offsets on one broker',
     withGroup({ offsetsReplicaCount: 1 }),
     'offsets.topic.replication.factor',
-    /one broker alone: start more brokers/,
+    /only 1 replica: start more brokers/,
   ],
 ])('%s is the one line that fails, and says what to change', (_, facts, check, says) => {
   const failed = checkNoLoss(facts).filter(({ isOk }) => !isOk)

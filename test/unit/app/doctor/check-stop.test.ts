@@ -76,5 +76,5 @@ test('each reason not to stop names the node that is missing', () => {
     checkStop(1, known).find(({ isOk }) => !isOk)?.message ?? ''
   expect(told(facts([1]))).toContain('wait for broker 2, 3')
   expect(told(facts([1, 2]))).toContain('wait until broker 3 is in sync')
-  expect(told(facts([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is away')
+  expect(told(facts([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is down')
 })

@@ -62,8 +62,8 @@ test('values that are no JSON, no text or not there are searched as far as they 
 })
 
 test.each([
-  ['key= ann', 'key= is not whole'],
-  ['"green tea', '"green is not whole'],
+  ['key= ann', 'key= is incomplete'],
+  ['"green tea', '"green is incomplete'],
   ['value.total > 100', 'without spaces'],
   ['is:avro', 'takes json, text'],
   ['a '.repeat(17), 'at most 16 terms'],

@@ -155,7 +155,7 @@ test('while the store is gone records stay until the reserve, doctor tells the h
       expect((await doctor(stage))[0]).toMatchObject({
         isOk: false,
         message: expect.stringMatching(
-          /has failed broker 1 for \d+ s.*has room for (9\.\d|10|11) hours/,
+          /has been failing on broker 1 for \d+ s.*will be full in (9\.\d|10|11) hours/,
         ) as unknown,
       })
       disk.capacityBytes = disk.usedBytes() + 1_950_000

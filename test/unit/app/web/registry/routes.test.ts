@@ -107,7 +107,7 @@ test('subjects, versions and ids', async () => {
       /^409 409 .*Version 2 is AVRO/,
     ],
     ['POST /subjects/s/versions', { schema: '{' }, /^422 42201/],
-    ['POST /subjects/s/versions', { schema: { type: 'string' } }, /^422 42201 .*has to be a text/],
+    ['POST /subjects/s/versions', { schema: { type: 'string' } }, /^422 42201 .*must be a string/],
     [
       'POST /subjects/s/versions',
       { schema: `"${'x'.repeat(1_000_000)}"` },
