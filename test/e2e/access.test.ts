@@ -142,7 +142,7 @@ test('over HTTP a user may do exactly the same, whichever node leads or coordina
       .toMatchObject([{ topic: 'orders' }])
     await expect(
       there.ask('POST /topics/{topic}/queue/delete', { name: 'orders', asked: { id } }),
-    ).rejects.toThrow('lacks the right delete')
+    ).rejects.toThrow('lacks the permission delete')
   }
   await root.ask('POST /topics/{topic}/queue/delete', { name: 'orders', asked: { id } })
 
@@ -420,7 +420,7 @@ test('every change and every refusal is a line in the audit topic', async () => 
     {
       principal: 'User:ann',
       isAllowed: false,
-      reason: 'User:ann lacks the right delete on the topic bills',
+      reason: 'User:ann lacks the permission delete on the topic bills',
     },
     {
       principal: 'User:admin',

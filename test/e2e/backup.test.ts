@@ -235,7 +235,7 @@ test('a new cluster gets the schemas with the topic, and a registry with other i
   const refused = await there(...restore)
   expect(refused.status).toBe(1)
   expect(refused.stderr).toMatch(
-    /the id 1 of .*counts-value.* stands for another schema.*--no-schemas/,
+    /ID 1 of .*counts-value.* belongs to a different schema.*--no-schemas/,
   )
   const plain = await there(...restore, '--no-schemas', '--as', 'plain', '--json')
   const [{ notRestored }] = JSON.parse(plain.stdout) as [{ notRestored: { kind: string }[] }]

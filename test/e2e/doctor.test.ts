@@ -100,7 +100,7 @@ test('an entry of super.users that matches nobody lets the node start, and docto
     'super.users': users,
   }
   await using guarded = await TestCluster.start({ brokers: 1, ports: 'auto', settings })
-  const words = 'No caller can match User:ops* in super.users.'
+  const words = 'No principal can match User:ops* in super.users.'
   expect((await sluice(['doctor', '--bootstrap', guarded.bootstrap])).stdout).toContain(words)
   const shown = await sluice(['config', 'show', '--set', `super.users=${users}`])
   expect([shown.status, shown.stderr]).toEqual([0, expect.stringContaining(words)])

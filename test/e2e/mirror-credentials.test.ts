@@ -61,7 +61,7 @@ test('brokers resolve a referenced password and TLS key, store neither, and keep
   expect((await start('admin', `\${file:${properties}}`)).stderr).toContain(
     'mirror.secrets.allowed.paths',
   )
-  expect((await start(reference, reference)).stderr).toContain('cannot be a reference')
+  expect((await start(reference, reference)).stderr).toContain('cannot be a secret reference')
   const started = await start('admin', reference)
   expect([started.stdout, started.stderr]).toEqual([
     expect.stringContaining(': orders.'),

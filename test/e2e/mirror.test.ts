@@ -187,7 +187,7 @@ test('a topic moves in with its group, under every kind of login, and moves back
   expect(
     (await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'early\n' }))
       .stderr,
-  ).toContain('read-only copy')
+  ).toContain('read-only mirror')
   await run('metadata', 'tree')
   await run('mirror', 'status', '--json')
 

@@ -56,7 +56,7 @@ test('quotas of users and addresses are the same at both doors and on the comman
   await on(...set, 'users', 'request_percentage=12.5')
   await on(...set, 'ip', '10.0.0.1', 'connection_creation_rate=5')
   const wrong = await sluice([...set, 'ip', 'x', 'producer_byte_rate=1', '--bootstrap', bootstrap])
-  expect(wrong.stderr).toContain('"x" is no IP address')
+  expect(wrong.stderr).toContain('"x" is not an IP address')
 
   await using client = new Client({ bootstrap })
   await client.admin.quotas.set({ clientId: 'billing' }, { producer_byte_rate: 1000 })

@@ -109,7 +109,7 @@ test('a partition on its way to a broker that is down is shown, and cancelled', 
   await expect.poll(async () => placesOf('parcels'), soon).toEqual([[1, 2, 3]])
   const again = await on(['reassign', 'cancel', 'parcels-0'])
   expect(again).toMatchObject({ status: 1 })
-  expect(again.stdout).toMatch(/parcels-0 is not moving: nothing to cancel/)
+  expect(again.stdout).toMatch(/parcels-0 has no reassignment in progress to cancel/)
   await running.start(4)
 }, 100_000)
 

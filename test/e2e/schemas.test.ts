@@ -56,7 +56,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
   )
   expect(produced).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining('value.id is "x", and has to be long') as unknown,
+    stderr: expect.stringContaining('value.id is "x", but must be long') as unknown,
   })
   const { stdout: line } = await run('consume orders --format json')
   expect(line).toContain(
@@ -81,7 +81,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
   const missing = await fetch(`${http}/schemas/ids/9`)
   expect([missing.status, await missing.json()]).toEqual([
     404,
-    { error_code: 40403, message: 'There is no schema with the id 9.' },
+    { error_code: 40403, message: 'There is no schema with ID 9.' },
   ])
 
   // A copy of `_schemas` that lacks its last id comes back, as in docs/guides/schema-registry.md.

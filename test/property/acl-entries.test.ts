@@ -83,15 +83,15 @@ test('for each accepted entry there is a request that it matches', () => {
 })
 
 test.each<[Partial<Acl>, string]>([
-  [{ name: 'orders*' }, '--topic orders --prefixed for'],
-  [{ name: '*', patternType: 'prefixed' }, 'leave out --prefixed'],
-  [{ host: '127.0.0.0/8' }, 'one address, or *'],
-  [{ host: 'localhost' }, 'one address, or *'],
+  [{ name: 'orders*' }, 'use --topic orders --prefixed,'],
+  [{ name: '*', patternType: 'prefixed' }, 'Omit --prefixed'],
+  [{ host: '127.0.0.0/8' }, 'one IP address, or *'],
+  [{ host: 'localhost' }, 'one IP address, or *'],
   [{ principal: 'user:eve' }, 'User:eve'],
-  [{ principal: 'User:eve*' }, 'User:* for everybody'],
+  [{ principal: 'User:eve*' }, 'User:* for all users'],
   [{ principal: 'User:C = DE, O = Example, CN = eve' }, 'User:CN=ann,O=Example,C=DE'],
   [{ operation: 'cluster-action' }, 'there are read, write,'],
-  [{ name: 'a b' }, 'No topic'],
+  [{ name: 'a b' }, 'not a valid topic name'],
 ])('%j is refused, with what was meant', (wrong, meant) => {
   expect(refuseEntry({ ...entry, ...wrong })?.message).toContain(meant)
 })

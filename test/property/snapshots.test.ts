@@ -95,7 +95,7 @@ test('a snapshot that was cut or changed is refused, never half read', () => {
   )
   for (let count = 0; count < batches.length; count++) {
     const first = concatBytes(batches.slice(0, count))
-    expect(() => read(first, image)).toThrow('it ends too early')
+    expect(() => read(first, image)).toThrow('it is truncated')
     const without = concatBytes(batches.filter((_, index) => index !== count))
     expect(() => read(without, image)).toThrow(MalformedBytesError)
   }

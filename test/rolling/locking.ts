@@ -182,7 +182,8 @@ async function grant({ tell }: Walk, locked: Way): Promise<void> {
       .send(loadTopic, { value: '' })
       .catch((cause: unknown) => cause)
     return (
-      (failure instanceof SluiceError && failure.message.includes('lacks the right write')) ||
+      (failure instanceof SluiceError &&
+        /lacks the (permission|right) write/.test(failure.message)) ||
       undefined
     )
   })

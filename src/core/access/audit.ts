@@ -58,7 +58,7 @@ export function topicMade(
   caller: Caller,
   authorizer: Authorizer | undefined,
 ): AuditEvent {
-  return allowed(onTopic('create', name, 'made by its first use'), caller, authorizer)
+  return allowed(onTopic('create', name, 'created automatically on first use'), caller, authorizer)
 }
 
 /** The refused items in all lists of an answer. */
@@ -87,11 +87,13 @@ function allowed(
   }
 }
 
-const lackedRight = / lacks the right (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
+/** A controller of an older release says "right" and "This grants it" in its responses to forwarded requests. */
+const lackedRight =
+  / lacks the (?:permission|right) (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
 
 /** The sentence of `authorizer.ts` without its command, and the right that it names. */
 export function refused({ message }: Pick<ItemError, 'message'>): AuditEvent {
-  const reason = message.replace(/\. This grants it: .*$/s, '')
+  const reason = message.replace(/\. (?:To grant it, run|This grants it): .*$/s, '')
   const [, operation, what = ''] = lackedRight.exec(reason) ?? []
   const resource = what.replace(/^transactional id/, 'transactional-id')
   return { isAllowed: false, ...(operation !== undefined && { operation, resource }), reason }

@@ -139,8 +139,7 @@ export class Access {
     if (!(operation in decided)) {
       const name = this.#options.image().topics.get(id)?.name
       // The topic may be new, so this is not remembered.
-      if (name === undefined)
-        return refuse('UNKNOWN_TOPIC_ID', `There is no topic with the id ${id}.`)
+      if (name === undefined) return refuse('UNKNOWN_TOPIC_ID', `There is no topic with ID ${id}.`)
       decided[operation] = this.refusal(operation, { type: 'topic', name })
     }
     return decided[operation]
@@ -190,7 +189,7 @@ function refusalOf(
   const command = grantCommand(principal, operation, { type, name })
   return refuse(
     codes[type],
-    `${principal} lacks the right ${operation} on ${what}. This grants it: ${command}`,
+    `${principal} lacks the permission ${operation} on ${what}. To grant it, run: ${command}`,
   )
 }
 

@@ -204,7 +204,10 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
     ),
   'alter-reassignments': ({ request, response }) =>
     done(request.partitions, response.partitions).map(({ topic, partition, replicas }) =>
-      onCluster('alter', `${topic}-${partition} to ${replicas?.join(', ') ?? 'where it was'}`),
+      onCluster(
+        'alter',
+        `${topic}-${partition} to ${replicas?.join(', ') ?? 'its original replicas'}`,
+      ),
     ),
   'elect-leaders': ({ request: { isUnclean }, response }) =>
     response.partitions.some(({ error }) => error === undefined)

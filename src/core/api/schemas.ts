@@ -49,7 +49,7 @@ export const schemaNumberMax = 0x7fffffff
 /** Stands for the latest version of a subject. */
 export const latestVersion = -1
 
-const id = number('the id of a schema', 0, schemaNumberMax)
+const id = number('a schema ID', 0, schemaNumberMax)
 const version = number('a version', latestVersion, schemaNumberMax)
 
 const reference = shape({

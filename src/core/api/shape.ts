@@ -101,21 +101,21 @@ export function number<T = number>(what: string, min: number, max: number): Numb
 /** A number of things, bytes or milliseconds. */
 export const count = number('a count', 0, Number.MAX_SAFE_INTEGER)
 /** A whole number that may be negative: a time, or an epoch with special values. */
-export const whole = number('a whole number', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
+export const whole = number('an integer', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
 export const real: Kind<number> = { is: 'real' }
-export const nodeId = number<NodeId>('a node id', 0, int32Max)
+export const nodeId = number<NodeId>('a node ID', 0, int32Max)
 export const partition = number<PartitionIndex>('a partition', 0, int32Max)
 export const epoch = number<Epoch>('an epoch', 0, int32Max)
 export const partitionEpoch = number<PartitionEpoch>('a partition epoch', 0, int32Max)
 export const brokerEpoch = number<BrokerEpoch>('a broker epoch', 0, Number.MAX_SAFE_INTEGER)
 export const offset = number<Offset>('an offset', 0, Number.MAX_SAFE_INTEGER)
-export const producerId = number('a producer id', 0, Number.MAX_SAFE_INTEGER)
+export const producerId = number('a producer ID', 0, Number.MAX_SAFE_INTEGER)
 export const producerEpoch = number('a producer epoch', 0, 32_767)
 
-export const topicId: IdKind<TopicId> = { is: 'id', what: 'a topic id' }
-export const directoryId: IdKind<DirectoryId> = { is: 'id', what: 'a directory id' }
-export const clusterId: IdKind<ClusterId> = { is: 'id', what: 'a cluster id' }
-export const incarnationId: IdKind<IncarnationId> = { is: 'id', what: 'an incarnation id' }
+export const topicId: IdKind<TopicId> = { is: 'id', what: 'a topic ID' }
+export const directoryId: IdKind<DirectoryId> = { is: 'id', what: 'a directory ID' }
+export const clusterId: IdKind<ClusterId> = { is: 'id', what: 'a cluster ID' }
+export const incarnationId: IdKind<IncarnationId> = { is: 'id', what: 'an incarnation ID' }
 
 /** One of several words. `other` stands for words of newer builds, which are refused without it. */
 export function word<const W extends string>(words: readonly W[], other?: NoInfer<W>): Kind<W> {

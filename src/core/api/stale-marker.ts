@@ -23,6 +23,6 @@ export function refuseStaleMarker(
 ): Refusal | undefined {
   if (hasNewEpoch === true || seen.ageMs > timeoutMsMax) return undefined
   if (coordinatorEpoch >= seen.coordinatorEpoch) return undefined
-  const message = `The coordinator of producer ${producerId} has epoch ${seen.coordinatorEpoch} by now, not ${coordinatorEpoch}.`
+  const message = `The coordinator of producer ${producerId} is now at epoch ${seen.coordinatorEpoch}, not ${coordinatorEpoch}.`
   return refuse('FENCED_LEADER_EPOCH', message)
 }

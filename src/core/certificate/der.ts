@@ -12,8 +12,8 @@ export interface DerElement {
 export function firstElement(bytes: Uint8Array): DerElement {
   const [tag = 0] = bytes
   const value = valueRangeOf(bytes)
-  if (value === undefined) throw new MalformedBytesError('DER with a length that it does not have')
-  if (value.end > bytes.length) throw new MalformedBytesError('DER ends early')
+  if (value === undefined) throw new MalformedBytesError('invalid DER length')
+  if (value.end > bytes.length) throw new MalformedBytesError('truncated DER')
   return { tag, value: bytes.subarray(value.start, value.end), whole: bytes.subarray(0, value.end) }
 }
 

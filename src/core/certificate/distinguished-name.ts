@@ -48,7 +48,7 @@ export function distinguishedName(name: Uint8Array): string {
 function attributeOf({ value: attribute }: { readonly value: Uint8Array }): string {
   const [type, value] = elementsOf(attribute)
   if (type === undefined || value === undefined)
-    throw new MalformedBytesError('a name with a part that has no value')
+    throw new MalformedBytesError('a distinguished name with an attribute that has no value')
   const id = objectIdOf(type.value)
   const word = words[id]
   if (word !== undefined && textTags.includes(value.tag))

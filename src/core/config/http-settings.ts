@@ -5,12 +5,12 @@ export const httpSettings = {
   'http.listener': text(
     'static',
     '127.0.0.1:7080',
-    'Address of the console, /api/v1, /livez, /readyz, /metrics and /debug/, host:port; port 0 takes a free one, empty opens none.',
+    'Address of the HTTP port, as host:port. It serves the console, /api/v1, the schema registry, /livez, /readyz, /metrics and /debug/. Port 0 picks a free port; an empty value disables it.',
   ),
   'http.remote.access.enable': boolean(
     'static',
     false,
-    'Whether other machines get the console and /api/v1 of a cluster that asks for no login.',
+    'Whether remote hosts may use the console and /api/v1 when the cluster has no authentication.',
   ),
   'http.anonymous.enable': boolean(
     'static',
@@ -21,23 +21,26 @@ export const httpSettings = {
     ...list(
       'static',
       [],
-      'Names by which the HTTP port is reached without TLS, besides addresses, advertised hosts and local names; *: any.',
+      'Additional Host header values that the HTTP port accepts without TLS, besides IP addresses, advertised hosts and local names. * accepts any.',
     ),
-    items: { pattern: /^(\*|[\w.-]+)$/, expected: 'whole names without http:// and port, or *' },
+    items: {
+      pattern: /^(\*|[\w.-]+)$/,
+      expected: 'full host names without a scheme or port, or *',
+    },
   },
   'http.plaintext.login.enable': boolean(
     'static',
     false,
-    'Whether other machines may log in at the HTTP port without TLS, as behind a proxy that encrypts.',
+    'Whether remote hosts may send credentials to the HTTP port without TLS, for example behind a TLS-terminating proxy.',
   ),
   'http.records.enable': boolean(
     'static',
     true,
-    'Whether the console and /api/v1 show keys, values and headers of records.',
+    'Whether the console and /api/v1 show the keys, values and headers of records.',
   ),
   'http.changes.enable': boolean(
     'static',
     true,
-    'Whether the console, /api/v1 and the REST protocol of the schema registry may write records and change the cluster.',
+    'Whether the console, /api/v1 and the schema registry’s REST API may produce records and change the cluster.',
   ),
 } as const

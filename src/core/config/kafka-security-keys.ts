@@ -24,23 +24,23 @@ const missing: Readonly<Record<string, Missing>> = {
   'alter.config.policy.class.name': {
     idleValues: [''],
     counts: () => true,
-    instead: 'the right AlterConfigs alone decides who changes settings. Take the setting out',
+    instead: 'only the AlterConfigs permission controls who can change configs. Remove the setting',
   },
   'config.providers': {
     idleValues: [''],
     counts: () => true,
     instead:
-      'a password such as ${file:…} would count as it stands. Write it out, or give it as a variable',
+      'a password such as ${file:…} would be used literally. Specify the value directly or in an environment variable',
   },
   'create.topic.policy.class.name': {
     idleValues: [''],
     counts: () => true,
-    instead: 'the right Create alone decides who makes topics. Take the setting out',
+    instead: 'only the Create permission controls who can create topics. Remove the setting',
   },
   'principal.builder.class': {
     idleValues: ['', `${kafka}.authenticator.DefaultKafkaPrincipalBuilder`],
     counts: (settings) => settings['authorizer.class.name'] !== '',
-    instead: 'ssl.principal.mapping.rules gives the owners of certificates their names',
+    instead: 'use ssl.principal.mapping.rules to map certificates to principals',
   },
   'sasl.server.callback.handler.class': {
     idleValues: [
@@ -49,7 +49,7 @@ const missing: Readonly<Record<string, Missing>> = {
       `${kafka}.oauthbearer.secured.OAuthBearerValidatorCallbackHandler`,
     ],
     counts: (settings) => hasListener(settings, hasLogin),
-    instead: 'the users are those in the metadata. Take the setting out',
+    instead: 'users are stored in the cluster metadata. Remove the setting',
   },
   'sasl.oauthbearer.jwt.validator.class': {
     idleValues: [
@@ -59,12 +59,12 @@ const missing: Readonly<Record<string, Missing>> = {
     ],
     counts: (settings) => settings['sasl.enabled.mechanisms'].includes('OAUTHBEARER'),
     instead:
-      'a token is checked by its signature, its times, its issuer and its audience. Take the setting out',
+      'tokens are validated by signature, validity period, issuer and audience. Remove the setting',
   },
   'ssl.engine.factory.class': {
     idleValues: ['', `${kafka}.ssl.DefaultSslEngineFactory`],
     counts: (settings) => hasListener(settings, isEncrypted),
-    instead: 'the settings ssl.keystore… and ssl.truststore… say whom to trust',
+    instead: 'configure TLS with the ssl.keystore… and ssl.truststore… settings',
   },
 }
 
@@ -124,11 +124,11 @@ export function missingProtection(
   if (Object.hasOwn(ofAllListeners, key))
     return value.trim() === String(settings[key as keyof typeof ofAllListeners])
       ? undefined
-      : `holds for all listeners here: say it by ${key} alone`
+      : `cannot be set per listener: use ${key} for all listeners`
   const protection = missing[key]
   const isIdle = protection === undefined || protection.idleValues.includes(value.trim())
   if (isIdle || !protection.counts(settings)) return undefined
-  return `asks for something that Sluice does not have: ${protection.instead}`
+  return `requires a feature that Sluice does not support: ${protection.instead}`
 }
 
 function hasListener(

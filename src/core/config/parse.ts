@@ -65,7 +65,7 @@ const loginInAddress = /:\/\/[^\s/:@,]+:(?!\d+[/,])\S*@/
 
 function hintsAtKeys(key: string): string {
   return key.startsWith('remote.')
-    ? ' Give keys as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.'
+    ? ' Set the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.'
     : ''
 }
 
@@ -113,7 +113,7 @@ function parseGiven(
     if (!isSecret(setting) && loginInAddress.test(one.raw))
       return {
         ok: false,
-        message: `Setting ${one.name} in ${where} takes no password in an address, since it is shown to others.${hintsAtKeys(key)}`,
+        message: `Setting ${one.name} in ${where} must not contain a password in an address, because its value is visible to other users.${hintsAtKeys(key)}`,
       }
     const parsed = parseSettingValue(setting, one.raw)
     if (!parsed.ok)
@@ -256,7 +256,9 @@ function remarksOn({ values, where, nameOf = same }: SettingLayer): readonly str
     ['idle', 'security'].includes(idleKafkaKey(key) ?? ''),
   )
   if (idle.length === 0) return []
-  return [`Settings of Kafka in ${where} that steer nothing here: ${idle.map(nameOf).join(', ')}.`]
+  return [
+    `Kafka settings in ${where} that are accepted but ignored: ${idle.map(nameOf).join(', ')}.`,
+  ]
 }
 
 /** A sentence about a key that should keep somebody out, and would not. */
@@ -299,7 +301,7 @@ function strayListener(key: string, settings: Settings): string | undefined {
   // A listener that is named after its protocol needs no map, and may be another node's.
   if (near === undefined && protocolNamed(named) !== undefined) return undefined
   const hint = near === undefined ? '.' : `: did you mean ${near}?`
-  return `is for a listener that there is not${hint} Take the setting out, or name ${named} in listeners; if only other nodes have it, in listener.security.protocol.map.`
+  return `refers to an unknown listener${hint} Remove the setting, or add ${named} to listeners (or to listener.security.protocol.map if only other nodes have it).`
 }
 
 function strange(key: string, { where, nameOf = same }: SettingLayer): string {
@@ -307,9 +309,9 @@ function strange(key: string, { where, nameOf = same }: SettingLayer): string {
   // A line that is no setting may be a piece of a password or key, which nobody else may see.
   const isName = near !== undefined || (/^[\w-]+(\.[\w-]+)+$/.test(key) && key.length <= 100)
   if (!isName)
-    return `A line in ${where} is no setting: it takes the form key=value, and a backslash at the end of a line goes on with the next`
+    return `A line in ${where} is not a valid setting: use the form key=value, and note that a trailing backslash continues on the next line`
   const hint = near === undefined ? '.' : `: did you mean ${nameOf(near)}?`
-  return `Setting ${nameOf(key)} in ${where} is unknown${hint} All are listed by: sluice config show`
+  return `Setting ${nameOf(key)} in ${where} is unknown${hint} To list all settings, run: sluice config show`
 }
 
 /** The nearest key of a setting, else the nearest key of Kafka's that changes nothing. */

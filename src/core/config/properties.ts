@@ -30,7 +30,7 @@ export function remarksOnEscapes(text: string, path: string): readonly string[] 
     .filter((parts) => parts.some(isMalformed))
     .map(
       ([key]) =>
-        `${shownKey.test(key) ? key : 'A line'} in ${path} has a \\u without four hex digits, which is read as u, and which Kafka refuses: write a backslash as \\\\.`,
+        `${shownKey.test(key) ? key : 'A line'} in ${path} has a \\u without four hex digits. Sluice reads it as u, and Kafka rejects it. Write a backslash as \\\\.`,
     )
 }
 

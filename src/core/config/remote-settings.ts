@@ -12,17 +12,17 @@ export const remoteSettings = {
   'remote.log.storage.url': text(
     'static',
     '',
-    'Object store for old records, s3://BUCKET/PREFIX or file:///FOLDER; the same on all nodes.',
+    'Object store for tiered storage and backup: s3://BUCKET/PREFIX or file:///DIRECTORY. It must be the same on all nodes.',
   ),
   'remote.log.storage.endpoint': text(
     'static',
     '',
-    'Address of a store that speaks S3 and is not Amazon’s, https://HOST:PORT.',
+    'Endpoint of an S3-compatible store other than Amazon S3, as https://HOST:PORT.',
   ),
   'remote.log.storage.region': text(
     'static',
     '',
-    'Region of the bucket; default: the variable AWS_REGION, else us-east-1.',
+    'Region of the bucket. Defaults to AWS_REGION, then to us-east-1.',
   ),
   'remote.log.storage.required': boolean(
     'dynamic',
@@ -32,59 +32,64 @@ export const remoteSettings = {
   'log.local.retention.ms': int(
     'dynamic',
     -2,
-    'Age up to which records that are in the object store stay on brokers, too; -2: as retention.ms.',
+    'Time for which uploaded records are also kept on brokers, in ms. -2 uses retention.ms.',
     asTotal,
   ),
   'log.local.retention.bytes': int(
     'dynamic',
     -2,
-    'Bytes of a partition that stay on brokers though they are in the object store; -2: as retention.bytes.',
+    'Maximum size of a partition on brokers before uploaded records are deleted locally, in bytes. -2 uses retention.bytes.',
     asTotal,
   ),
   'remote.log.upload.interval.ms': int(
     'dynamic',
     300_000,
-    'Time after which the newest records and the positions of groups are uploaded, however few they are.',
+    'Maximum time before new records and committed offsets are uploaded, even if they do not fill an object, in ms.',
     { min: 1 },
   ),
-  'remote.log.object.bytes': int('dynamic', 32 * mib, 'Bytes of records in one object.', {
-    min: 1024,
-    max: 1024 * mib,
-  }),
+  'remote.log.object.bytes': int(
+    'dynamic',
+    32 * mib,
+    'Target size of an uploaded object, in bytes.',
+    {
+      min: 1024,
+      max: 1024 * mib,
+    },
+  ),
   'remote.log.manager.task.interval.ms': int(
     'static',
     5000,
-    'Time between two looks at what a partition has to upload or to delete.',
+    'Interval between checks for data to upload to or delete from the object store, in ms.',
     { min: 1, max: 2_147_483_647 },
   ),
   'remote.log.manager.copy.max.bytes.per.second': int(
     'dynamic',
     -1,
-    'Bytes a second that a broker uploads; -1: no limit.',
+    'Maximum upload rate of a broker, in bytes per second. -1 disables the limit.',
     rate,
   ),
   'remote.log.manager.fetch.max.bytes.per.second': int(
     'dynamic',
     -1,
-    'Bytes a second that a broker reads from the object store; -1: no limit.',
+    'Maximum rate at which a broker reads from the object store, in bytes per second. -1 disables the limit.',
     rate,
   ),
   'remote.log.cache.bytes': int(
     'static',
     256 * mib,
-    'Memory of a broker for records that were read ahead from the object store.',
+    'Memory for records read ahead from the object store, in bytes.',
     { min: 1024 },
   ),
   'remote.log.request.timeout.ms': int(
     'static',
     60_000,
-    'Time after which a request to the object store is given up.',
+    'Timeout of one request to the object store, in ms.',
     { min: 1, max: 2_147_483_647 },
   ),
   'remote.log.keep.after.delete.ms': int(
     'dynamic',
     604_800_000,
-    'Time for which the objects of a deleted topic can still be restored.',
+    'Time for which the objects of a deleted topic are kept and can be restored, in ms.',
   ),
 } as const
 
@@ -96,24 +101,24 @@ export const remoteTopicSettings = {
   'remote.storage.enable': boolean(
     'topic',
     false,
-    'Whether records are copied to the object store, and read from there once brokers have deleted them.',
+    'Whether the topic uses tiered storage: records are uploaded to the object store, and read from there after local retention has deleted them.',
   ),
   'local.retention.ms': { ...remoteSettings['log.local.retention.ms'], scope: 'topic' },
   'local.retention.bytes': { ...remoteSettings['log.local.retention.bytes'], scope: 'topic' },
   'remote.log.copy.disable': boolean(
     'topic',
     false,
-    'Whether uploads stop; what is in the object store can still be read.',
+    'Whether uploads are paused. Remote data stays readable.',
   ),
   'remote.log.delete.on.disable': boolean(
     'topic',
     false,
-    'Whether remote.storage.enable may be turned off, which deletes what is in the object store.',
+    'Whether remote.storage.enable may be turned off, which deletes the topic’s remote data.',
   ),
   [restoreKey]: text(
     'topic',
     '',
-    'The backup that sluice backup restore is copying into the topic; producers are refused meanwhile.',
+    'Backup that sluice backup restore is copying into the topic. Produce requests are rejected during the restore.',
   ),
 } as const
 
@@ -138,7 +143,7 @@ const generationSetting = text(
 const deletedTopicSetting = text(
   'dynamic',
   '',
-  'A deleted topic whose objects go after remote.log.keep.after.delete.ms, or one that has turned the store off; without this line they stay for ever.',
+  'Marks a deleted topic, whose objects are removed after remote.log.keep.after.delete.ms, or a topic that has disabled tiered storage. Without this entry, the objects are kept indefinitely.',
 )
 
 /** The description of a cluster config whose key ends in a topic ID; undefined for any other key. */

@@ -42,10 +42,10 @@ export function wrongProtocolMap(
   const pairs = settings[key].map(pairOf)
   const stranger = pairs.findIndex(([, protocol]) => protocolNamed(protocol) === undefined)
   if (stranger >= 0)
-    return `${key} takes NAME:PROTOCOL with ${securityProtocols.join(', ')}, not '${settings[key][stranger] ?? ''}'`
+    return `${key} must be NAME:PROTOCOL with one of ${securityProtocols.join(', ')}, not '${settings[key][stranger] ?? ''}'`
   const names = pairs.map(([name]) => name)
   const twice = names.find((name, index) => names.indexOf(name) !== index)
-  if (twice !== undefined) return `${key} names ${twice} twice`
+  if (twice !== undefined) return `${key} lists ${twice} twice`
   // With a typo in the map, a listener that should be encrypted would otherwise be plain.
   const missing = [...listeners, ...settings['controller.listener.names']].find(
     (name) => !names.includes(name.toUpperCase()) && protocolNamed(name) === undefined,
@@ -67,7 +67,7 @@ export function wrongBrokerProtocol(
   if (wanted !== undefined && protocol === 'SASL_SSL') return undefined
   // Alone, the key names the listener between brokers, also one whose name is no protocol.
   if (findListener([listener], asked) !== undefined && wanted === undefined) return undefined
-  return `asks for ${asked}, but brokers call each other at the listener ${listener}, which has ${protocol}: take the setting out, or change inter.broker.listener.name or listener.security.protocol.map`
+  return `specifies ${asked}, but the inter-broker listener ${listener} uses ${protocol}: remove the setting, or change inter.broker.listener.name or listener.security.protocol.map`
 }
 
 /** As in Kafka, the case of a listener's name does not matter here. */

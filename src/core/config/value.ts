@@ -3,7 +3,7 @@ import { type Setting } from './define.ts'
 
 export type SettingValue = number | boolean | string | readonly string[]
 
-/** A value, or a phrase that says what was expected: "a whole number from 1 to 5". */
+/** A value, or a phrase that says what was expected: "an integer from 1 to 5". */
 export type ParsedSettingValue =
   | { readonly ok: true; readonly value: SettingValue }
   | { readonly ok: false; readonly expected: string }
@@ -16,7 +16,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
       const value = isUnlimited(trimmed) ? unlimited(setting) : wholeNumber(trimmed)
       return value !== undefined && isWithin(value, setting)
         ? { ok: true, value }
-        : { ok: false, expected: `a whole number ${range(setting)}` }
+        : { ok: false, expected: `an integer ${range(setting)}` }
     }
     case 'number':
       return /^-?\d+(\.\d+)?$/.test(trimmed) && isWithin(Number(trimmed), setting)
@@ -36,7 +36,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
     case 'list': {
       const items = trimmed.split(',').map(unquoted)
       if (items.some(hasLooseQuote))
-        return { ok: false, expected: 'a list without a quote at one end of an item' }
+        return { ok: false, expected: 'a list without unbalanced quotes' }
       const value = items.filter((item) => item !== '')
       const { pattern, expected } = setting.items ?? { pattern: /^/, expected: '' }
       return value.every((item) => pattern.test(item))
@@ -45,7 +45,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
     }
     case 'text':
       return hasLooseQuote(trimmed) && !isSecret(setting)
-        ? { ok: false, expected: 'a text without a quote at one end' }
+        ? { ok: false, expected: 'a string without unbalanced quotes' }
         : { ok: true, value: trimmed }
   }
 }

@@ -35,7 +35,7 @@ export function decodeRecord(bytes: Uint8Array): DecodedRecord {
     return decodeFrame(new ByteReader(bytes))
   } catch (error) {
     if (error instanceof MalformedBytesError) {
-      return refused(`a damaged metadata record: ${error.message}`)
+      return refused(`corrupt metadata record: ${error.message}`)
     }
     throw error
   }
@@ -56,7 +56,9 @@ function decodeFrame(reader: ByteReader): DecodedRecord {
   }
   const record = found.read(reader) as MetadataRecord
   if (reader.remaining > 0) {
-    return refused(`a damaged metadata record: ${reader.remaining} bytes behind a ${found.type}`)
+    return refused(
+      `corrupt metadata record: ${reader.remaining} trailing bytes after a ${found.type}`,
+    )
   }
   return { ok: true, record }
 }

@@ -68,11 +68,11 @@ export function judgeHistory(
   const isEpochLost = (lastSourceEpoch(copy, end) ?? -1) > source.epoch
   const agreedTo = Math.min(source.epochEndOffset, isEpochLost ? (lost?.startOffset ?? 0) : next)
   if (agreedTo < next) {
-    const message = `the source has lost records that are here: the two differ from offset ${agreedTo} on, and the copy ends at ${next}`
+    const message = `the source has lost records that were already mirrored: the logs diverge at offset ${agreedTo}, and the mirror topic ends at ${next}`
     return { reason: 'diverged', message }
   }
   if (copy.beginsAt === undefined || source.startOffset <= next) return undefined
-  const message = `the source dropped offsets ${next} to ${source.startOffset - 1} before they were copied`
+  const message = `the source deleted offsets ${next} to ${source.startOffset - 1} before they were mirrored`
   return { reason: 'dropped', message }
 }
 

@@ -23,7 +23,7 @@ export function parseNames(
   for (const pattern of splitPatterns(patterns)) {
     const parsed = parseTopicPattern(pattern)
     if (!parsed.ok) {
-      const hint = pattern.startsWith('*') ? ' Any text is written .*' : ''
+      const hint = pattern.startsWith('*') ? ' To match any string, use .*' : ''
       return refuse('INVALID_REGULAR_EXPRESSION', `${parsed.message}${hint}`)
     }
     all.push(parsed.matches)
@@ -62,7 +62,7 @@ export function refuseImpossible(
   if (ofGroups !== undefined)
     return refuse(
       'INVALID_REGULAR_EXPRESSION',
-      `No group can match ${ofGroups}: a pattern matches a whole name, and patterns have commas between them. An empty text takes no group.`,
+      `No group can match ${ofGroups}: patterns are separated by commas, and each must match a whole name. An empty string selects no groups.`,
     )
   const wrong = splitPatterns(`${choice.topics},${choice.except ?? ''}`).find((pattern) => {
     const parsed = parseTopicPattern(pattern)
@@ -71,7 +71,7 @@ export function refuseImpossible(
   if (wrong === undefined) return undefined
   return refuse(
     'INVALID_REGULAR_EXPRESSION',
-    `No topic can match ${wrong}: names have letters, digits, '.', '_' and '-', and patterns have commas between them.`,
+    `No topic can match ${wrong}: topic names contain only letters, digits, '.', '_' and '-', and patterns are separated by commas.`,
   )
 }
 
@@ -86,21 +86,21 @@ function lettersFor(pattern: string): string {
 /** A sentence for each pattern that matches none of these topics. It is not refused, since the source may get such a topic later. */
 export function idlePatterns(choice: TopicChoice, names: readonly string[]): readonly string[] {
   return [
-    ...idleAmong(names, choice.topics, 'takes no topic'),
-    ...idleAmong(names, choice.except ?? '', 'leaves out no topic'),
+    ...idleAmong(names, choice.topics, 'matches no topic'),
+    ...idleAmong(names, choice.except ?? '', 'excludes no topic'),
   ]
 }
 
 /** The same for the patterns of groups. */
 export function idleGroupPatterns(patterns: string, names: readonly string[]): readonly string[] {
-  return idleAmong(names, patterns, 'takes no group')
+  return idleAmong(names, patterns, 'matches no group')
 }
 
 function idleAmong(names: readonly string[], patterns: string, what: string): readonly string[] {
   return splitPatterns(patterns).flatMap((pattern) => {
     const parsed = parseTopicPattern(pattern)
     if (!parsed.ok || names.some(parsed.matches)) return []
-    return `The pattern ${pattern} ${what} that the source has now: it has to match a whole name, and any text is written .*`
+    return `The pattern ${pattern} ${what} currently at the source. A pattern must match a whole name. To match any string, use .*`
   })
 }
 

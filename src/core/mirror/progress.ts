@@ -59,7 +59,7 @@ export class CopyProgress {
     if (!isCompacted(config) || fetched.endOffset === 0 || behindMs <= keptMs) return undefined
     const gap = firstGap(fetched.batches, fetched.endOffset)
     if (gap === undefined) return undefined
-    const message = `the source compacted offset ${gap} or later ones while the copy was ${Math.round(behindMs)} ms behind, and its delete.retention.ms is ${keptMs}: deletions and ends of transactions may be missing. Raise that setting at the source`
+    const message = `the source compacted offset ${gap} or later ones while the mirror was ${Math.round(behindMs)} ms behind, and its delete.retention.ms is ${keptMs}: tombstones and transaction markers may be missing. Raise that setting at the source`
     return { reason: 'dropped', message }
   }
 

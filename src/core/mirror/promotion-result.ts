@@ -47,7 +47,7 @@ function topicDifferences(status: MirroredTopicStatus): readonly MirrorDifferenc
   const { name: topic, partitions, areGroupsBehind, report } = status
   const differences = partitions.flatMap((partition) => partitionDifferences(status, partition))
   if (areGroupsBehind) {
-    const message = `Groups may be behind in ${topic}: their offsets could not be copied a last time.`
+    const message = `Committed offsets for ${topic} may be stale: their final synchronization failed.`
     differences.push({ kind: 'offset', topic, message })
   }
   if (report === undefined) {
@@ -71,7 +71,7 @@ function partitionDifferences(
     : ''
   if (halt !== undefined) add('records', ` had stopped: ${halt}.`)
   if (sourceEndOffset === undefined)
-    add('records', ` ends at ${end}, and the source did not say where it ends.${keys}`)
+    add('records', ` ends at ${end}, and the end offset of the source is unknown.${keys}`)
   else if (sourceEndOffset > end)
     add('records', ` lacks offsets ${end} to ${sourceEndOffset - 1} of the source.${keys}`)
   else if (sourceEndOffset < end)
@@ -86,11 +86,11 @@ function partitionDifferences(
 
 function tornDifference(torn: TornTransaction): MirrorDifference {
   const { producerId, abortedIn, firstOffset, committedIn, isCertain } = torn
-  const message = `${isCertain ? 'Torn' : 'Perhaps torn'}: the transaction of producer ${producerId} from offset ${firstOffset} of ${abortedIn} is aborted there, and committed in ${committedIn}.`
+  const message = `${isCertain ? 'Partial' : 'Possibly partial'} commit: the transaction of producer ${producerId} from offset ${firstOffset} of ${abortedIn} is aborted there, and committed in ${committedIn}.`
   return { kind: 'transaction', message }
 }
 
 function missingDifference(topic: string): MirrorDifference {
-  const message = `Topic ${topic} of the source is not mirrored here, or not with all its partitions.`
+  const message = `Topic ${topic} of the source is not mirrored here, or only some of its partitions are.`
   return { kind: 'topic', topic, message }
 }

@@ -25,6 +25,6 @@ export function refuseMisplacedReference({ login }: SourceAccess): Refusal | und
   if (name === undefined) return undefined
   return refuse(
     'INVALID_CONFIG',
-    `The ${name} of a mirror cannot be a reference: write it out. Only the password and the TLS certificates, key and key password can.`,
+    `The ${name} of a mirror cannot be a secret reference: specify the value directly. Only the password and the TLS certificates, key and key password can be references.`,
   )
 }

@@ -140,7 +140,7 @@ function copyStatus(
   if (mirror.phase === 'stopped') return waiting('the mirror is stopped')
   if (report === undefined) return waiting(noLeader)
   if (report.problem !== undefined) return waiting(report.problem)
-  if (sourceEnd === undefined) return waiting('the source does not say where it ends')
+  if (sourceEnd === undefined) return waiting('the end offset of the source is unknown')
   // The same end says nothing of a log that has had another leader since the two were compared.
   const isCompared = report.sourceEpoch === there?.leaderEpoch
   return {
@@ -149,4 +149,4 @@ function copyStatus(
   }
 }
 
-const noLeader = 'its leader here does not answer'
+const noLeader = 'its leader in this cluster is not responding'

@@ -41,7 +41,7 @@ export function planVoterChange(change: VoterChange, facts: VoterFacts): Outcome
   const ids = names(away.map(({ nodeId }) => nodeId))
   return refuse(
     'OPERATION_NOT_ATTEMPTED',
-    `That would stop the quorum: of the ${voters.length} voters then, ${ids} would be missing, down or behind now. Start that first, or remove it first.`,
+    `The quorum would lose its majority: of the resulting ${voters.length} voters, ${ids} would be missing, down or lagging. Start or remove those nodes first.`,
   )
 }
 
@@ -64,27 +64,27 @@ function planAdd(
       change.directoryId === undefined ? '' : ` with the directory ${change.directoryId}`
     return refuse(
       'OPERATION_NOT_ATTEMPTED',
-      `No node ${nodeId}${which} follows the quorum: start it first. Those that do are listed by: sluice quorum replication`,
+      `No node ${nodeId}${which} is replicating the metadata log. Start it first. To list the replicas, run: sluice quorum replication`,
     )
   }
   if (alive.length > 1) {
     const ids = alive.map(({ key }) => key.directoryId).join(' and ')
     return refuse(
       'INVALID_REQUEST',
-      `Several nodes have the id ${nodeId}: say which directory is meant, ${ids}.`,
+      `Several nodes have ID ${nodeId}. Specify the directory ID: ${ids}.`,
     )
   }
   const { key, endpoint } = chosen
   if (endpoint === undefined) {
     return refuse(
       'INVALID_REQUEST',
-      `Node ${nodeId} is no controller: add controller to its process.roles, and a controller listener.`,
+      `Node ${nodeId} is not a controller. Add controller to its process.roles, and configure a controller listener.`,
     )
   }
   if (!chosen.keepsUp) {
     return refuse(
       'OPERATION_NOT_ATTEMPTED',
-      `Node ${nodeId} does not have the whole metadata log yet, or is down. How far it is shows: sluice quorum replication`,
+      `Node ${nodeId} has not caught up with the metadata log, or is down. To see its lag, run: sluice quorum replication`,
     )
   }
   return { ok: true, value: new VoterSet([...voters.voters, { ...key, endpoints: [endpoint] }]) }
@@ -93,10 +93,10 @@ function planAdd(
 /** A node has one vote: two directories of one node could not be told apart by its id. */
 function refuseSecondVote(present: VoterAddress, chosen: SeenReplica | undefined): Refusal {
   const { nodeId, directoryId } = present
-  if (chosen === undefined) return refuse('INVALID_REQUEST', `Node ${nodeId} is a voter already.`)
+  if (chosen === undefined) return refuse('INVALID_REQUEST', `Node ${nodeId} is already a voter.`)
   return refuse(
     'INVALID_REQUEST',
-    `Node ${nodeId} is a voter with its former directory ${directoryId}: first take that out: sluice quorum remove-voter ${nodeId}`,
+    `Node ${nodeId} is still a voter with its former directory ${directoryId}. Remove that voter first: sluice quorum remove-voter ${nodeId}`,
   )
 }
 
@@ -108,7 +108,7 @@ function planRemove(
   const present = voters.ofNode(nodeId)
   const ids = names(voters.voters.map((voter) => voter.nodeId))
   if (present === undefined) {
-    return refuse('INVALID_REQUEST', `Node ${nodeId} is no voter; the voters are ${ids}.`)
+    return refuse('INVALID_REQUEST', `Node ${nodeId} is not a voter; the voters are ${ids}.`)
   }
   if (!isMeant(change, present)) {
     return refuse(

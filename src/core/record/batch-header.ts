@@ -251,11 +251,12 @@ export function verifyHeader(bytes: Uint8Array, at: number): string | undefined 
   if (left < batchHeaderBytes) return `${left} bytes left, a batch header has ${batchHeaderBytes}`
   const length = batchBytes(bytes, at)
   if (length < batchHeaderBytes || length > left) return `length ${length} with ${left} bytes left`
-  if (byteAt(bytes, at + 16) !== 2) return `magic ${byteAt(bytes, at + 16)}, only 2 is known`
+  if (byteAt(bytes, at + 16) !== 2)
+    return `magic ${byteAt(bytes, at + 16)}, but only 2 is supported`
   const first = int64At(bytes, at)
   const delta = int32At(bytes, at + 23)
   if (first < 0 || delta < 0 || !Number.isSafeInteger(first + delta + 1)) {
-    return `offsets from ${first}, ${delta} on`
+    return `base offset ${first} with a last offset delta of ${delta}`
   }
   const count = recordCount(bytes, at)
   if (count < 0 || count > delta + 1) return `${count} records with a last offset delta of ${delta}`

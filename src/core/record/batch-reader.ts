@@ -98,8 +98,10 @@ export class RecordCursor {
     const valueBytes = varintAt(bytes, valueBytesAt)
     const valueAt = afterVarint(bytes, valueBytesAt)
     const headersAt = valueBytes > 0 ? valueAt + valueBytes : valueAt
-    if (recordEnd > this.#end) throw new MalformedBytesError('a record past its batch')
-    if (headersAt >= recordEnd) throw new MalformedBytesError('a field past its record')
+    if (recordEnd > this.#end)
+      throw new MalformedBytesError('a record extends past the end of its batch')
+    if (headersAt >= recordEnd)
+      throw new MalformedBytesError('a field extends past the end of its record')
     if (offsetDelta < 0 || keyBytes < -1 || valueBytes < -1)
       throw new MalformedBytesError('a negative offset delta or length')
     this.offset = this.#baseOffset + offsetDelta

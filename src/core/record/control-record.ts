@@ -163,7 +163,7 @@ const nilDirectoryId = directoryId('AAAAAAAAAAAAAAAAAAAAAA')
 
 function readNodeId(reader: ByteReader): NodeId {
   const value = reader.int32()
-  if (value < 0) throw new MalformedBytesError(`node id ${value}`)
+  if (value < 0) throw new MalformedBytesError(`node ID ${value}`)
   return nodeId(value)
 }
 

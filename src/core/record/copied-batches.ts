@@ -101,10 +101,11 @@ function whatIsWrong(bytes: Uint8Array, at: number, end: Offset): WrongBatch | u
     message: `the batch for offset ${end} ${what}`,
   })
   const magic = bytes[at + magicAt] ?? 0
-  if (magic < 2) return wrong('unusable', `has the format of Kafka before 0.11 (magic ${magic})`)
+  if (magic < 2)
+    return wrong('unusable', `uses the message format of Kafka before 0.11 (magic ${magic})`)
   const unsound = verifyBatch(bytes, at)
   if (unsound === unknownCodec) return wrong('unusable', 'has an unknown codec')
-  if (unsound !== undefined) return wrong('damaged', `is damaged: ${unsound}`)
+  if (unsound !== undefined) return wrong('damaged', `is corrupt: ${unsound}`)
   const [base, next] = [baseOffset(bytes, at), nextOffset(bytes, at)]
   if (base < end && end < next) return wrong('overlapping', `has offsets ${base} to ${next - 1}`)
   return isReplayable(bytes, at)

@@ -58,8 +58,8 @@ export class RecordCheck {
       return 'more'
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      const message = `has something else than records at record ${this.#seen}: ${cause.message}`
-      return refuseClaim('INVALID_RECORD', `${message}; encode it anew`)
+      const message = `is malformed at record ${this.#seen}: ${cause.message}`
+      return refuseClaim('INVALID_RECORD', `${message}; re-encode it`)
     }
   }
 
@@ -71,11 +71,11 @@ export class RecordCheck {
       const found = `record ${this.#seen} has offset delta ${offset - this.#baseOffset}`
       return refuseClaim(
         'INVALID_RECORD',
-        `counts its records wrongly, ${found}: number them from 0`,
+        `has invalid record offsets, ${found}: number them from 0`,
       )
     }
     if (timestampMs !== -1 && timestampMs < this.#rules.timestampMinMs) {
-      const found = `has time ${timestampMs} in record ${this.#seen}, too far in the past`
+      const found = `has timestamp ${timestampMs} in record ${this.#seen}, too far in the past`
       return refuseClaim('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
     }
     const headerCount = readHeaders(bytes, headersAt, recordEnd, headerCountMax + 1).length
@@ -92,14 +92,14 @@ export class RecordCheck {
   #end(): 'sound' | ClaimRefusal {
     const [first] = this.#withoutKey
     if (first !== undefined) {
-      const message = `has no key in record ${first}: the topic is compacted, so give it one`
+      const message = `has no key in record ${first}: a compacted topic requires a key`
       return { ...refuseClaim('INVALID_RECORD', message), wrongRecords: this.#withoutKey }
     }
     if (this.#maxMs === this.#claimedMaxMs || this.#count === 0) return 'sound'
     const found = `its header says ${this.#claimedMaxMs}, its records ${this.#maxMs}`
     return refuseClaim(
       'INVALID_TIMESTAMP',
-      `has a wrong greatest timestamp, ${found}: set it right`,
+      `has an incorrect max timestamp, ${found}: correct the header`,
     )
   }
 }

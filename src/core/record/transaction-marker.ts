@@ -46,7 +46,7 @@ export function markerKind(bytes: Uint8Array, at: number): 'commit' | 'abort' | 
   const cursor = new RecordCursor().open(bytes, at)
   if (!cursor.next()) return undefined
   const key = new ByteReader(cursor.bytes, cursor.keyAt)
-  if (cursor.keyBytes < 4) throw new MalformedBytesError('a marker without a kind')
+  if (cursor.keyBytes < 4) throw new MalformedBytesError('a transaction marker without a type')
   key.int16()
   const type = key.int16()
   if (type === typeNumbers.commit) return 'commit'

@@ -58,8 +58,7 @@ export const batchCountMax = 100_000
 const recordBytesMin = 7
 
 /** Tells the sender of a record that is too old for its topic how it gets in. */
-export const tooOldAdvice =
-  'set the producer’s clock right or raise message.timestamp.before.max.ms'
+export const tooOldAdvice = 'correct the producer’s clock or raise message.timestamp.before.max.ms'
 
 /** Checks one or more whole batches back to back. */
 export function validateClaim(
@@ -99,18 +98,18 @@ function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimR
   const { batchBytesMax } = limits
   const wrong = verifyBatch(bytes, at)
   if (wrong === unknownCodec) {
-    const known = 'none, gzip, snappy, lz4 and zstd are known: use one of them'
+    const known = 'use none, gzip, snappy, lz4 or zstd'
     return refuseClaim('UNSUPPORTED_COMPRESSION_TYPE', `has an unknown codec; ${known}`)
   }
   if (wrong !== undefined) {
-    const next = 'encode it anew; if that fails too, look for damage on the way'
-    return refuseClaim('CORRUPT_MESSAGE', `is no sound record batch: ${wrong}; ${next}`)
+    const next = 're-encode it; if that also fails, check for corruption in transit'
+    return refuseClaim('CORRUPT_MESSAGE', `is not a valid record batch: ${wrong}; ${next}`)
   }
   const length = batchBytes(bytes, at)
   if (length > batchBytesMax) {
     return refuseClaim(
       'MESSAGE_TOO_LARGE',
-      `has ${length} bytes, max.message.bytes is ${batchBytesMax}: send less at once or raise it`,
+      `has ${length} bytes, but max.message.bytes is ${batchBytesMax}: send smaller batches or raise the limit`,
     )
   }
   const count = recordCount(bytes, at)
@@ -123,7 +122,7 @@ function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimR
   }
   const countMax = compression(bytes, at) === 'none' ? length - batchHeaderBytes : inflatedBytesMax
   if (count * recordBytesMin > countMax) {
-    const message = `says that ${count} records are in its ${length} bytes: count them right`
+    const message = `claims ${count} records in ${length} bytes: correct the record count`
     return refuseClaim('INVALID_RECORD', message)
   }
   return validateMarks(bytes, at) ?? validateTimes(bytes, at, limits)
@@ -132,20 +131,20 @@ function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimR
 /** Refuses marks that only brokers set, and producer ids that no cluster gives out. */
 function validateMarks(bytes: Uint8Array, at: number): ClaimRefusal | undefined {
   if (isControl(bytes, at)) {
-    const own = 'which only the cluster writes: clear that bit'
+    const own = 'which only brokers can write: clear that bit'
     return refuseClaim('INVALID_RECORD', `is marked as a control batch, ${own}`)
   }
   if (isTransactional(bytes, at) && producerId(bytes, at) < 0) {
-    const next = 'begin with InitProducerId'
-    return refuseClaim('INVALID_RECORD', `is of a transaction, but has no producer id: ${next}`)
+    const next = 'call InitProducerId first'
+    return refuseClaim('INVALID_RECORD', `is transactional but has no producer ID: ${next}`)
   }
   if (deleteHorizonMs(bytes, at) !== undefined) {
     const own = 'which only compaction sets: clear that bit'
     return refuseClaim('INVALID_RECORD', `has a delete horizon, ${own}`)
   }
   if (!Number.isSafeInteger(producerId(bytes, at))) {
-    const next = 'ask the cluster for one (InitProducerId)'
-    return refuseClaim('INVALID_RECORD', `has a producer id that nobody was given: ${next}`)
+    const next = 'request one with InitProducerId'
+    return refuseClaim('INVALID_RECORD', `has a producer ID that was never allocated: ${next}`)
   }
   return undefined
 }
@@ -159,16 +158,19 @@ function validateTimes(
   const greatest = maxTimestampMs(bytes, at)
   if (hasLogAppendTime(bytes, at) || !isTimestamp(first) || !isTimestamp(greatest)) {
     const next = 'send CreateTime in ms since the Unix epoch, or -1'
-    return refuseClaim('INVALID_TIMESTAMP', `has timestamps that are not a producer’s: ${next}`)
+    return refuseClaim('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${next}`)
   }
   const latest = Math.max(first, greatest)
   if (latest > timestampMaxMs) {
-    const next = 'set the producer’s clock right or raise message.timestamp.after.max.ms'
-    return refuseClaim('INVALID_TIMESTAMP', `has time ${latest}, too far in the future: ${next}`)
+    const next = 'correct the producer’s clock or raise message.timestamp.after.max.ms'
+    return refuseClaim(
+      'INVALID_TIMESTAMP',
+      `has timestamp ${latest}, too far in the future: ${next}`,
+    )
   }
   const earliest = Math.min(first, greatest)
   if (earliest !== -1 && earliest < timestampMinMs) {
-    const found = `has time ${earliest}, too far in the past`
+    const found = `has timestamp ${earliest}, too far in the past`
     return refuseClaim('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
   }
   return undefined

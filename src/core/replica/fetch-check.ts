@@ -45,7 +45,7 @@ export function checkReplicaFetch(
   if (verdict === 'UNKNOWN_LEADER_EPOCH') return { type: 'later' }
   if (verdict !== 'right' || leader === undefined) {
     const code = verdict === 'FENCED_LEADER_EPOCH' ? verdict : 'NOT_LEADER_OR_FOLLOWER'
-    return refusal(code, `leader epoch ${position.leaderEpoch} is not led here`)
+    return refusal(code, `this broker is not the leader in epoch ${position.leaderEpoch}`)
   }
   if (!leader.registration().replicas.includes(fetcher.replicaId)) return { type: 'later' }
   if (leader.isStale(fetcher.replicaId, fetcher.brokerEpoch)) {
@@ -68,7 +68,7 @@ function checkPosition(
     const epoch = log.epochs().epochAt(start)
     if (lastFetchedEpoch === undefined || lastFetchedEpoch === epoch) return { type: 'serve' }
     if (epoch !== undefined && epoch < lastFetchedEpoch)
-      return refusal('OFFSET_OUT_OF_RANGE', `the log goes on in epoch ${epoch} there`)
+      return refusal('OFFSET_OUT_OF_RANGE', `the log continues in epoch ${epoch} at that offset`)
     return refusalOfUnproven(start, { position, fetcher }, leader) ?? { type: 'serve' }
   }
   if (lastFetchedEpoch === undefined) {
@@ -77,7 +77,10 @@ function checkPosition(
     // A position that was taken once stays good: the leader may be about to ask for the replica's place in the ISR by it.
     const wasTaken = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
     if (wasTaken || leader.countsOn(fetcher.replicaId)) return { type: 'serve' }
-    return refusal('OFFSET_OUT_OF_RANGE', `an empty log begins where this one does, at ${start}`)
+    return refusal(
+      'OFFSET_OUT_OF_RANGE',
+      `an empty replica must start at the log start offset, ${start}`,
+    )
   }
   const agreed = log.epochs().endOffsetFor(lastFetchedEpoch, end)
   if (agreed === undefined) {

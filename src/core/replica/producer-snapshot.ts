@@ -151,7 +151,7 @@ function readStretch(reader: ByteReader): Stretch {
   const firstSequence = reader.int32()
   const recordCount = reader.int32()
   const baseOffset = readOffset(reader)
-  if (firstSequence < 0 || recordCount < 1) throw new MalformedBytesError('no stretch of a log')
+  if (firstSequence < 0 || recordCount < 1) throw new MalformedBytesError('invalid offset range')
   return {
     firstSequence,
     recordCount,

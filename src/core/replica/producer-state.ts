@@ -409,6 +409,6 @@ function continues(last: Stretch, next: Stretch): boolean {
 function outOfOrder(claim: ProducerClaim, next: number): ClaimVerdict {
   const message =
     `sequence ${claim.firstSequence} of producer ${claim.producerId} ` +
-    `in epoch ${claim.producerEpoch}, where ${next} is next`
+    `in epoch ${claim.producerEpoch}, expected ${next}`
   return { type: 'refuse', code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message }
 }

@@ -43,7 +43,7 @@ export function admit(batches: Uint8Array, admission: Admission): Outcome<Uint8A
       return refuse('INVALID_RECORD', message)
     }
     if (!(cause instanceof MalformedBytesError)) throw cause
-    return refuse('INVALID_RECORD', `a record cannot be read (${cause.message}): encode it anew`)
+    return refuse('INVALID_RECORD', `a record cannot be decoded (${cause.message}): re-encode it`)
   }
 }
 
@@ -79,18 +79,21 @@ function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome
   const [first, ...headers] = record.headers()
   const wish = wishOf(first)
   if (wish === undefined || wish.ms < 0) {
-    const message = `${scheduledTopic} takes only records for later: send them to their own topic, with deliverAtMs or delayMs`
+    const message = `${scheduledTopic} accepts only scheduled records: send records to their target topic, with deliverAtMs or delayMs`
     return refuse('INVALID_TOPIC_EXCEPTION', message)
   }
   if (wish.metadataOffset > judge.image.offset)
-    return refuse('NOT_READY', `this broker knows less of ${wish.topic} than the producer does`)
+    return refuse(
+      'NOT_READY',
+      `this broker’s metadata for ${wish.topic} is older than the producer’s`,
+    )
   const topic = judge.writable(sender, wish.topic)
   if (!topic.ok) return topic
   if (topic.value.partitions[wish.partition] === undefined)
     return refuse('INVALID_RECORD', `${wish.topic} has no partition ${wish.partition}`)
   const waitMs = wish.kind === 'delay' ? wish.ms : Math.max(0, wish.ms - now.timeOfDayMs)
   if (waitMs > judge.delayMsMax()) {
-    const message = `a record for ${wish.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), and scheduled.delay.max.ms is ${judge.delayMsMax()}: send it nearer to its time or raise that`
+    const message = `a record for ${wish.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), but scheduled.delay.max.ms is ${judge.delayMsMax()}: use a shorter delay or raise the limit`
     return refuse('INVALID_RECORD', message)
   }
   const entry: Entry = {

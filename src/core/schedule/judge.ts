@@ -61,7 +61,7 @@ export class Judge {
     const refusal = this.rightRefusal(caller, 'write', name)
     if (refusal !== undefined) return refusal
     if (isInternalTopic(name) || keepsSchemas(this.image, name))
-      return refuse('INVALID_RECORD', `${name} is written by the cluster only`)
+      return refuse('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
     const id = this.image.topicIds.get(name)
     const topic = id === undefined ? undefined : this.image.topics.get(id)
     if (topic === undefined)
@@ -78,14 +78,14 @@ export class Judge {
     const config = this.config(topic)
     const bytesMax = config['max.message.bytes']
     if (batchHeaderBytes + recordBytesMax(key, entry.value, entry.headers) > bytesMax) {
-      const message = `a record for ${topic} has more than its max.message.bytes, ${bytesMax}, before compression: send less or raise it`
+      const message = `a record for ${topic} exceeds its max.message.bytes, ${bytesMax}, before compression: send a smaller record or raise the limit`
       return refuse('MESSAGE_TOO_LARGE', message)
     }
     if (key === undefined && isCompacted(config))
-      return refuse('INVALID_RECORD', `${topic} is compacted and takes no record without a key`)
+      return refuse('INVALID_RECORD', `${topic} is compacted and requires a key in every record`)
     const side = sideWithoutSchema(entry, config)
     if (side !== undefined) {
-      const message = `a record for ${topic} has a ${side} without the id of a schema, and the topic takes none (${validationKeys[side]})`
+      const message = `a record for ${topic} has a ${side} without a schema ID, which the topic requires (${validationKeys[side]})`
       return refuse('INVALID_RECORD', message)
     }
     if (timestampMs === -1 || config['message.timestamp.type'] === 'LogAppendTime') return undefined
@@ -93,7 +93,7 @@ export class Judge {
     const isOld = behindMs !== -1 && timestampMs < atMs - behindMs
     if (!isOld && timestampMs <= atMs + config['message.timestamp.after.max.ms']) return undefined
     const setting = `message.timestamp.${isOld ? 'before' : 'after'}.max.ms`
-    const message = `the timestamp of a record is too far from the time of its delivery for ${topic}: send it without one, or raise ${setting}`
+    const message = `the timestamp of a record is too far from its delivery time for ${topic}: omit the timestamp, or raise ${setting}`
     return refuse('INVALID_TIMESTAMP', message)
   }
 
@@ -112,7 +112,10 @@ export class Judge {
     if (refusal === undefined || this.rightRefusal(caller, 'describe', entry.topic) === undefined)
       return refusal
     // Ids are easy to guess, and the caller may not know that this topic is there.
-    return refuse(refusal.code, `${caller.principal} has no rights on the topic of this record`)
+    return refuse(
+      refusal.code,
+      `${caller.principal} has no permissions on the topic of this record`,
+    )
   }
 
   /** The entry as the caller's own, due now, for the topic that has its topic's name now. */
@@ -146,5 +149,5 @@ function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' |
 
 /** The reason of dead letters whose topic is gone. */
 export function goneReason(image: MetadataImage, topic: string): string {
-  return `the topic ${topic} was deleted${image.topicIds.has(topic) ? ' and made again' : ''}`
+  return `the topic ${topic} was deleted${image.topicIds.has(topic) ? ' and recreated' : ''}`
 }

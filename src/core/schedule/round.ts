@@ -183,7 +183,7 @@ export class Round {
 }
 
 function doubtError({ topic }: Entry): ItemError {
-  const message = `the record was not cancelled, and may have arrived in ${topic}: a try to deliver it went without an answer. Look there, and at the dead letters of ${topic}`
+  const message = `the record was not cancelled, and may have arrived in ${topic}: a delivery attempt got no response. Check that topic and the dead-letter records of ${topic}`
   return { code: 'UNKNOWN_OUTCOME', message }
 }
 

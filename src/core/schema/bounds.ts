@@ -28,14 +28,14 @@ export class Effort {
   spend(count = 1): void {
     this.#leftCount -= count
     if (this.#leftCount < 0)
-      throw new SchemaError(`it takes more than ${stepCountMax} steps to check: make it simpler`)
+      throw new SchemaError(`it takes more than ${stepCountMax} steps to check: simplify it`)
   }
 
   /** Runs a step one level further down. */
   descend<T>(step: () => T): T {
     this.spend()
     if (this.#depth >= walkDepthMax)
-      throw new SchemaError(`its types lie more than ${walkDepthMax} deep within each other`)
+      throw new SchemaError(`its types are nested more than ${walkDepthMax} deep`)
     this.#depth += 1
     try {
       return step()

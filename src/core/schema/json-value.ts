@@ -121,7 +121,7 @@ class JsonParser {
       this.#at = end + 1
       return value
     } catch {
-      throw this.#expected('a text with its closing quote, and without line breaks')
+      throw this.#expected('a string with a closing quote and no line breaks')
     }
   }
 
@@ -140,9 +140,9 @@ class JsonParser {
 
   #expected(what: string): SchemaError {
     const rest = this.#text.slice(this.#at, this.#at + 20)
-    const found = rest === '' ? 'the text ends' : `there is ${quoted(rest)}`
+    const found = rest === '' ? 'the end of the input' : quoted(rest)
     return new SchemaError(
-      `it is not JSON: ${what} should come at ${placeIn(this.#text, this.#at)}, and ${found}`,
+      `it is not JSON: expected ${what} at ${placeIn(this.#text, this.#at)}, but found ${found}`,
     )
   }
 }

@@ -31,7 +31,7 @@ export function judge(question: Question): Outcome<Verdict> {
   } catch (cause) {
     if (!(cause instanceof SchemaError)) throw cause
     const of = 'schema' in question ? ` as ${question.schema.type}` : ''
-    return refuse('INVALID_SCHEMA', `The schema is refused${of}: ${cause.message}.`)
+    return refuse('INVALID_SCHEMA', `The schema is invalid${of}: ${cause.message}.`)
   }
 }
 
@@ -116,7 +116,7 @@ function judged<S>({ stored, forms, parse, breakages }: Format<S>): Judged {
         return against(one)
       } catch (cause) {
         if (!(cause instanceof SchemaError)) throw cause
-        return [`Cannot say whether it fits version ${one.version}: ${cause.message}.`]
+        return [`Cannot determine compatibility with version ${one.version}: ${cause.message}.`]
       }
     })
     return [...new Set(all)].slice(0, problemCountMax)
@@ -126,6 +126,7 @@ function judged<S>({ stored, forms, parse, breakages }: Format<S>): Judged {
 
 function sentence(reader: string, writer: string, { path, why, isUnsure }: Breakage): string {
   const field = `${path === '' ? 'the value' : path.replace(/^\./, '')} ${why}`
-  if (isUnsure === true) return `Cannot say whether ${reader} reads records of ${writer}: ${field}.`
+  if (isUnsure === true)
+    return `Cannot determine whether ${reader} can read records of ${writer}: ${field}.`
   return `${reader.charAt(0).toUpperCase()}${reader.slice(1)} cannot read records of ${writer}: ${field}.`
 }

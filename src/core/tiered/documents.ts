@@ -165,7 +165,7 @@ function storedObjectOf(fields: JsonObject): StoredObject {
 function nameIn(fields: JsonObject): string {
   const name = textAt(fields, 'name')
   if (/^\w[\w.-]*$/.test(name)) return name
-  throw new MalformedBytesError('it names something that is not beside it')
+  throw new MalformedBytesError('it refers to an object outside its directory')
 }
 
 function encode(fields: object): Uint8Array {
@@ -187,13 +187,13 @@ function decode(bytes: Uint8Array): JsonObject {
 
 function objectOf(value: unknown): JsonObject {
   if (typeof value === 'object' && value !== null) return value as JsonObject
-  throw new MalformedBytesError('an object is missing in it')
+  throw new MalformedBytesError('a required JSON object is missing')
 }
 
 function listAt(fields: JsonObject, key: string): readonly JsonObject[] {
   const value = fields[key]
   if (Array.isArray(value)) return value.map(objectOf)
-  throw new MalformedBytesError(`its ${key} is no list`)
+  throw new MalformedBytesError(`its ${key} is not a list`)
 }
 
 /** An object or a list whose values are all strings. */
@@ -205,11 +205,11 @@ function stringsAt(fields: JsonObject, key: string): Readonly<Record<string, str
 function numberAt(fields: JsonObject, key: string): number {
   const value = fields[key]
   if (typeof value === 'number') return value
-  throw new MalformedBytesError(`its ${key} is no number`)
+  throw new MalformedBytesError(`its ${key} is not a number`)
 }
 
 function textAt(fields: JsonObject, key: string): string {
   const value = fields[key]
   if (typeof value === 'string') return value
-  throw new MalformedBytesError(`its ${key} is no text`)
+  throw new MalformedBytesError(`its ${key} is not a string`)
 }

@@ -83,7 +83,7 @@ export function decodeIndex(bytes: Uint8Array, base: Offset): ObjectIndex {
   if (body.length === 0 || crc32c(body) !== uint32At(bytes, body.length))
     throw new MalformedBytesError('its index has a wrong checksum')
   const reader = new ByteReader(body)
-  if (reader.uint8() !== format) throw new MalformedBytesError('a newer version wrote it')
+  if (reader.uint8() !== format) throw new MalformedBytesError('it was written by a newer version')
   const blocks: Block[] = []
   for (let left = reader.count(24); left > 0; left--)
     blocks.push({

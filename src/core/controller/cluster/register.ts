@@ -74,11 +74,14 @@ function refusalOf(
   if (request.clusterId !== facts.clusterId) {
     return refuse(
       'INCONSISTENT_CLUSTER_ID',
-      `${who} belongs to cluster ${request.clusterId}, this is cluster ${facts.clusterId}: check its addresses or format it anew.`,
+      `${who} belongs to cluster ${request.clusterId}, but this is cluster ${facts.clusterId}. Check its controller addresses, or reformat it.`,
     )
   }
   if (request.directories.length === 0 || request.endpoints.length === 0) {
-    return refuse('INVALID_REQUEST', `${who} registers without a directory or an address.`)
+    return refuse(
+      'INVALID_REQUEST',
+      `${who} cannot register without a log directory and a listener address.`,
+    )
   }
   for (const [name, level] of view.image.features.entries()) {
     const range = request.features.find((feature) => feature.name === name) ?? firstLevel
@@ -92,13 +95,13 @@ function refusalOf(
   if (before !== undefined && facts.isAlive(before.id) && !isSameDisk(before, request)) {
     return refuse(
       'DUPLICATE_BROKER_REGISTRATION',
-      `Another process with node.id ${request.brokerId} is running with another directory: give this one an id of its own.`,
+      `Another process with node.id ${request.brokerId} is running with a different log directory. Give this node a unique node.id.`,
     )
   }
   // A late request would report logs as unclean that are whole by now. While the present registration is fenced, that
   // one may be the late one, and the process that it has replaced must get back in.
   if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
-    return refuse('STALE_BROKER_EPOCH', `${who} is in service with a later process than this one.`)
+    return refuse('STALE_BROKER_EPOCH', `${who} is already registered by a newer process.`)
   return refusalOfMachine(view.image, request)
 }
 
@@ -113,10 +116,12 @@ function refusalOfMachine(
     const id = machine === undefined ? 'this node' : `node ${machine}, which runs this broker,`
     return refuse(
       'DUPLICATE_BROKER_REGISTRATION',
-      `Broker ${brokerId} belongs to the machine of node ${machineOf(before)}: give ${id} another node.id.`,
+      `Broker ${brokerId} belongs to the host of node ${machineOf(before)}. Give ${id} a different node.id.`,
     )
   }
-  return machine === undefined ? undefined : refuseExtension(image, 'A second broker of a machine')
+  return machine === undefined
+    ? undefined
+    : refuseExtension(image, 'An additional broker on a host')
 }
 
 // Whether the broker still has one of the disks that it had. If its last directory went offline, there is

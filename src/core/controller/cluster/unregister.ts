@@ -20,19 +20,22 @@ export function decideUnregister(
   if (broker === undefined)
     return refuse('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
   if (!knowsMoves(image)) {
-    const next = 'upgrade every node, then call: sluice features upgrade'
-    return refuse('UNSUPPORTED_VERSION', `No broker can leave before all nodes know how: ${next}`)
+    const next = 'Upgrade every node, then run: sluice features upgrade'
+    return refuse(
+      'UNSUPPORTED_VERSION',
+      `The current metadata.version does not support unregistering a broker. ${next}`,
+    )
   }
   const count = partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId)).length
   if (count > 0) {
     const has = count === 1 ? 'a replica of 1 partition' : `replicas of ${count} partitions`
     return refuse(
       'INVALID_REQUEST',
-      `Broker ${brokerId} still has ${has}, which this moves away: sluice broker drain ${brokerId}`,
+      `Broker ${brokerId} still has ${has}. To drain it, run: sluice broker drain ${brokerId}`,
     )
   }
   if (!broker.isFenced)
-    return refuse('INVALID_REQUEST', `Broker ${brokerId} is in service: stop its process first.`)
+    return refuse('INVALID_REQUEST', `Broker ${brokerId} is still running. Stop its process first.`)
   const resource = brokerResource(brokerId)
   const records: readonly MetadataRecord[] = [
     { type: 'unregister-broker', brokerId, brokerEpoch: broker.epoch },

@@ -113,7 +113,10 @@ function topicChangeOf(change: Change): Change {
 function refuseResource(image: MetadataImage, resource: ConfigResource): Refusal | undefined {
   const { type, name, clientId } = resource
   if (clientId !== undefined && type !== 'user')
-    return refuse('INVALID_REQUEST', `A ${type} has no client ids of its own: only a user has.`)
+    return refuse(
+      'INVALID_REQUEST',
+      `A client ID can be combined only with a user, not with the resource type ${type}.`,
+    )
   if (isQuotaEntity(resource)) return refuseEntity(resource)
   if (type === 'topic') {
     if (image.topicIds.has(name)) return undefined
@@ -123,7 +126,7 @@ function refuseResource(image: MetadataImage, resource: ConfigResource): Refusal
   if (type === 'cluster') {
     return name === ''
       ? undefined
-      : refuse('INVALID_REQUEST', 'The cluster is one: its configs take no name.')
+      : refuse('INVALID_REQUEST', 'The resource name must be empty for cluster configs.')
   }
   const isId = /^\d{1,10}$/.test(name) && Number(name) <= 0x7fffffff
   if (isId && image.brokers.has(nodeId(Number(name)))) return undefined
@@ -134,15 +137,17 @@ function refuseEntity({ type, name, clientId = '' }: QuotaEntity): Refusal | und
   if (type === 'ip' && name !== '' && plainAddress(name) !== name)
     return refuse('INVALID_REQUEST', notAnAddress(name))
   if (Math.max(name.length, clientId.length) <= nameLengthMax) return undefined
-  const what = type === 'user' && name.length > nameLengthMax ? 'user' : 'client id'
-  return refuse('INVALID_REQUEST', `A ${what} has at most ${nameLengthMax} letters.`)
+  const what = type === 'user' && name.length > nameLengthMax ? 'user' : 'client ID'
+  return refuse('INVALID_REQUEST', `A ${what} can have at most ${nameLengthMax} characters.`)
 }
 
 /** Quotas of an address are found by its one spelling. */
 function notAnAddress(name: string): string {
   const plain = plainAddress(name)
   const text = JSON.stringify(name.slice(0, 100))
-  return plain === undefined ? `${text} is no IP address.` : `${text} is written ${plain}.`
+  return plain === undefined
+    ? `${text} is not an IP address.`
+    : `${text} must be written as ${plain}.`
 }
 
 function resourceKey(resource: ConfigResource): string {

@@ -57,17 +57,20 @@ export function settingOf(
   if (idleKafkaKey(key) !== undefined)
     return refuse(
       'INVALID_CONFIG',
-      `${key.slice(0, 100)} is not kept while a node runs, since it is about security: that is set in the node's file.`,
+      `${key.slice(0, 100)} is a security setting and cannot be changed dynamically. Set it in the node's configuration file.`,
     )
   if (!isSettingKey(key)) return refuseUnknown(`a ${resource.type}`, key, dynamicKeys)
   if (settings[key].scope === 'static') {
     return refuse(
       'INVALID_CONFIG',
-      `${key} is fixed when a node starts: set it in the node's file and restart it.`,
+      `${key} is a static setting. Set it in the node's configuration file and restart the node.`,
     )
   }
   if (resource.type === 'broker' && clusterWideKeys.includes(key)) {
-    return refuse('INVALID_CONFIG', `${key} is one for all brokers: set it for the cluster.`)
+    return refuse(
+      'INVALID_CONFIG',
+      `${key} is a cluster-wide setting. Set it for the cluster, not for one broker.`,
+    )
   }
   return { ok: true, setting: settings[key] }
 }
@@ -89,7 +92,7 @@ export function checkConfig(resource: ConfigResource, key: string, text: string)
   if (parsed.ok) return { ok: true, value: printSettingValue(parsed.value) }
   return refuse(
     'INVALID_CONFIG',
-    `${key} takes ${parsed.expected}, not ${JSON.stringify(text.slice(0, 100))}.`,
+    `${key} must be ${parsed.expected}, not ${JSON.stringify(text.slice(0, 100))}.`,
   )
 }
 
@@ -101,7 +104,7 @@ export function refuseTogether(
   if (Number(max) < 0 || Number(min) <= Number(max)) return undefined
   return refuse(
     'INVALID_CONFIG',
-    `min.compaction.lag.ms is ${min}, more than max.compaction.lag.ms, which is ${max}: lower the one or raise the other.`,
+    `min.compaction.lag.ms (${min}) must not exceed max.compaction.lag.ms (${max}).`,
   )
 }
 
@@ -113,14 +116,15 @@ export function refuseLosing(
   if (topic !== scheduledTopic || configs['cleanup.policy'] === 'compact') return undefined
   return refuse(
     'INVALID_CONFIG',
-    `${topic} keeps records until their time, however long that is: its cleanup.policy is compact.`,
+    `${topic} must have cleanup.policy=compact, so that scheduled records are kept until they are due.`,
   )
 }
 
 function refuseUnknown(of: string, key: string, known: readonly string[]): Refusal {
   const nearest = namesake(key, known) ?? nearestWord(key, known)
-  const hint = nearest === undefined ? `it takes ${known.join(', ')}.` : `did you mean ${nearest}?`
-  const message = `${JSON.stringify(key.slice(0, 100))} is no config of ${of}: ${hint}`
+  const hint =
+    nearest === undefined ? `valid configs are ${known.join(', ')}.` : `did you mean ${nearest}?`
+  const message = `${JSON.stringify(key.slice(0, 100))} is not a config of ${of}: ${hint}`
   return refuse('INVALID_CONFIG', message)
 }
 

@@ -7,8 +7,8 @@ import { type ConfigRecord } from '../../metadata/records/config.ts'
 
 /** Refuses a name that no group can have, and any group while older nodes may run. */
 export function refuseGroup(image: MetadataImage, name: string): Refusal | undefined {
-  if (name === '') return refuse('INVALID_REQUEST', 'A group needs a name.')
-  return refuseExtension(image, 'A setting of a group')
+  if (name === '') return refuse('INVALID_REQUEST', 'The group ID must not be empty.')
+  return refuseExtension(image, 'A group config')
 }
 
 /** Refuses the first of these changes that the group could not follow. */
@@ -20,12 +20,12 @@ export function refuseGroupChanges(
     if (value === undefined) continue
     if (key === 'share.auto.offset.reset' && startRuleOf(value) === undefined) {
       const given = JSON.stringify(value.slice(0, 100))
-      const message = `${key} takes earliest, latest or a duration such as by_duration:PT1H, not ${given}.`
+      const message = `${key} must be earliest, latest or a duration such as by_duration:PT1H, not ${given}.`
       return refuse('INVALID_CONFIG', message)
     }
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
     const why = whyNoDeadLetters(image, value)
-    if (why !== undefined) return refuse('INVALID_CONFIG', `${why} Make it first.`)
+    if (why !== undefined) return refuse('INVALID_CONFIG', `${why} Create it first.`)
   }
   return undefined
 }

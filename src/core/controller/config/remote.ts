@@ -30,7 +30,7 @@ export function refuseRemote(
   if (isBegun && before !== undefined)
     return refuse(
       'INVALID_CONFIG',
-      `Only a new topic can be restored, so ${restoreKey} cannot be set later.`,
+      `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
     )
   const tooEarly = isBegun ? refuseExtension(view.image, 'A restore') : undefined
   return tooEarly ?? refuseStorage(view, { before: before ?? {}, after })
@@ -52,7 +52,7 @@ function refuseStorage(
     if (!isUsed || after[deleteOnDisable] === 'true') return undefined
     return refuse(
       'INVALID_CONFIG',
-      `Without ${enable} the records that only the object store has are gone. To delete them, set ${deleteOnDisable}=true as well; to keep them and stop uploads, set remote.log.copy.disable=true instead.`,
+      `Turning off ${enable} deletes the records that exist only in the object store. To delete them, also set ${deleteOnDisable}=true. To keep them and stop uploads, set remote.log.copy.disable=true instead.`,
     )
   }
   // A topic that was given such settings while they meant nothing can still be changed in other ways.
@@ -62,7 +62,7 @@ function refuseStorage(
   if (isNew('cleanup.policy') && policy.includes('compact'))
     return refuse(
       'INVALID_CONFIG',
-      `Compacted topics stay on the brokers: ${enable} needs cleanup.policy=delete, not ${policy}.`,
+      `Tiered storage does not support compacted topics: ${enable} requires cleanup.policy=delete, not ${policy}.`,
     )
   for (const unit of ['ms', 'bytes'] as const) {
     const [localKey, totalKey] = [`local.retention.${unit}`, `retention.${unit}`]
@@ -71,10 +71,10 @@ function refuseStorage(
     if (isNew(localKey, totalKey) && total >= 0 && (local === -1 || local > total))
       return refuse(
         'INVALID_CONFIG',
-        `${localKey} is ${local}, which keeps more than ${totalKey} does with ${total}: lower the one or raise the other. ${totalKey} counts for brokers and object store together.`,
+        `${localKey} (${local}) must not exceed ${totalKey} (${total}). ${totalKey} covers both local and remote data.`,
       )
   }
-  return hasStore && !wasOn ? refuseExtension(image, 'A topic in the object store') : undefined
+  return hasStore && !wasOn ? refuseExtension(image, 'Tiered storage') : undefined
 }
 
 /** Rejects a change to the configs of the cluster or of a broker that would lose remote records. */
@@ -88,7 +88,7 @@ export function refuseRemoteDefault(
   if (raised === undefined) return refuseCompactingDefault(view, records)
   return refuse(
     'INVALID_CONFIG',
-    `${raised.key.slice(0, 100)} is managed by the controller and cannot be set. Leave it out.`,
+    `${raised.key.slice(0, 100)} is managed by the controller and cannot be set. Omit it.`,
   )
 }
 
@@ -106,7 +106,7 @@ function refuseCompactingDefault(
   if (topic === undefined) return undefined
   return refuse(
     'INVALID_CONFIG',
-    `Topics with ${enable} cannot be compacted. Give topic ${topic.name} cleanup.policy=delete first, so that log.cleanup.policy does not count for it.`,
+    `Topics with ${enable} cannot be compacted. Set cleanup.policy=delete on topic ${topic.name} first, so that log.cleanup.policy does not apply to it.`,
   )
 }
 

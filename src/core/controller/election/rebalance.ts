@@ -48,7 +48,9 @@ export function decideElectLeaders(
     if (topic === undefined || known === undefined)
       return failed(one, 'UNKNOWN_TOPIC_OR_PARTITION', 'There is no such partition.')
     if (isLed(known)) {
-      const message = isUnclean ? 'It has a leader.' : 'The preferred replica leads already.'
+      const message = isUnclean
+        ? 'The partition already has a leader.'
+        : 'The preferred replica is already the leader.'
       return failed(one, 'ELECTION_NOT_NEEDED', message)
     }
     const place = { topic, partition: partitionIndex(one.partition) }

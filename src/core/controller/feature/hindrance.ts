@@ -49,12 +49,12 @@ export function findHindrance(
   if (all.length === 0) return undefined
   const isNew = others.some((one) => isSilent(one) && one.lastFetchMs < firstFetchMsMax)
   const commands = all.flatMap(({ command = [] }) => command)
-  const otherwise = ', or take out of the cluster whoever does not come back:'
+  const otherwise = ', or remove the nodes that will not return:'
   return refuse(
     isNew ? 'NOT_READY' : 'INVALID_REQUEST',
     [
       `Not every node supports ${wish.name} at level ${wish.level}: ${all.map(({ why }) => why).join(', ')}.`,
-      `Start the version of controller ${viewer.nodeId} there${commands.length === 0 ? '.' : otherwise}`,
+      `Run the same version as controller ${viewer.nodeId} on those nodes${commands.length === 0 ? '.' : otherwise}`,
       ...commands.map((command) => `  ${command}`),
     ].join('\n'),
   )
@@ -82,7 +82,7 @@ function controllerInTheWay(
   const broker = image.brokers.get(id)
   const told = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
   if (told === undefined && isSilent(controller))
-    return [{ ...way, why: `controller ${id} does not answer` }]
+    return [{ ...way, why: `controller ${id} is not responding` }]
   // A build that does not tell can read at least the log as it is.
   const max = told ?? image.features.get(name) ?? firstLevel.min
   return level <= max ? [] : [{ ...way, why: `controller ${id} supports level ${max} at most` }]

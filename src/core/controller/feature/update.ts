@@ -29,7 +29,7 @@ export function decideUpdateFeatures(
     if (feature === undefined) {
       const names = known.map((each) => each.name).join(', ')
       return refused(
-        `There is no feature ${JSON.stringify(name.slice(0, 100))}: there are ${names}.`,
+        `There is no feature ${JSON.stringify(name.slice(0, 100))}. Known features: ${names}.`,
       )
     }
     const { min, max } = feature
@@ -61,7 +61,7 @@ export function refusalOfCutLog(
   )
   if (!isLowered || logStartOffset === 0) return undefined
   return refused(
-    'The first part of the metadata log is deleted, and older nodes need all of it: metadata.version cannot be lowered.',
+    'metadata.version cannot be lowered: the start of the metadata log has been deleted, and older nodes need the whole log.',
   )
 }
 

@@ -21,37 +21,37 @@ const uses: readonly Use[] = [
   {
     level: extensionsLevel,
     isIn: ({ topicIds }) => topicIds.has(scheduledTopic),
-    message: `Records were sent for later, and older nodes do not know their topic ${scheduledTopic}: the level stays.`,
+    message: `The level cannot be lowered: scheduled records have been used, and older nodes do not support their topic ${scheduledTopic}.`,
   },
   {
     level: extensionsLevel,
     isIn: ({ brokers }) => [...brokers.values()].some(({ machine }) => machine !== undefined),
     message:
-      'A machine has several brokers, which older nodes do not know: decommission all but its first one first.',
+      'Older nodes do not support several brokers on one host. Decommission the additional brokers first.',
   },
   {
     // Older replicas of a promoted topic would not forget the source's producers.
     level: extensionsLevel,
     isIn: ({ mirrors }) => mirrors.sources.size > 0,
     message:
-      'There is a mirror, which older nodes do not know: delete its topics, promoted ones too, and stop it first.',
+      'Older nodes do not support mirrors. Delete the mirror topics, including promoted ones, and stop the mirror first.',
   },
   {
     level: extensionsLevel,
     isIn: usesSchemas,
     message:
-      'The schema registry is in use, which older nodes do not know: turn sluice.schema.validation off, and run: sluice schema takeover --undo',
+      'Older nodes do not support the schema registry. Turn sluice.schema.validation off, then run: sluice schema takeover --undo',
   },
   {
     level: movesLevel,
     isIn: (image) => partitionsWhere(image, isMoving).length > 0,
-    message: 'Partitions are moving, which older nodes do not know: wait or cancel it first.',
+    message:
+      'Older nodes do not support partition reassignment. Wait for the reassignments in progress, or cancel them.',
   },
   {
     level: securityLevel,
     isIn: ({ acls, users }) => acls.size + users.size > 0,
-    message:
-      'There are users or access control lists, which older nodes do not know: remove them first.',
+    message: 'Older nodes do not support users or ACLs. Remove them first.',
   },
   {
     level: extensionsLevel,
@@ -60,20 +60,21 @@ const uses: readonly Use[] = [
         Object.keys(values).some((key) => isLaterQuota(resource, key)),
       ),
     message:
-      'There are quotas that older nodes would pass over: remove all but the byte rates of client ids first.',
+      'Older nodes would ignore some quotas. Remove all quotas except the byte rates of client IDs first.',
   },
   {
     level: extensionsLevel,
     isIn: usesObjectStore,
     message:
-      'Topics have records in an object store, which older nodes would take for deleted: turn remote.storage.enable off first.',
+      'Older nodes would treat records in tiered storage as deleted. Turn remote.storage.enable off first.',
   },
   {
     level: extensionsLevel,
     isIn: ({ topicIds, configs }) =>
       topicIds.has(shareStateTopic) ||
       [...configs.keys()].some((resource) => resource.startsWith(groupResourcePrefix)),
-    message: 'Share groups have been used or have settings, which older nodes do not know.',
+    message:
+      'Older nodes do not support share groups, which have been used or configured in this cluster.',
   },
 ]
 

@@ -39,10 +39,7 @@ export function decideAlterMirror(
   if (mirror === undefined) return refuseUnknownMirror(sourceId)
   const stranger = names.find((name) => mirroredNamed(image, name)?.sourceId !== sourceId)
   if (stranger !== undefined)
-    return refuse(
-      'INVALID_REQUEST',
-      `${stranger} is no copy of a topic at ${mirror.settings.from}.`,
-    )
+    return refuse('INVALID_REQUEST', `${stranger} is not mirrored from ${mirror.settings.from}.`)
   const chosen = topicsOfMirror(image.mirrors, sourceId).filter(
     (topic) => names.length === 0 || names.includes(nameOf(image, topic)),
   )
@@ -120,7 +117,10 @@ type Plan = readonly MetadataRecord[] | Refusal
 
 function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
   if (names.length > 0)
-    return refuse('INVALID_REQUEST', 'A mirror stops as a whole: name no topics.')
+    return refuse(
+      'INVALID_REQUEST',
+      'A mirror can only be stopped as a whole. Do not specify topics.',
+    )
   if (chosen.length > 0) return [stopped(mirror)]
   const { sourceId } = mirror
   return [
@@ -131,13 +131,17 @@ function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }:
 }
 
 function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
-  if (names.length === 0) return refuse('INVALID_REQUEST', 'Name the topics to copy anew.')
+  if (names.length === 0)
+    return refuse('INVALID_REQUEST', 'Specify the topics to mirror again from the beginning.')
   const own = chosen.find(({ phase }) => phase !== 'copying')
   if (own !== undefined)
-    return refuse('INVALID_REQUEST', `${nameOf(image, own)} is ${own.phase}, and no copy any more.`)
+    return refuse(
+      'INVALID_REQUEST',
+      `${nameOf(image, own)} is ${own.phase} and is no longer a mirror topic.`,
+    )
   if (mirror.phase !== 'running') return refuseStopped(mirror, 'start it again first')
   // The takeover would go with the topic, and the registry would be off without a word.
-  const what = 'be copied anew before: sluice schema takeover --undo'
+  const what = 'be mirrored again until you run: sluice schema takeover --undo'
   const [ofSchemas] = names.flatMap((name) => refuseSchemasTopic(image, name, what) ?? [])
   if (ofSchemas !== undefined) return ofSchemas
   return chosen.flatMap((topic) => [
@@ -149,7 +153,10 @@ function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen
 function planPromotion(mirror: MirrorRecord, { names, chosen }: Choice, isNow: boolean): Plan {
   const left = chosen.filter(({ phase }) => phase !== 'promoted')
   if (mirror.phase === 'stopped' && !isNow && left.length > 0)
-    return refuseStopped(mirror, 'start it again, or promote what is here by --now')
+    return refuseStopped(
+      mirror,
+      'start it again, or use --now to promote the records mirrored so far',
+    )
   const topics = left
     .filter((topic) => topic.phase === 'copying' || (isNow && !topic.isNow))
     .map((topic) => ({ ...topic, phase: 'promoting', isNow }) as const)
@@ -163,7 +170,7 @@ function stopped(mirror: MirrorRecord): MirrorRecord {
 }
 
 function refuseStopped({ settings }: MirrorRecord, advice: string): Refusal {
-  return refuse('INVALID_REQUEST', `The mirror of ${settings.from} does not run: ${advice}.`)
+  return refuse('INVALID_REQUEST', `The mirror of ${settings.from} is not running: ${advice}.`)
 }
 
 function nameOf(image: MetadataImage, { topicId }: MirroredTopicRecord): string {

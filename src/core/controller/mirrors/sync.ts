@@ -101,7 +101,7 @@ export function mirroredNamed(image: MetadataImage, name: string): MirroredTopic
 }
 
 export function refuseUnknownMirror(sourceId: string): Refusal {
-  const message = `There is no mirror of the cluster ${sourceId}. This lists them: sluice mirror status`
+  const message = `There is no mirror of the cluster ${sourceId}. To list the mirrors, run: sluice mirror status`
   return refuse('RESOURCE_NOT_FOUND', message)
 }
 
@@ -130,8 +130,8 @@ function isOthers(image: MetadataImage, name: string, sourceId: string): boolean
 }
 
 function takenSentence(names: readonly string[]): string {
-  const what = names.length === 1 ? 'is a topic' : 'are topics'
-  return `${names.join(', ')} ${what} of this cluster, and cannot become a copy: delete what is here, or leave it out by --except.`
+  const what = names.length === 1 ? 'already exists' : 'already exist'
+  return `${names.join(', ')} ${what} in this cluster and cannot be mirrored. Delete the local topic, or exclude it with --except.`
 }
 
 function create(
@@ -142,12 +142,12 @@ function create(
   const texts = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
   const request = { topics: [{ name, partitionCount, configs: texts }], validateOnly: false }
   const decision = decideCreateTopics(draft.view(), request, facts)
-  if (!decision.ok) return [`${name} is not copied: ${decision.message}`]
+  if (!decision.ok) return [`${name} is not mirrored: ${decision.message}`]
   const { error, topicId } = present(
     decision.reply(draft.view().image.offset).topics[0],
     'the one topic',
   )
-  if (error !== undefined) return [`${name} is not copied: ${error.message}`]
+  if (error !== undefined) return [`${name} is not mirrored: ${error.message}`]
   draft.add([
     ...decision.records,
     {
@@ -179,7 +179,7 @@ function update(
     const grown =
       refuseSchemasTopic(draft.view().image, name, 'have more than one partition') ??
       growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
-    if (typeof grown !== 'number') return [`${name} gets no more partitions: ${grown.message}`]
+    if (typeof grown !== 'number') return [`Cannot add partitions to ${name}: ${grown.message}`]
   }
   return syncConfigs(draft, mirrored, surveyed)
 }
@@ -229,7 +229,7 @@ function syncRights(
 ): { readonly aclKeys?: readonly string[]; readonly problems: readonly string[] } {
   const { image, viewer } = draft.view()
   if (viewer.settings['authorizer.class.name'] === '') {
-    const problem = `The source has ${acls.length} access entries for what is copied, and everybody may do everything here: they come along once authorizer.class.name is set on every node.`
+    const problem = `The source has ${acls.length} ACLs for the mirrored resources, but authorization is disabled here. They are copied once authorizer.class.name is set on every node.`
     return { problems: acls.length === 0 ? [] : [problem] }
   }
   const surveyed = new Set(topics.map(({ name }) => name))
@@ -247,7 +247,7 @@ function syncRights(
     if (acl.resourceType === 'topic' ? !isAbout(acl, followed) : hasMovedIn(acl)) continue
     const wrong = refuseEntry(acl)
     if (wrong === undefined) wanted.set(aclKey(acl), acl)
-    else problems.push(`An access entry about ${acl.name} is not copied: ${wrong.message}`)
+    else problems.push(`An ACL for ${acl.name} is not copied: ${wrong.message}`)
   }
   const added = [...wanted].filter(([key]) => !image.acls.has(key))
   const unwanted = mirror.aclKeys.flatMap((key) =>

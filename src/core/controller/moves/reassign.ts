@@ -46,7 +46,7 @@ export function decideAlterReassignments(
     const { topic, partition } = wish
     const name = `${topic}-${partition}`
     const outcome = seen.has(name)
-      ? refuse('INVALID_REQUEST', `${name} is named twice: say once where it is to go.`)
+      ? refuse('INVALID_REQUEST', `${name} is listed twice. Specify one target per partition.`)
       : assignmentFor(view.image, wish, { directories, keepsReplicaCount })
     seen.add(name)
     if ('code' in outcome)
@@ -81,10 +81,10 @@ function refuseAll(image: MetadataImage, count: number): Refusal | undefined {
   if (!knowsMoves(image))
     return refuse(
       'UNSUPPORTED_VERSION',
-      'Partitions cannot move before all nodes know how: upgrade every node, then call: sluice features upgrade',
+      'The current metadata.version does not support partition reassignment. Upgrade every node, then run: sluice features upgrade',
     )
   if (count <= requestPartitionCountMax) return undefined
-  const most = `move at most ${requestPartitionCountMax} at a time`
+  const most = `reassign at most ${requestPartitionCountMax} at a time`
   return refuse('INVALID_REQUEST', `${count} partitions are too many for one request: ${most}.`)
 }
 
@@ -114,13 +114,16 @@ function assignmentFor(
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${name}.`)
   const partition = registrationAt(place)
   if (wish.replicas === undefined && !isMoving(partition))
-    return refuse('NO_REASSIGNMENT_IN_PROGRESS', `${name} is not moving: nothing to cancel.`)
+    return refuse(
+      'NO_REASSIGNMENT_IN_PROGRESS',
+      `${name} has no reassignment in progress to cancel.`,
+    )
   const settled = settledReplicas(partition)
   const target = wish.replicas ?? settled
   if (by.keepsReplicaCount && target.length !== settled.length)
     return refuse(
       'INVALID_REPLICATION_FACTOR',
-      `${name} has ${settled.length} replicas, not ${target.length}, and may not get more or fewer.`,
+      `${name} has ${settled.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
   const refusal = refuseTarget(image, { name, partition, target })
   return refusal ?? { place, assignment: assignmentTo(target, partition, by.directories) }
@@ -136,17 +139,21 @@ function refuseTarget(
 ): Refusal | undefined {
   const { name, partition, target } = wish
   const wrong = (why: string): Refusal =>
-    refuse('INVALID_REPLICA_ASSIGNMENT', `${name} cannot move to [${target.join(', ')}]: ${why}.`)
-  if (target.length === 0) return wrong('name at least one broker')
-  if (new Set(target).size < target.length) return wrong('a broker is named twice')
+    refuse(
+      'INVALID_REPLICA_ASSIGNMENT',
+      `${name} cannot be reassigned to [${target.join(', ')}]: ${why}.`,
+    )
+  if (target.length === 0) return wrong('specify at least one broker')
+  if (new Set(target).size < target.length) return wrong('a broker is listed twice')
   for (const id of target) {
     if (partition.replicas.includes(id)) continue
     const broker = image.brokers.get(id)
     if (broker === undefined) return wrong(`broker ${id} is not registered`)
-    if (broker.directoryIds.length === 0)
-      return wrong(`broker ${id} has no log directory that works`)
+    if (broker.directoryIds.length === 0) return wrong(`broker ${id} has no usable log directory`)
     if (isCordoned(image, id))
-      return wrong(`broker ${id} is being drained, which this ends: sluice broker undrain ${id}`)
+      return wrong(
+        `broker ${id} is being drained. To stop draining it, run: sluice broker undrain ${id}`,
+      )
   }
   return undefined
 }

@@ -52,7 +52,7 @@ function alter(
     return {
       topicId: alteration.topicId,
       partition: alteration.partition,
-      error: { code, message: 'The partition does not exist any more.' },
+      error: { code, message: 'The partition no longer exists.' },
       leaderEpoch: alteration.leaderEpoch,
       isr: [],
       partitionEpoch: alteration.partitionEpoch,
@@ -111,7 +111,7 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Refu
   if (alteration.leaderEpoch < before.leaderEpoch) {
     return refuse(
       'FENCED_LEADER_EPOCH',
-      `${what} is at leader epoch ${before.leaderEpoch}, the request at ${alteration.leaderEpoch}.`,
+      `${what} is at leader epoch ${before.leaderEpoch}, but the request has ${alteration.leaderEpoch}.`,
     )
   }
   // The leader knows a later state than this node: another controller made it.
@@ -119,15 +119,15 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Refu
     alteration.leaderEpoch > before.leaderEpoch ||
     alteration.partitionEpoch > before.partitionEpoch
   ) {
-    return refuse('NOT_CONTROLLER', `${what} is not yet known at that epoch here.`)
+    return refuse('NOT_CONTROLLER', `The controller does not know ${what} at that epoch yet.`)
   }
   if (before.leader !== from) {
-    return refuse('INVALID_REQUEST', `Broker ${from} does not lead ${what}.`)
+    return refuse('INVALID_REQUEST', `Broker ${from} is not the leader of ${what}.`)
   }
   if (alteration.partitionEpoch < before.partitionEpoch) {
     return refuse(
       'INVALID_UPDATE_VERSION',
-      `${what} is at partition epoch ${before.partitionEpoch}, the request at ${alteration.partitionEpoch}.`,
+      `${what} is at partition epoch ${before.partitionEpoch}, but the request has ${alteration.partitionEpoch}.`,
     )
   }
   return undefined
@@ -147,7 +147,7 @@ function unfitIsr(
   ) {
     return refuse(
       'INVALID_REQUEST',
-      `[${ids.join(', ')}] is no ISR for ${what}: its leader and replicas only, each once.`,
+      `[${ids.join(', ')}] is not a valid ISR for ${what}: it must contain the leader, only replicas, and no duplicates.`,
     )
   }
   const unfit = alteration.newIsr.find(
@@ -157,6 +157,6 @@ function unfitIsr(
   if (unfit === undefined) return undefined
   return refuse(
     'INELIGIBLE_REPLICA',
-    `Broker ${unfit.brokerId} at epoch ${unfit.brokerEpoch} may not join the ISR of ${what}: it is fenced, leaving, or registered anew.`,
+    `Broker ${unfit.brokerId} at epoch ${unfit.brokerEpoch} cannot join the ISR of ${what}: it is fenced, is shutting down, or has registered again.`,
   )
 }

@@ -67,7 +67,7 @@ export function refuseOld({ image }: ClusterView): Refusal | undefined {
   if (knowsSecurity(image)) return undefined
   return refuse(
     'UNSUPPORTED_VERSION',
-    'Users and access control lists need metadata.version 3: upgrade all nodes, then call: sluice features upgrade',
+    'Users and ACLs require metadata.version 3. Upgrade all nodes, then run: sluice features upgrade',
   )
 }
 
@@ -76,6 +76,6 @@ function refuseDisabled({ viewer }: ClusterView): Refusal | undefined {
   if (viewer.settings['authorizer.class.name'] !== '') return undefined
   return refuse(
     'SECURITY_DISABLED',
-    'Everybody may do everything here: access control lists count once authorizer.class.name is set on every node.',
+    'Authorization is disabled. To enforce ACLs, set authorizer.class.name on every node.',
   )
 }

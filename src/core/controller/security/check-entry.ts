@@ -41,14 +41,14 @@ export function refuseEntry(acl: Acl): Refusal | undefined {
 function wrongPrincipal(principal: string): string | undefined {
   const shown = principal.slice(0, 100)
   const [, type = '', name = ''] = /^([^:]+):([^]*)$/.exec(principal) ?? []
-  if (name === '') return `A principal is User:NAME, not '${shown}'.`
+  if (name === '') return `A principal must have the form User:NAME, not '${shown}'.`
   if (type !== 'User')
-    return `A principal here is User:${name.slice(0, 100)}, and never ${type.slice(0, 100)}.`
+    return `The principal type must be User, as in User:${name.slice(0, 100)}, not ${type.slice(0, 100)}.`
   // OpenSSL writes `C = DE, O = Example, CN = ann`, and callers are named as Java writes it.
   if (/(?:^|[^\\], ?)\w+ =|[^\\], \w+=/.test(name))
-    return `The name in a certificate is written without blanks, the most specific part first, as in User:CN=ann,O=Example,C=DE, not '${shown}'.`
+    return `A distinguished name must have no spaces between its parts and start with the most specific part, as in User:CN=ann,O=Example,C=DE, not '${shown}'.`
   if (principal !== everybody && /^[^=]*\*$/.test(name))
-    return `A principal is one user, or ${everybody} for everybody, not '${shown}'.`
+    return `A principal must be one user, or ${everybody} for all users, not '${shown}'.`
   return undefined
 }
 
@@ -68,7 +68,7 @@ export function superUsersOf(setting: string): ReadonlySet<string> {
 export function idleSuperUsers(setting: string): readonly IdleSuperUser[] {
   return [...superUsersOf(setting)].flatMap((name) => {
     const reason = /^[^=]*\*$/.test(name)
-      ? 'Each user is named by itself: * stands for nobody.'
+      ? 'List each user by name: * is not a wildcard here.'
       : name.includes(',User:')
         ? 'Names are separated by semicolons.'
         : wrongPrincipal(name)
@@ -79,36 +79,36 @@ export function idleSuperUsers(setting: string): readonly IdleSuperUser[] {
 /** The same as sentences. */
 export function remarksOnSuperUsers(setting: string): readonly string[] {
   return idleSuperUsers(setting).map(
-    ({ name, reason }) => `No caller can match ${name} in super.users. ${reason}`,
+    ({ name, reason }) => `No principal can match ${name} in super.users. ${reason}`,
   )
 }
 
 function wrongHost({ host }: Acl): string | undefined {
-  if (host === '') return 'The host of an entry is empty: * stands for all.'
+  if (host === '') return 'The host of the ACL is empty. Use * for all hosts.'
   if (host === wildcard || plainAddress(host) !== undefined) return undefined
-  return `The host of an entry is one address, or * for all, not '${host.slice(0, 100)}'.`
+  return `The host of an ACL must be one IP address, or * for all hosts, not '${host.slice(0, 100)}'.`
 }
 
 function wrongName({ resourceType, patternType, name }: Acl): string | undefined {
-  if (name === '') return `The ${resourceType} of an entry has no name: * stands for all.`
+  if (name === '') return `The ${resourceType} name of the ACL is empty. Use * to match any name.`
   if (resourceType === 'cluster')
     return patternType === 'literal' && [clusterName, wildcard].includes(name)
       ? undefined
-      : `The one resource of the type cluster is named ${clusterName}.`
+      : `The cluster resource must be named ${clusterName}.`
   if (name === wildcard && patternType === 'literal') return undefined
   const shown = name.slice(0, 100)
   if (name === wildcard)
-    return `* stands for every ${resourceType} by itself: leave out --prefixed (in Kafka's tools, take the pattern type literal).`
+    return `* already matches every ${resourceType}. Omit --prefixed (in Kafka's tools, use the pattern type literal).`
   if (name.endsWith(wildcard))
-    return `Say --${resourceType} ${shown.replace(/\*+$/, '')} --prefixed for all whose names begin so, not '${shown}'.`
+    return `To match names by prefix, use --${resourceType} ${shown.replace(/\*+$/, '')} --prefixed, not '${shown}'.`
   if (resourceType !== 'topic') return undefined
   // A full stop is no name, and yet some begin with one.
   const possible = patternType === 'prefixed' ? name.padEnd(3, 'a') : name
-  return refuseName(possible) && `No topic can have the name '${shown}'.`
+  return refuseName(possible) && `'${shown}' is not a valid topic name.`
 }
 
 function wrongOperation({ resourceType, operation }: Acl): string | undefined {
   const known = operations[resourceType]
   if (operation === 'all' || known.includes(operation)) return undefined
-  return `Nobody asks for the right ${operation} on a ${resourceType}: there are ${known.join(', ')}.`
+  return `The operation ${operation} does not apply to a ${resourceType}. Valid operations: ${known.join(', ')}.`
 }

@@ -24,7 +24,7 @@ export function decideDescribeUsers(
   const seen = new Set<string>()
   const users = asked.map((name): UserDescription => {
     const credentials = image.users.get(name)
-    if (seen.has(name)) return failed(name, 'DUPLICATE_RESOURCE', `the request names ${name} twice`)
+    if (seen.has(name)) return failed(name, 'DUPLICATE_RESOURCE', `the request lists ${name} twice`)
     seen.add(name)
     if (credentials === undefined)
       return failed(name, 'RESOURCE_NOT_FOUND', `there is no user ${name}`)
@@ -77,7 +77,7 @@ function wrongIn(
   if (name === '' || (credential !== undefined && !isStorable))
     return {
       code: 'UNACCEPTABLE_CREDENTIAL',
-      message: `a user has a name of 1 to ${stringBytesMax} bytes of UTF-8`,
+      message: `a user name must have 1 to ${stringBytesMax} bytes of UTF-8`,
     }
   if (own.filter((change) => change.mechanism === mechanism).length > 1)
     return {
@@ -86,13 +86,13 @@ function wrongIn(
     }
   if (credential === undefined) {
     if (image.users.get(name)?.[mechanism] !== undefined) return undefined
-    return { code: 'RESOURCE_NOT_FOUND', message: `${name} does not log in by ${mechanism}` }
+    return { code: 'RESOURCE_NOT_FOUND', message: `${name} has no ${mechanism} credential` }
   }
   const { iterations } = credential
   if (iterations >= iterationsMin && iterations <= iterationsMax) return undefined
   return {
     code: 'UNACCEPTABLE_CREDENTIAL',
-    message: `a password is hashed ${iterationsMin} to ${iterationsMax} times, not ${iterations}`,
+    message: `the iteration count must be from ${iterationsMin} to ${iterationsMax}, not ${iterations}`,
   }
 }
 

@@ -52,7 +52,7 @@ function placed(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
   if (!brokers.some(isActive)) {
     return refuse(
       'INVALID_REPLICATION_FACTOR',
-      `No broker is in service for topic ${wish.topicName}: wait for one to be unfenced.`,
+      `No unfenced broker is available for topic ${wish.topicName}. Wait for a broker to be unfenced.`,
     )
   }
   const candidates = brokers
@@ -80,7 +80,7 @@ function counted(brokerCount: number): string {
 function onMachines(brokers: readonly BrokerRegistration[]): string {
   const count = countMachines(brokers)
   if (count === brokers.length) return ''
-  return `, on ${count === 1 ? 'one machine' : `${count} machines`}, and each replica needs a machine of its own`
+  return `, on ${count === 1 ? 'one host' : `${count} hosts`}, and each replica needs a separate host`
 }
 
 function canStore(broker: BrokerRegistration): boolean {
@@ -95,21 +95,23 @@ function checked(
   const wrong = (why: string): Refusal =>
     refuse('INVALID_REPLICA_ASSIGNMENT', `The assignment of topic ${wish.topicName} ${why}.`)
   if (assignments.length !== wish.partitionCount) {
-    return wrong(`names ${assignments.length} partitions where ${wish.partitionCount} are new`)
+    return wrong(
+      `lists ${assignments.length} partitions, but ${wish.partitionCount} are being created`,
+    )
   }
   for (const [index, replicas] of assignments.entries()) {
     const which = `for its new partition ${index}`
     if (replicas.length !== wish.replicationFactor || replicas.length === 0) {
-      return wrong(`names ${replicas.length} replicas ${which}, not ${wish.replicationFactor}`)
+      return wrong(`lists ${replicas.length} replicas ${which}, not ${wish.replicationFactor}`)
     }
-    if (new Set(replicas).size < replicas.length) return wrong(`names a broker twice ${which}`)
+    if (new Set(replicas).size < replicas.length) return wrong(`lists a broker twice ${which}`)
     const brokers = replicas.map((id) => image.brokers.get(id))
     if (!brokers.every((broker) => broker !== undefined && canStore(broker))) {
-      return wrong(`names a broker that is not registered ${which}`)
+      return wrong(`lists a broker that is not registered ${which}`)
     }
     if (replicas.some((id) => isCordoned(image, id)))
-      return wrong(`names a broker that is being drained ${which}`)
-    if (!brokers.some(isActive)) return wrong(`names no broker that is in service ${which}`)
+      return wrong(`lists a broker that is being drained ${which}`)
+    if (!brokers.some(isActive)) return wrong(`lists no unfenced broker ${which}`)
   }
   return { ok: true, replicas: assignments }
 }

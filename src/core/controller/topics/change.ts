@@ -23,7 +23,7 @@ type Grown = CreatePartitionsResponse['topics'][number]
 
 const deletionDisabled = {
   code: 'TOPIC_DELETION_DISABLED',
-  message: 'Topics cannot be deleted here: delete.topic.enable is false.',
+  message: 'Topic deletion is disabled: delete.topic.enable is false.',
 } as const
 
 /** Deletes each named topic by itself. */
@@ -58,10 +58,7 @@ export function decideCreatePartitions(
   let addedCount = 0
   const topics = request.topics.map((growth): Grown => {
     const topic = isInternalTopic(growth.name)
-      ? refuseInternal(
-          growth.name,
-          'with more partitions, what it keeps would not be found any more',
-        )
+      ? refuseInternal(growth.name, 'adding partitions would make its existing state unreachable')
       : (refuseSchemasTopic(view.image, growth.name, 'have more than one partition') ??
         topicNamed(draft, growth.name))
     const outcome =
@@ -78,7 +75,7 @@ export function decideCreatePartitions(
 }
 
 function refuseInternal(name: string, why: string): Refusal {
-  return refuse('INVALID_TOPIC_EXCEPTION', `Topic ${name} keeps the state of coordinators: ${why}.`)
+  return refuse('INVALID_TOPIC_EXCEPTION', `Topic ${name} is an internal topic: ${why}.`)
 }
 
 function topicNamed(draft: Draft, name: string): TopicImage | Refusal {
@@ -101,7 +98,7 @@ export function growTopic(
   if (newCount < 1) {
     return refuse(
       'INVALID_PARTITIONS',
-      `Topic ${topic.name} has ${presentCount} partition${presentCount === 1 ? '' : 's'}: it can only get more, not ${growth.partitionCount}.`,
+      `Topic ${topic.name} has ${presentCount} partition${presentCount === 1 ? '' : 's'}. The new partition count must be higher, not ${growth.partitionCount}.`,
     )
   }
   const tooMany = refuseRequestSize(addedCount + newCount)

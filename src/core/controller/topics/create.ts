@@ -126,6 +126,6 @@ function refuseMixture(topic: NewTopic): Refusal | undefined {
   if (topic.partitionCount === undefined && topic.replicationFactor === undefined) return undefined
   return refuse(
     'INVALID_REQUEST',
-    `Topic ${topic.name} is given both an assignment and counts: leave one out.`,
+    `Topic ${topic.name} has both a replica assignment and a partition count or replication factor. Specify only one of the two.`,
   )
 }

@@ -15,7 +15,7 @@ export function refuseName(name: string): Refusal | undefined {
   if (namePattern.test(name) && !reservedNames.includes(name)) return undefined
   return refuse(
     'INVALID_TOPIC_EXCEPTION',
-    `${JSON.stringify(name.slice(0, 300))} is no topic name: 1 to 249 of the characters A-Z, a-z, 0-9, ".", "_" and "-", other than ${reservedNames.map((word) => `"${word}"`).join(', ')}.`,
+    `${JSON.stringify(name.slice(0, 300))} is not a valid topic name. Use 1 to 249 of the characters A-Z, a-z, 0-9, ".", "_" and "-", other than ${reservedNames.map((word) => `"${word}"`).join(', ')}.`,
   )
 }
 
@@ -24,7 +24,7 @@ export function refusePartitionCount(count: number): Refusal | undefined {
   if (Number.isSafeInteger(count) && count >= 1 && count <= topicPartitionCountMax) return undefined
   return refuse(
     'INVALID_PARTITIONS',
-    `${count} is no partition count: a topic has 1 to ${topicPartitionCountMax} partitions.`,
+    `${count} is not a valid partition count: a topic has 1 to ${topicPartitionCountMax} partitions.`,
   )
 }
 

@@ -17,7 +17,7 @@ export function refuseSchemasTopic(
   if (!keepsSchemas(image, name)) return undefined
   return refuse(
     'INVALID_TOPIC_EXCEPTION',
-    `Topic ${name} keeps the schemas of the registry: it cannot ${what}.`,
+    `Topic ${name} stores the schemas of the registry: it cannot ${what}.`,
   )
 }
 
@@ -28,7 +28,7 @@ export function refuseSchemaConfigs(
   configs: Readonly<Record<string, string | undefined>>,
 ): Refusal | undefined {
   if (keepsSchemas(image, topic) && configs[compacted.key] !== compacted.value)
-    return refuseSchemasTopic(image, topic, 'have another cleanup.policy than compact')
+    return refuseSchemasTopic(image, topic, 'have a cleanup.policy other than compact')
   const key = Object.values(validationKeys).find((one) => /true/i.test(configs[one] ?? ''))
   return key === undefined ? undefined : refuseExtension(image, `The setting ${key}`)
 }

@@ -34,7 +34,7 @@ export function decideTakeOverSchemas(
   const partitionCount = schemasTopicOf(image)?.partitions.length
   if (partitionCount === 1) return decided(marks, reply)
   if (partitionCount !== undefined) {
-    const message = `Topic ${schemasTopic} has ${partitionCount} partitions, and a registry keeps its schemas in one: copy its records to a topic with one partition.`
+    const message = `Topic ${schemasTopic} has ${partitionCount} partitions, but the schema registry requires exactly one. Copy its records to a topic with one partition.`
     return refuse('INVALID_PARTITIONS', message)
   }
   const wanted = view.viewer.settings['offsets.topic.replication.factor']
@@ -44,5 +44,5 @@ export function decideTakeOverSchemas(
   if (!made.ok) return made
   const error = made.reply(image.offset).topics[0]?.error
   if (error === undefined) return decided([...made.records, ...marks], reply)
-  return refuse(error.code, `The topic ${schemasTopic} cannot be made: ${error.message}`)
+  return refuse(error.code, `The topic ${schemasTopic} cannot be created: ${error.message}`)
 }

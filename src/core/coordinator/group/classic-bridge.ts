@@ -49,7 +49,7 @@ export function decideJoinConsumerGroup(
   const subscription = readSubscription(protocol, view.topics)
   const refusal = refuseProtocols(group, request)
   if (protocol === undefined || subscription === undefined || refusal !== undefined) {
-    return refusal ?? inconsistent(group.id, 'what the member says of itself cannot be read')
+    return refusal ?? inconsistent(group.id, 'the member’s subscription metadata cannot be decoded')
   }
   const lack = view.topics.refuseNames(caller, subscription.topicNames)
   if (lack !== undefined) return lack
@@ -142,7 +142,7 @@ export function decideLeaveConsumerGroup(
 
 function refuseProtocols(group: ConsumerGroup, request: JoinGroupRequest): Refusal | undefined {
   if (request.protocolType !== consumerProtocolType) {
-    return inconsistent(group.id, `${request.protocolType} is no consumer`)
+    return inconsistent(group.id, `the protocol type ${request.protocolType} is not consumer`)
   }
   const others = [...group.members.values()].flatMap(({ id, classic }) => {
     return classic === undefined || id === request.memberId ? [] : [classic]
@@ -152,11 +152,14 @@ function refuseProtocols(group: ConsumerGroup, request: JoinGroupRequest): Refus
 }
 
 function inconsistent(groupId: string, why: string): Refusal {
-  return refuse('INCONSISTENT_GROUP_PROTOCOL', `Group ${groupId} consists of consumers: ${why}.`)
+  return refuse('INCONSISTENT_GROUP_PROTOCOL', `Group ${groupId} is a consumer group: ${why}.`)
 }
 
 function joinAgain(group: ConsumerGroup): Refusal {
-  return refuse('REBALANCE_IN_PROGRESS', `Group ${group.id} has news for the member: join again.`)
+  return refuse(
+    'REBALANCE_IN_PROGRESS',
+    `Group ${group.id} has a new assignment for the member. Rejoin the group.`,
+  )
 }
 
 function classicMember(
@@ -169,7 +172,7 @@ function classicMember(
   if (refusal !== undefined) return refusal
   if (member?.classic === undefined) return unknownMember(group.id, memberId)
   if (member.epoch === generation) return { ...member, classic: member.classic }
-  const message = `Member ${memberId} is at epoch ${member.epoch}, not ${generation}: join again.`
+  const message = `Member ${memberId} is at epoch ${member.epoch}, not ${generation}. Rejoin the group.`
   return refuse('ILLEGAL_GENERATION', message)
 }
 

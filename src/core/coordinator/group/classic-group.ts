@@ -198,7 +198,7 @@ export class ClassicGroup {
       if (this.#members.size === 0) return undefined
       return refuse(
         'UNKNOWN_MEMBER_ID',
-        `Group ${this.id} has members, who alone can commit: stop them.`,
+        `Group ${this.id} is active, so only its members can commit offsets. Stop them first.`,
       )
     }
     // While the others join again, a member still commits the records that it processed in the generation that ends.
@@ -275,19 +275,19 @@ export class ClassicGroup {
     const { sessionTimeoutMs, memberId } = request
     const { classicSessionTimeoutMinMs: minMs, classicSessionTimeoutMaxMs: maxMs } = this.#settings
     if (sessionTimeoutMs < minMs || sessionTimeoutMs > maxMs) {
-      const message = `A session may last from ${minMs} to ${maxMs} ms, not ${sessionTimeoutMs}.`
+      const message = `The session timeout must be from ${minMs} to ${maxMs} ms, not ${sessionTimeoutMs}.`
       return refuse('INVALID_SESSION_TIMEOUT', message)
     }
     const refusal = this.#members.refuseJoin(request, this.#protocolType)
     if (refusal !== undefined || this.#members.get(memberId) !== undefined) return refusal
     if (this.#members.size < this.#settings.memberCountMax) return undefined
-    return refuse('GROUP_MAX_SIZE_REACHED', `Group ${this.id} has all members that it may have.`)
+    return refuse('GROUP_MAX_SIZE_REACHED', `Group ${this.id} has reached its maximum size.`)
   }
 
   #refuseClaim(claim: GroupMemberClaim): Refusal | undefined {
     const stranger = this.#members.refuseStranger(claim)
     if (stranger !== undefined || claim.memberEpoch === this.#generation) return stranger
-    const message = `Group ${this.id} is in generation ${this.#generation}, not ${claim.memberEpoch}: join again.`
+    const message = `Group ${this.id} is in generation ${this.#generation}, not ${claim.memberEpoch}. Rejoin the group.`
     return refuse('ILLEGAL_GENERATION', message)
   }
 
@@ -297,14 +297,14 @@ export class ClassicGroup {
     const { protocolType = this.#protocolType, protocol = this.#protocol } = request
     if (protocolType !== this.#protocolType || protocol !== this.#protocol) {
       const chosen = `${this.#protocolType} ${this.#protocol ?? ''}`
-      const message = `Group ${this.id} chose ${chosen}, not ${protocolType} ${protocol ?? ''}.`
+      const message = `Group ${this.id} uses the protocol ${chosen}, not ${protocolType} ${protocol ?? ''}.`
       return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
     }
     return this.#phase === 'joining' ? this.#rejoin() : undefined
   }
 
   #rejoin(): Refusal {
-    return refuse('REBALANCE_IN_PROGRESS', `Group ${this.id} is sharing out anew: join again.`)
+    return refuse('REBALANCE_IN_PROGRESS', `Group ${this.id} is rebalancing. Rejoin the group.`)
   }
 
   #joinAgain(member: ClassicMember, joining: Joining, nowMs: number): void {

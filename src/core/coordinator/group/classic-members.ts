@@ -195,7 +195,7 @@ export class ClassicMembers {
     if (holder !== undefined && holder.id !== memberId) return fenced(memberId, holder)
     const isKnown = this.#byId.has(memberId) && (instanceId === undefined || holder !== undefined)
     if (isKnown) return undefined
-    const message = `Group ${this.#groupId} has no member ${memberId}: it has to join again.`
+    const message = `Group ${this.#groupId} has no member ${memberId}. Rejoin the group.`
     return refuse('UNKNOWN_MEMBER_ID', message)
   }
 
@@ -218,7 +218,7 @@ export class ClassicMembers {
     const theirs = `${request.protocolType} (${protocols.map(({ name }) => name).join(', ')})`
     return refuse(
       'INCONSISTENT_GROUP_PROTOCOL',
-      `Group ${this.#groupId} speaks ${ours}, the member that joins ${theirs}.`,
+      `Group ${this.#groupId} uses the protocol ${ours}, but the joining member uses ${theirs}.`,
     )
   }
 
@@ -244,7 +244,7 @@ export class ClassicMembers {
 
 /** The refusal of a static member whose place another took. */
 export function fenced(memberId: string, holder: ClassicMember): Refusal {
-  const message = `Member ${memberId} lost the instance id ${holder.instanceId ?? ''} to member ${holder.id}.`
+  const message = `Member ${memberId} is fenced: instance ID ${holder.instanceId ?? ''} now belongs to member ${holder.id}.`
   return refuse('FENCED_INSTANCE_ID', message)
 }
 
@@ -288,7 +288,10 @@ export function chooseProtocol(
 
 /** The answer to a first join: it has to be sent again, with this id (KIP-394). */
 export function memberIdRequired(memberId: string): JoinGroupResponse {
-  const error = { code: 'MEMBER_ID_REQUIRED', message: 'Join with the id of this answer.' } as const
+  const error = {
+    code: 'MEMBER_ID_REQUIRED',
+    message: 'Rejoin with the member ID in this response.',
+  } as const
   const nothing = { generation: -1, protocolType: '', protocol: '', leaderId: '', members: [] }
   return { memberId, error, ...nothing, isAssignmentSkipped: false }
 }

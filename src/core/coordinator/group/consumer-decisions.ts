@@ -31,7 +31,7 @@ export function decideConsumerGroupHeartbeat(
   }
   const draft = draftOf(view, groupId)
   if (draft === undefined) {
-    const message = `The members of group ${groupId} are no consumers.`
+    const message = `Group ${groupId} is not a consumer group.`
     return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
   }
   const answer = heartbeat(draft, request, caller)

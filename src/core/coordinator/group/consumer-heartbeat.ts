@@ -71,16 +71,19 @@ function isFullRequest({ rebalanceTimeoutMs, topicNames, owned }: ConsumerGroupH
 function refuseRequest(request: ConsumerGroupHeartbeatRequest): Refusal | undefined {
   const { memberEpoch, memberId, instanceId, topicPattern, assignor } = request
   const invalid = (message: string): Refusal => refuse('INVALID_REQUEST', message)
-  if (request.groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
-  if (memberEpoch < pausingEpoch) return invalid(`There is no member epoch ${memberEpoch}.`)
-  if (memberId === '' && memberEpoch !== joiningEpoch) return invalid('The member id is missing.')
-  if (instanceId === '') return invalid('An instance id must not be empty.')
+  if (request.groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
+  if (memberEpoch < pausingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
+  if (memberId === '' && memberEpoch !== joiningEpoch) return invalid('The member ID is missing.')
+  if (instanceId === '') return invalid('The instance ID must not be empty.')
   if (memberEpoch === pausingEpoch && instanceId === undefined) {
-    return invalid('Only a static member can leave for a while: the instance id is missing.')
+    return invalid('Only a static member can leave temporarily: the instance ID is missing.')
   }
   if (assignor !== undefined && assignor !== '' && !serverAssignors.has(assignor)) {
     const known = [...serverAssignors.keys()].join(' and ')
-    return refuse('UNSUPPORTED_ASSIGNOR', `There is no assignor ${assignor}: there are ${known}.`)
+    return refuse(
+      'UNSUPPORTED_ASSIGNOR',
+      `There is no assignor ${assignor}. Supported assignors: ${known}.`,
+    )
   }
   if (topicPattern !== undefined && topicPattern !== '') {
     const parsed = parseTopicPattern(topicPattern)
@@ -91,16 +94,13 @@ function refuseRequest(request: ConsumerGroupHeartbeatRequest): Refusal | undefi
 
 function refuseJoin(request: ConsumerGroupHeartbeatRequest): Refusal | undefined {
   if (request.rebalanceTimeoutMs === undefined) {
-    return refuse('INVALID_REQUEST', 'A member that joins must give its rebalance time-out.')
+    return refuse('INVALID_REQUEST', 'A joining member must specify its rebalance timeout.')
   }
   if (request.topicNames === undefined && (request.topicPattern ?? '') === '') {
-    return refuse(
-      'INVALID_REQUEST',
-      'A member that joins must subscribe to topics or to a pattern.',
-    )
+    return refuse('INVALID_REQUEST', 'A joining member must subscribe to topics or to a pattern.')
   }
   if (request.owned !== undefined && request.owned.length > 0) {
-    return refuse('INVALID_REQUEST', 'A member that joins must not own partitions: let go of them.')
+    return refuse('INVALID_REQUEST', 'A joining member must not own partitions. Revoke them first.')
   }
   return undefined
 }
@@ -140,11 +140,11 @@ export function takePlace(
     }
     return refuse(
       'UNRELEASED_INSTANCE_ID',
-      `Member ${holder.id}, ${holder.clientId} at ${holder.host}, has the instance id ${holder.instanceId ?? ''}: it has to leave first, or its session to end.`,
+      `Member ${holder.id}, ${holder.clientId} at ${holder.host}, is using instance ID ${holder.instanceId ?? ''}. It must leave first, or its session must expire.`,
     )
   }
   if (group.members.has(memberId) || group.members.size < settings.memberCountMax) return undefined
-  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has all members that it may have.`)
+  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has reached its maximum size.`)
 }
 
 function findMember(
@@ -173,7 +173,7 @@ export function refuseEpoch(
   if (memberEpoch === member.epoch || isAnswerLost) return undefined
   return refuse(
     'FENCED_MEMBER_EPOCH',
-    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}: it has to let go of everything and join again.`,
+    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. It must revoke all its partitions and rejoin.`,
   )
 }
 
@@ -190,13 +190,16 @@ export function refuseStranger(
   if (holder === undefined) return unknownMember(group.id, memberId)
   return refuse(
     'FENCED_INSTANCE_ID',
-    `Member ${memberId} lost the instance id ${instanceId ?? ''} to member ${holder.id}.`,
+    `Member ${memberId} is fenced: instance ID ${instanceId ?? ''} now belongs to member ${holder.id}.`,
   )
 }
 
 /** The refusal of a caller that is not in the group (any more). */
 export function unknownMember(groupId: string, memberId: string): Refusal {
-  return refuse('UNKNOWN_MEMBER_ID', `Group ${groupId} has no member ${memberId}: join again.`)
+  return refuse(
+    'UNKNOWN_MEMBER_ID',
+    `Group ${groupId} has no member ${memberId}. Rejoin the group.`,
+  )
 }
 
 /**

@@ -26,12 +26,12 @@ export interface GroupChangeFacts {
 }
 
 /** A classic group does not say which members left by themselves: those that did were heard before. */
-const lateOrSilent = 'nothing was heard of it any more, or it did not join the others again in time'
+const lateOrSilent = 'its session timed out, or it did not rejoin within the rebalance timeout'
 
 interface SeenMember {
   readonly name: string
   readonly host: string
-  /** The partitions that the member reads, each as `orders-0`; its tasks, as `0_3` or `a copy of 0_3`; in a share group its topics. */
+  /** The partitions that the member reads, each as `orders-0`; its tasks, as `0_3` or `a standby of 0_3`; in a share group its topics. */
   readonly partitions: ReadonlySet<string>
 }
 
@@ -51,13 +51,13 @@ export function changesBetween(
     if (is.has(id)) continue
     const why = whyGone(id) ?? (before?.type === 'classic' ? lateOrSilent : undefined)
     const held = partitions.size === 0 ? '' : ` (${listed(partitions)})`
-    const what = `${name}${held} is gone`
+    const what = `${name}${held} is no longer a member`
     changes.push({ type: 'cause', what, ...(why !== undefined && { why }) })
   }
   for (const [id, { name, host }] of is)
     if (!was.has(id)) changes.push({ type: 'cause', what: `${name} joined from ${host}` })
   if (hasOtherTopics(before, after))
-    changes.push({ type: 'cause', what: 'its topics have other partitions than before' })
+    changes.push({ type: 'cause', what: 'the partitions of its subscribed topics changed' })
   changes.push(...caughtUp(before, after))
   return [...changes, ...moves(was, is, after?.type === 'streams' ? 'has' : 'reads')]
 }
@@ -74,7 +74,7 @@ function caughtUp(before: Group | undefined, after: Group | undefined): readonly
         target.get(topicOf('active', subtopologyId))?.includes(partition) === true,
     )
     if (tasks.length === 0) return []
-    const what = `${nameOf(id, clientId)} has caught up with the stores of ${listed(tasks.map(taskName))}`
+    const what = `${nameOf(id, clientId)} has caught up with the state stores of ${listed(tasks.map(taskName))}`
     return [{ type: 'cause', what }]
   })
 }
@@ -85,7 +85,7 @@ function moves(was: SeenMembers, is: SeenMembers, verb: 'has' | 'reads'): readon
     const had = was.get(id)?.partitions ?? new Set<string>()
     const gained = [...partitions].filter((each) => !had.has(each))
     const lost = [...had].filter((each) => !partitions.has(each))
-    if (lost.length > 0) changes.push({ type: 'move', what: `${name} gives up ${listed(lost)}` })
+    if (lost.length > 0) changes.push({ type: 'move', what: `${name} released ${listed(lost)}` })
     if (gained.length > 0) changes.push({ type: 'move', what: `${name} ${verb} ${listed(gained)}` })
   }
   return changes
@@ -116,7 +116,7 @@ function membersOf(group: Group | undefined, topics: Topics): SeenMembers {
 
 function seenStreams({ id, clientId, host, assigned }: StreamsMember): SeenMember {
   const tasks = Array.from(tasksIn(assigned), (task) =>
-    task.role === 'active' ? taskName(task) : `a copy of ${taskName(task)}`,
+    task.role === 'active' ? taskName(task) : `a standby of ${taskName(task)}`,
   )
   return { name: nameOf(id, clientId), host, partitions: new Set(tasks.sort()) }
 }

@@ -42,7 +42,7 @@ export function decideCommitOffsets(
   coordinatorEpoch?: number,
 ): GroupDecision<CommitOffsetsResponse> {
   const { groupId, transaction, retentionMs, member, commitNumber } = request
-  if (groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
+  if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
   const taken = refuseSharedName(view, groupId)
   if (taken !== undefined) return taken
   const overtaken = refuseOvertaken(view, request)
@@ -62,7 +62,7 @@ export function decideCommitOffsets(
     if (mirrored === 'ignore') return { topicId, partition }
     if (offset === undefined) {
       if (transaction !== undefined) {
-        const message = 'A transaction brings offsets, and forgets none.'
+        const message = 'Offsets cannot be deleted in a transaction.'
         return { topicId, partition, error: { code: 'INVALID_REQUEST', message } as const }
       }
       records.push(...forgetOffset(view, groupId, topic.name, partition))
@@ -147,7 +147,7 @@ function refuseItem(
 ): ItemError | undefined {
   if (partitionCount === undefined) return unknownTopic(topicId)
   if (partition >= partitionCount) {
-    const message = `The topic has ${partitionCount} partitions, and no partition ${partition}.`
+    const message = `Partition ${partition} does not exist: the topic has ${partitionCount} partitions.`
     return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
   }
   if (!fitsKafkaString(metadata)) {
@@ -155,7 +155,7 @@ function refuseItem(
     return { code: 'OFFSET_METADATA_TOO_LARGE', message }
   }
   if (metadata.length <= settings.offsetMetadataBytesMax) return undefined
-  const message = `The text with an offset may have ${settings.offsetMetadataBytesMax} characters, not ${metadata.length}.`
+  const message = `The metadata of an offset may have at most ${settings.offsetMetadataBytesMax} characters, not ${metadata.length}.`
   return { code: 'OFFSET_METADATA_TOO_LARGE', message }
 }
 
@@ -169,7 +169,7 @@ function refuseOwner(
   const group = groups.group(groupId)
   const owner = group?.type === 'consumer' ? ownerOf(group, topicId, partition) : undefined
   if (owner === undefined || owner === member?.memberId) return undefined
-  const message = `Partition ${partition} belongs to member ${owner} now.`
+  const message = `Partition ${partition} is now assigned to member ${owner}.`
   return { code: 'STALE_MEMBER_EPOCH', message }
 }
 
@@ -218,7 +218,7 @@ function isBehind(
 }
 
 function unknownTopic(topicId: string): ItemError {
-  return { code: 'UNKNOWN_TOPIC_ID', message: `There is no topic with the id ${topicId}.` }
+  return { code: 'UNKNOWN_TOPIC_ID', message: `There is no topic with ID ${topicId}.` }
 }
 
 /**
@@ -251,7 +251,7 @@ function refuseCaller(
     if (group.members.size === 0) return undefined
     return refuse(
       'UNKNOWN_MEMBER_ID',
-      `Group ${group.id} has members, who alone can commit: stop them.`,
+      `Group ${group.id} is active, so only its members can commit offsets. Stop them first.`,
     )
   }
   const { memberId, memberEpoch } = claim
@@ -304,7 +304,7 @@ export function decideFetchOffsets(
 
 const unstable: ItemError = {
   code: 'UNSTABLE_OFFSET_COMMIT',
-  message: 'An open transaction is about to change the offset: ask again shortly.',
+  message: 'An open transaction has a pending commit for this offset. Retry shortly.',
 }
 
 function allOffsets(
@@ -383,7 +383,10 @@ export function decideDeleteOffsets(
   }
   const read = topicsRead(view, groupId)
   if (read === undefined) {
-    return refuse('NON_EMPTY_GROUP', `Group ${groupId} has members, which may read any topic.`)
+    return refuse(
+      'NON_EMPTY_GROUP',
+      `Group ${groupId} has active members whose subscriptions are unknown. Stop them first.`,
+    )
   }
   const records: GroupRecord[] = []
   const partitions = items.map(({ topicId, partition }) => {

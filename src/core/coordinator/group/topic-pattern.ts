@@ -60,7 +60,7 @@ export function parseTopicPattern(pattern: string): ParsedPattern {
     if (!(cause instanceof PatternError)) throw cause
     return {
       ok: false,
-      message: `The pattern ${pattern.slice(0, 100)} cannot be read: ${cause.message}.`,
+      message: `The pattern ${pattern.slice(0, 100)} is invalid: ${cause.message}.`,
     }
   }
 }
@@ -119,7 +119,8 @@ class Program {
   }
 
   #add(state: PatternState): number {
-    if (this.#states.length >= stateCountMax) throw new PatternError('it repeats too much')
+    if (this.#states.length >= stateCountMax)
+      throw new PatternError('its repetition counts are too large')
     return this.#states.push(state) - 1
   }
 
@@ -211,12 +212,12 @@ class Parser {
 
   #counted(part: PatternNode): PatternNode {
     const counts = /^\{(\d{1,4})(,(\d{0,4}))?\}/.exec(this.#text.slice(this.#at, this.#at + 12))
-    if (counts === null) throw new PatternError('a { is not followed by counts')
+    if (counts === null) throw new PatternError('a { is not followed by a repetition count')
     this.#at += counts[0].length
     const min = Number(counts[1])
     const upTo = counts[3] === '' ? Infinity : Number(counts[3])
     const max = counts[2] === undefined ? min : upTo
-    if (max < min) throw new PatternError('it repeats from more to fewer')
+    if (max < min) throw new PatternError('a repetition has a minimum above its maximum')
     return { type: 'repeat', part, min, max }
   }
 
@@ -233,7 +234,7 @@ class Parser {
     if (character === '$') return { type: 'anchor', anchor: 'end' }
     if (character === '.') return { type: 'char', test: () => true }
     if (character === '\\') return { type: 'char', test: this.#escape() }
-    if ('*+?{'.includes(character)) throw new PatternError(`a ${character} stands where it cannot`)
+    if ('*+?{'.includes(character)) throw new PatternError(`unexpected ${character}`)
     const code = character.charCodeAt(0)
     return { type: 'char', test: (other) => other === code }
   }
@@ -264,7 +265,7 @@ class Parser {
       if (isRange && this.#at + 1 < this.#text.length) {
         to = this.#text.charCodeAt(this.#at + 1)
         this.#at += 2
-        if (to < from) throw new PatternError('a range runs backwards')
+        if (to < from) throw new PatternError('a character range is out of order')
       }
       tests.push((code) => code >= from && code <= to)
     } while (!this.#take(']'))

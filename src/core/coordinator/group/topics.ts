@@ -93,7 +93,7 @@ export class Topics {
   refusePattern(asker: Asker, topicPattern: string): Refusal | undefined {
     const readable = this.#matchingFor({ ...asker, topicPattern })
     if (readable.length === this.#matching(topicPattern).length) return undefined
-    const message = `${asker.principal ?? ''} may not read every topic that ${topicPattern} matches: narrow the pattern, or grant the rights.`
+    const message = `${asker.principal ?? ''} is not authorized to read every topic that ${topicPattern} matches. Narrow the pattern, or add the ACLs.`
     return refuse('TOPIC_AUTHORIZATION_FAILED', message)
   }
 

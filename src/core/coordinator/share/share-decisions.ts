@@ -63,16 +63,16 @@ function refuseHeartbeat(
   { group, before }: { readonly group: ShareGroup; readonly before: ShareMember | undefined },
 ): Refusal | undefined {
   if (memberEpoch < leavingEpoch)
-    return refuse('INVALID_REQUEST', `There is no member epoch ${memberEpoch}.`)
+    return refuse('INVALID_REQUEST', `Member epoch ${memberEpoch} is invalid.`)
   if (memberEpoch !== joiningEpoch) {
     if (before === undefined) return unknownMember(groupId, memberId)
     if (memberEpoch <= group.epoch) return undefined
     return refuse('FENCED_MEMBER_EPOCH', `Group ${groupId} never had epoch ${memberEpoch}.`)
   }
   if (topicNames === undefined || topicNames.length === 0)
-    return refuse('INVALID_REQUEST', 'A member that joins must subscribe to topics.')
+    return refuse('INVALID_REQUEST', 'A joining member must subscribe to topics.')
   if (before !== undefined || group.members.size < settings.memberCountMax) return undefined
-  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has all members that it may have.`)
+  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
 }
 
 /** The records that remove a member. */
@@ -116,7 +116,7 @@ function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Refusal {
   const group = view.groups.group(groupId)
   if (group?.type === 'share') return group
   if (!hasGroup(view, groupId)) return newShareGroup(groupId)
-  const message = `Group ${groupId} is not a share group: its members read in order. Take another name, or run: sluice group delete ${groupId}`
+  const message = `Group ${groupId} exists and is not a share group. Use another group ID, or run: sluice group delete ${groupId}`
   return refuse('GROUP_ID_NOT_FOUND', message)
 }
 
@@ -126,7 +126,7 @@ export function refuseSharedName(
   groupId: string,
 ): Refusal | undefined {
   if (groups.group(groupId)?.type !== 'share') return undefined
-  const message = `Group ${groupId} is a share group, which only workers of a queue can use. Take another name, or run: sluice group delete ${groupId}`
+  const message = `Group ${groupId} is a share group, which only queue workers can use. Use another group ID, or run: sluice group delete ${groupId}`
   return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
 }
 

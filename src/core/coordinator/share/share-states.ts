@@ -54,7 +54,7 @@ type StateDecision<T> = Decision<ShareStateRecord, T>
 
 const fenced: ItemError = {
   code: 'FENCED_LEADER_EPOCH',
-  message: 'The partition has another leader by now, or the offsets of the group were set.',
+  message: 'The partition leader has changed, or the offsets of the group were reset.',
 }
 
 export class ShareStates implements Machine<ShareStateRecord> {
@@ -82,7 +82,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
 
   decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {
     const { groupId, claimId } = request
-    if (claimId === '') return refuse('INVALID_REQUEST', 'A claim needs an id.')
+    if (claimId === '') return refuse('INVALID_REQUEST', 'The claim ID is missing.')
     const records: ShareStateRecord[] = []
     let counts: ReadonlyMap<TopicId, number> | undefined
     const firstCountOf = (id: TopicId): number | undefined =>
@@ -104,7 +104,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
   decideSave(request: SaveShareStateRequest): StateDecision<SaveShareStateResponse> {
     const { groupId } = request
     if (!request.partitions.every(({ state }) => isState(state)))
-      return refuse('INVALID_REQUEST', 'These bytes are no state of a share group.')
+      return refuse('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const records: ShareStateRecord[] = []
     const partitions = request.partitions.map(({ claimId, sequence, state, ...place }) => {
       const stored = this.#find(groupId, place)

@@ -118,13 +118,13 @@ function planTasks(
     const count = topics.byName(name)?.partitions.length ?? partitionCount
     if (count === partitionCount) continue
     throw new TopologyError(
-      `${name} has ${count} partitions, and this topology needs ${partitionCount}: run it under another application id, or reset it`,
+      `${name} has ${count} partitions, but this topology needs ${partitionCount}: use another application ID, or reset the application`,
     )
   }
   const missingTopics = wanted.filter(({ name }) => topics.byName(name) === undefined)
   if (missingTopics.length === 0) return { sources, missingTopics }
   const names = missingTopics.map(({ name }) => name).join(', ')
-  const detail = `Topics of the application are being made: ${names}.`
+  const detail = `Internal topics of the application are being created: ${names}.`
   return { sources: [], missingTopics, problem: { type: 'missing-internal-topics', detail } }
 }
 

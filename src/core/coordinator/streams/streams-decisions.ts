@@ -36,7 +36,7 @@ export function decideStreamsGroupHeartbeat(
   const before = group?.type === 'streams' ? group.members.get(memberId) : undefined
   if (before === undefined && memberEpoch !== joiningEpoch) return unknownMember(groupId, memberId)
   if (group?.type !== 'streams' && hasMembers(view, groupId)) {
-    const message = `Group ${groupId} has members that do not share out tasks by the streams protocol: all of them have to stop first.`
+    const message = `Group ${groupId} has members that do not use the streams protocol. Stop all of them first.`
     return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
   }
   const draft = new StreamsDraft(group?.type === 'streams' ? group : newStreamsGroup(groupId), view)
@@ -113,16 +113,16 @@ function hear(
 function refuseRequest(request: StreamsGroupHeartbeatRequest): Refusal | undefined {
   const { groupId, memberId, memberEpoch, rebalanceTimeoutMs, topology, owned } = request
   const invalid = (message: string): Refusal => refuse('INVALID_REQUEST', message)
-  if (groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
-  if (memberEpoch < pausingEpoch) return invalid(`There is no member epoch ${memberEpoch}.`)
-  if (memberId === '') return invalid('The member id is missing.')
+  if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
+  if (memberEpoch < pausingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
+  if (memberId === '') return invalid('The member ID is missing.')
   if (memberEpoch !== joiningEpoch) return undefined
   if (rebalanceTimeoutMs === undefined) {
-    return invalid('A member that joins must give its rebalance time-out.')
+    return invalid('A joining member must specify its rebalance timeout.')
   }
-  if (topology === undefined) return invalid('A member that joins must give its topology.')
+  if (topology === undefined) return invalid('A joining member must send its topology.')
   if (owned === undefined || fromTaskSets(owned).size === 0) return undefined
-  return invalid('A member that joins must not have tasks: let go of them.')
+  return invalid('A joining member must not own tasks. Revoke them first.')
 }
 
 function refuseMember(
@@ -141,12 +141,12 @@ function refuseMember(
     if (refusal !== undefined) return refusal
   }
   if (before === undefined && group.members.size >= memberCountMax) {
-    return refuse('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has all members that it may have.`)
+    return refuse('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has reached its maximum size.`)
   }
   const otherCount = group.members.size - (before === undefined ? 0 : 1)
   if (topology === undefined || group.topology === undefined || otherCount === 0) return undefined
   if (tasksText(topology) === tasksText(group.topology)) return undefined
-  const message = `The members of group ${group.id} run another topology, which reads other topics: stop them first, or run this one under another application id.`
+  const message = `The members of group ${group.id} run a different topology that reads other topics. Stop them first, or use another application ID.`
   return refuse('INVALID_REQUEST', message)
 }
 
@@ -193,12 +193,12 @@ function statusesOf(
   const statuses: StreamsStatus[] = plan.problem === undefined ? [] : [plan.problem]
   const newest = group.topology?.epoch ?? 0
   if ((member?.topologyEpoch ?? newest) < newest) {
-    const detail = `The member runs the topology of epoch ${member?.topologyEpoch ?? 0}, and there is one of epoch ${newest}.`
+    const detail = `The member runs topology epoch ${member?.topologyEpoch ?? 0}, but the group is at topology epoch ${newest}.`
     statuses.push({ type: 'stale-topology', detail })
   }
   const stopper = view.storeReports.stopperOf(group.id)
   if (stopper !== undefined) {
-    const detail = `Member ${stopper} failed, and asks the whole application to stop.`
+    const detail = `Member ${stopper} failed and requested a shutdown of the whole application.`
     statuses.push({ type: 'shutdown-application', detail })
   }
   return statuses

@@ -39,19 +39,21 @@ export class BrokerCauses {
       this.#stopping.delete(record.brokerId)
       return 'started'
     }
-    if (record.type === 'unregister-broker') return 'was taken out of the cluster'
+    if (record.type === 'unregister-broker') return 'was unregistered'
     if (record.type !== 'broker-registration-change') return undefined
     const { brokerId, isFenced, inControlledShutdown, directoryIds } = record
     if (inControlledShutdown === true) {
       this.#stopping.add(brokerId)
-      return 'is being shut down'
+      return 'is shutting down'
     }
     if (isFenced === true) {
       return this.#stopping.has(brokerId)
         ? 'has shut down'
-        : 'was fenced: it fell silent, or took no connections any more'
+        : 'was fenced: it stopped sending heartbeats or accepting connections'
     }
-    if (isFenced === false) return 'serves'
-    return directoryIds === undefined ? undefined : 'has other log directories online than before'
+    if (isFenced === false) return 'is online'
+    return directoryIds === undefined
+      ? undefined
+      : 'reported a change in its online log directories'
   }
 }

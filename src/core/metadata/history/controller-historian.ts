@@ -22,7 +22,7 @@ export class ControllerHistorian implements Historian {
       const text = causes.hear(record)
       const isOfLost = 'brokerId' in record && record.brokerId === this.#lost?.id
       if (!isOfLost || text === undefined || atMs - (this.#lost?.atMs ?? 0) > aftermathMs) continue
-      events.push({ atMs, what: `broker ${record.brokerId}, the controller before, ${text}` })
+      events.push({ atMs, what: `broker ${record.brokerId}, the previous controller, ${text}` })
       this.#lost = undefined
     }
     if (leaderId === undefined) return events
@@ -37,7 +37,7 @@ export class ControllerHistorian implements Historian {
 }
 
 const recovered =
-  'most voters were lost, and it went on alone with what it knew: later changes of the metadata are gone'
+  'most voters were lost, and the quorum was recovered from this node alone: later metadata changes are gone'
 
 function whyOf(
   before: NodeId | undefined,
@@ -45,7 +45,7 @@ function whyOf(
   stopping: ReadonlySet<NodeId>,
 ): string {
   if (before === undefined) return 'the quorum elected its first leader'
-  if (before === leaderId) return 'it was elected again: a majority had not heard of it'
-  if (stopping.has(before)) return `node ${before} is being shut down`
-  return `a majority did not hear of node ${before} any more, or it resigned`
+  if (before === leaderId) return 'it was re-elected after losing contact with a majority of voters'
+  if (stopping.has(before)) return `node ${before} is shutting down`
+  return `a majority of voters lost contact with node ${before}, or it resigned`
 }

@@ -80,7 +80,7 @@ export class TopicHistorian implements Historian {
   #readPartition({ partition, replicas, leader, isr }: PartitionRecord): string {
     this.#partitions.set(partition, { replicas, leader, isr })
     const place = `${this.#name}-${partition} was created on brokers ${replicas.join(', ')}`
-    return leader === undefined ? `${place}, without a leader` : `${place}, led by ${leader}`
+    return leader === undefined ? `${place}, without a leader` : `${place}, with leader ${leader}`
   }
 
   #readChange(record: PartitionChangeRecord, causes: BrokerCauses): readonly ToldChange[] {
@@ -111,7 +111,7 @@ function placeChange(record: PartitionChangeRecord, replicas: readonly NodeId[])
   if (addingReplicas.length + removingReplicas.length === 0)
     return `replicas are on brokers ${replicas.join(', ')}`
   const target = replicas.filter((id) => !removingReplicas.includes(id))
-  return `is on its way to brokers ${target.join(', ')}`
+  return `is being reassigned to brokers ${target.join(', ')}`
 }
 
 function leaderChange(of: {
@@ -124,21 +124,21 @@ function leaderChange(of: {
   const { before, leader, replicas, record, causes } = of
   const cause = causes.of([before, leader])
   if (leader === undefined) {
-    const why = cause ?? 'no replica that is up is known to have every acknowledged record'
-    return { what: 'nobody leads', why }
+    const why = cause ?? 'no online replica is known to have every acknowledged record'
+    return { what: 'no leader', why }
   }
   if (record.isUnclean === true) {
     const why =
       'no replica was known to have every acknowledged record, and this was the most complete one online'
-    return { what: `broker ${leader} leads, and acknowledged records may be lost`, why }
+    return { what: `broker ${leader} became the leader, and acknowledged records may be lost`, why }
   }
-  const moved = record.replicas === undefined ? undefined : 'replicas have left the partition'
+  const moved = record.replicas === undefined ? undefined : 'a reassignment changed the replicas'
   if (before === leader)
-    return { what: `broker ${leader} leads again, in a new epoch`, why: cause ?? moved }
+    return { what: `broker ${leader} remains the leader, in a new epoch`, why: cause ?? moved }
   const what =
     before === undefined
-      ? `broker ${leader} leads`
-      : `broker ${leader} leads instead of broker ${before}`
+      ? `broker ${leader} became the leader`
+      : `broker ${leader} replaced broker ${before} as the leader`
   const isPreferred = leader === replicas[0]
   return {
     what,
@@ -157,7 +157,7 @@ function isrChanges(
   if (gone.length > 0) {
     const why =
       causes.of(gone) ??
-      'the leader heard nothing of it, or it fell behind (replica.lag.time.max.ms)'
+      'it stopped fetching from the leader, or fell behind (replica.lag.time.max.ms)'
     changes.push({ what: `broker ${gone.join(', ')} is out of sync`, why })
   }
   if (back.length > 0)

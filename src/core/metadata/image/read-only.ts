@@ -13,6 +13,6 @@ export function refuseCopy({ mirrors, topics }: MetadataImage, id: TopicId): Ref
   const from = mirrors.sources.get(mirrored.sourceId)?.settings.from ?? mirrored.sourceId
   return refuse(
     'POLICY_VIOLATION',
-    `${name} is a read-only copy of the topic at ${from}. Write there, or end the copy: sluice mirror promote --topics ${name}`,
+    `${name} is a read-only mirror of the topic at ${from}. Produce to the source, or promote the topic: sluice mirror promote --topics ${name}`,
   )
 }

@@ -66,7 +66,7 @@ const int32Max = 0x7fffffff
 export const port = number('a port', 0, portMax)
 export const featureLevel = number('a feature level', 0, 0x7fff)
 /** How often something happened. */
-export const times = number('a number of times', 0, int32Max)
+export const times = number('a count', 0, int32Max)
 
 /** One of several words, each with its number on disk. */
 export function numbered<W extends string>(
@@ -210,7 +210,7 @@ const flagLayout: Layout = {
   write: (writer, value) => writer.uint8(value === true ? 1 : 0),
   read: (reader) => {
     const value = reader.uint8()
-    if (value > 1) throw new MalformedBytesError(`${value} is no truth value`)
+    if (value > 1) throw new MalformedBytesError(`${value} is not a boolean`)
     return value === 1
   },
 }
@@ -282,7 +282,7 @@ function wordLayout(numbers: NumberedWords['numbers']): Layout {
       const value = reader.uint8()
       const word = wordOf(numbers, value)
       if (word !== undefined) return word
-      throw new MalformedBytesError(`${value} is none of ${Object.keys(numbers).join(', ')}`)
+      throw new MalformedBytesError(`${value} is not one of ${Object.keys(numbers).join(', ')}`)
     },
   }
 }

@@ -81,7 +81,7 @@ export class SnapshotReader {
   finish(): SnapshotContents {
     const { endOffset, epoch } = this.#id
     if (!this.#hasFooter || this.#voters === undefined) {
-      throw new MalformedBytesError('it ends too early')
+      throw new MalformedBytesError('it is truncated')
     }
     return {
       image: { ...this.#image, offset: endOffset, epoch },

@@ -207,7 +207,7 @@ export class Leader implements Role {
   release(): void {
     if (this.#change !== undefined) {
       const message =
-        'The leader lost its role before the change of voters was committed: it may have happened, as this shows: sluice quorum status'
+        'The leader changed before the voter change was committed, so its outcome is unknown. To check, run: sluice quorum status'
       this.#state.answerChange(this.#change.requestId, refuse('UNKNOWN_OUTCOME', message))
     }
     for (const { requestId } of this.#parked.takeAll()) {
@@ -250,8 +250,8 @@ export class Leader implements Role {
     const isActive = this.#state.highWatermark() > this.epochStartOffset
     if (!isActive || !this.#state.isVoterSetCommitted()) {
       const message = isActive
-        ? 'Another change of the voters is not committed yet: try again shortly.'
-        : 'The leader of the quorum was elected just now: try again shortly.'
+        ? 'Another voter change is not committed yet. Retry shortly.'
+        : 'The quorum leader was just elected. Retry shortly.'
       return refuse('OPERATION_NOT_ATTEMPTED', message)
     }
     const { local } = this.#state

@@ -84,7 +84,7 @@ function fields(reader: AvroRecord, writer: AvroRecord, walk: AvroWalk): readonl
     const names = [field.name, ...new Set(field.aliases)]
     const [match, second] = names.flatMap((name) => written.get(name) ?? [])
     if (match !== undefined && second !== undefined)
-      return here(`stands for both ${match.name} and ${second.name} of the writer: drop an alias`)
+      return here(`matches both ${match.name} and ${second.name} of the writer: remove an alias`)
     if (match !== undefined) return walk.compare(field.schema, match.schema)
     if (field.default !== undefined) return []
     return here('is read but not written, and has no default')

@@ -75,7 +75,7 @@ class AvroParser {
     if (type !== 'fixed') return this.#byName(type, place)
     const size = json.get('size')
     if (!(size instanceof JsonNumber) || !/^\d{1,9}$/.test(size.text))
-      throw wrong(place, 'is fixed, and has no size in bytes')
+      throw wrong(place, 'is of type fixed but has no size')
     return this.#define({ type, ...this.#names(json, place), size: Number(size.text) }, place)
   }
 
@@ -86,7 +86,7 @@ class AvroParser {
     const bare = this.#isStrict && this.#open.has(name) ? undefined : this.#known.get(name)
     const found = this.#known.get(fullName(name, place.namespace)) ?? bare
     if (found !== undefined) return found
-    const hint = 'define it before it is used, or name its subject in the references'
+    const hint = 'define it before it is used, or list its subject in the references'
     throw wrong(place, `has the unknown type ${quoted(name)}: ${hint}`)
   }
 
@@ -102,13 +102,13 @@ class AvroParser {
     const given = json.get('symbols')
     const symbols = textsOf(given)
     if (!isList(given) || given.length !== symbols.length)
-      throw wrong(place, 'is an enum, and its symbols are no list of texts')
+      throw wrong(place, 'is an enum, but its symbols are not a list of strings')
     for (const symbol of symbols) this.#checkName(symbol, place)
     refuseTwice(symbols, place, 'symbol')
     const fallback = json.get('default')
     const known = symbols.find((symbol) => symbol === fallback)
     if (this.#isStrict && typeof fallback === 'string' && known === undefined)
-      throw wrong(place, `has the default ${quoted(fallback)}, which is none of its symbols`)
+      throw wrong(place, `has the default ${quoted(fallback)}, which is not one of its symbols`)
     const names = this.#names(json, place)
     return this.#define({ type: 'enum', ...names, symbols, default: known }, place)
   }
@@ -119,7 +119,7 @@ class AvroParser {
     this.records.push(record)
     const within = { namespace: namespaceOf(record.name), path: shortName(record.name) }
     const fields = json.get('fields')
-    if (!isList(fields)) throw wrong(within, 'is a record, and has no list of fields')
+    if (!isList(fields)) throw wrong(within, 'is a record but has no list of fields')
     this.#open.add(record.name)
     for (const field of fields) record.fields.push(this.#field(field, within))
     this.#open.delete(record.name)
@@ -144,14 +144,17 @@ class AvroParser {
     const name = fullName(given, typeof namespace === 'string' ? namespace : place.namespace)
     for (const part of name.split('.')) this.#checkName(part, place)
     if (primitives.some((each) => each === name))
-      throw wrong(place, `calls a type of its own ${quoted(name)}`)
+      throw wrong(place, `uses the reserved name ${quoted(name)} for a named type`)
     const aliases = textsOf(json.get('aliases')).map((alias) => fullName(alias, namespaceOf(name)))
     return { name, aliases }
   }
 
   #define(schema: Extract<AvroType, { name: string }>, place: ParserPosition): AvroType {
     if (this.#defined.has(schema.name))
-      throw wrong(place, `defines ${schema.name} again: the second time, write just its name`)
+      throw wrong(
+        place,
+        `redefines ${schema.name}: after the first definition, refer to it by name`,
+      )
     this.#defined.add(schema.name)
     this.#known.set(schema.name, schema)
     return schema
@@ -159,7 +162,10 @@ class AvroParser {
 
   #checkName(name: string, place: ParserPosition): void {
     if (!this.#isStrict || identifier.test(name)) return
-    throw wrong(place, `has the name ${quoted(name)}: names have letters, digits and underlines`)
+    throw wrong(
+      place,
+      `has the invalid name ${quoted(name)}: use only letters, digits and underscores`,
+    )
   }
 }
 
@@ -167,7 +173,7 @@ function checkDefaults(record: AvroRecord, effort: Effort): void {
   for (const { name, schema, default: value } of record.fields) {
     if (value === undefined || isDefaultOf(schema, value, effort)) continue
     const path = `${shortName(record.name)}.${name}`
-    throw wrong({ path }, `is ${shownType(schema)}, and its default is ${shownJson(value)}`)
+    throw wrong({ path }, `is ${shownType(schema)}, but its default is ${shownJson(value)}`)
   }
 }
 

@@ -16,7 +16,7 @@ import { type AvroRecord, type AvroType, branchName, shownType } from './types.t
 export function avroToJson(schema: AvroType, bytes: Uint8Array): Json {
   const reader = new ByteReader(bytes)
   const json = read(schema, reader, new Effort())
-  if (reader.remaining > 0) throw new MalformedBytesError('bytes are left after the value')
+  if (reader.remaining > 0) throw new MalformedBytesError('trailing bytes after the value')
   return json
 }
 
@@ -96,7 +96,7 @@ function readLong(reader: ByteReader): bigint {
     zigzag |= BigInt(byte & 0x7f) << shift
     if (byte < 0x80) return (zigzag >> 1n) ^ -(zigzag & 1n)
   }
-  throw new MalformedBytesError('a number of more than ten bytes')
+  throw new MalformedBytesError('a varint of more than 10 bytes')
 }
 
 function readReal(bytes: Uint8Array): Json {
@@ -123,7 +123,7 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
     const names = new Set(schema.fields.map(({ name }) => name))
     const stranger = [...json.keys()].find((key) => !names.has(key))
     if (stranger !== undefined)
-      return ` has ${quoted(stranger)}, which is no field of ${schema.name}`
+      return ` has ${quoted(stranger)}, which is not a field of ${schema.name}`
     return first(valuesOf(schema, json), ([{ name, schema: type }, item]) =>
       item === undefined ? `.${name} is missing` : inner(`.${name}`, type, item),
     )
@@ -137,7 +137,7 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
   if (isScalarOf(schema, json)) return undefined
   const wanted =
     schema.type === 'enum' ? schema.symbols.slice(0, 8).join(' or ') : shownType(schema)
-  return ` is ${shownJson(json)}, and has to be ${wanted}`
+  return ` is ${shownJson(json)}, but must be ${wanted}`
 }
 
 function isScalarOf(schema: AvroType, json: Json): boolean {

@@ -48,7 +48,7 @@ class JsonRules {
 
   compare(reader: JsonSchema, given: JsonSchema, walk: JsonWalk): readonly Breakage[] {
     if (reader === true || given === false) return []
-    if (reader === false) return here('is written, and the reader takes nothing there')
+    if (reader === false) return here('is written, but the reader accepts no value there')
     if (this.#isSame(reader, given, { walk, open: new Map() })) return []
     const writer = given === true ? anything : given
     const target = this.#targets.get(writer)
@@ -76,7 +76,9 @@ class JsonRules {
       ...parts.flatMap((part) => walk.compare(part, writer)),
       ...anyAlternative(reader, writer, walk),
       ...negation(reader, writer, walk),
-      ...changed.flatMap((key) => unsure(`has another ${key}, for which there is no rule`)),
+      ...changed.flatMap((key) =>
+        unsure(`has a different ${key}, for which there is no compatibility rule`),
+      ),
       ...ownRules(reader, writer, walk),
     ]
   }
@@ -134,7 +136,7 @@ function anyAlternative(
       const meant = tries.find((found) => found.every(({ path }) => path !== ''))
       return (
         meant ??
-        here(`may be written as ${shownJson(one)}, which nothing in the reader’s ${key} takes`)
+        here(`may be written as ${shownJson(one)}, which nothing in the reader’s ${key} accepts`)
       )
     })
   })
@@ -189,7 +191,8 @@ function choicesOf(schema: JsonObject): readonly Json[] | undefined {
 function choices(reader: JsonObject, writer: JsonObject): readonly Breakage[] {
   const [read, written] = [choicesOf(reader), choicesOf(writer)]
   if (read === undefined) return []
-  if (written === undefined) return here(`is read only as ${shownJson(read)}, and written freely`)
+  if (written === undefined)
+    return here(`is read only as ${shownJson(read)}, but is unrestricted in the writer`)
   const known = new Set(read.map((value) => printJson(value, true)))
   const lost = written.filter((value) => !known.has(printJson(value, true)))
   return lost.length === 0

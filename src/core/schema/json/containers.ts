@@ -37,9 +37,11 @@ function property({ reader, writer }: Pair, name: string, walk: JsonWalk): reado
   if (found.length === 0) return found
   if (!mapAt(writer, 'properties').has(name) && written.includes(true))
     return here(
-      'is known only to the reader, and the writer’s object is open: it may hold anything there. With additionalProperties false from the first version on, properties can be added',
+      'is defined only by the reader, and the writer has an open content model that allows any value there. To be able to add properties, set additionalProperties to false from the first version',
     )
-  return read.includes(false) ? here('is written, and the reader’s object is closed to it') : found
+  return read.includes(false)
+    ? here('is written, but the reader’s closed content model does not allow it')
+    : found
 }
 
 /** The schemas that a property of this name has to fit. */
@@ -83,7 +85,7 @@ function otherProperties({ reader, writer }: Pair, walk: JsonWalk): readonly Bre
       schemaOr(written.get(pattern), writtenRest),
     )
     const isReplaced = !read.has(pattern) && [...read.keys()].some((one) => !written.has(one))
-    const why = 'has another pattern in the reader, which may or may not take the same names'
+    const why = 'has a different pattern in the reader, which may not match the same names'
     return within(`./${pattern}/`, isReplaced && found.length > 0 ? unsure(why) : found)
   })
   if (readRest === false && writtenRest !== false)
@@ -101,7 +103,7 @@ function dependencies({ reader, writer }: Pair, walk: JsonWalk): readonly Breaka
     const given = new Set(textsOf(written.get(name)))
     const missing = textsOf(needed).filter((other) => !given.has(other))
     if (missing.length === 0) return []
-    return within(`.${name}`, here(`needs ${missing.join(', ')} beside it only in the reader`))
+    return within(`.${name}`, here(`depends on ${missing.join(', ')} only in the reader`))
   })
 }
 

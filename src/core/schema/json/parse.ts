@@ -106,14 +106,16 @@ export function isSchema(json: Json | undefined): json is JsonSchema {
 
 function schemaAt(json: Json | undefined, path: string): JsonSchema {
   if (isSchema(json)) return json
-  throw new SchemaError(`${path} is ${shownJson(json)}, and a schema is an object, true or false`)
+  throw new SchemaError(
+    `${path} is ${shownJson(json)}, but a schema must be an object, true or false`,
+  )
 }
 
 function checkKeywords(schema: JsonObject, path: string): void {
   for (const [key, value] of schema) {
     const wanted = wantedOf(key, value)
     if (wanted !== undefined)
-      throw new SchemaError(`${path}/${key} is ${shownJson(value)}, and has to be ${wanted}`)
+      throw new SchemaError(`${path}/${key} is ${shownJson(value)}, but must be ${wanted}`)
   }
 }
 
@@ -139,13 +141,13 @@ function targetOf(ref: string, from: Text, texts: readonly Text[]): JsonSchema {
     address === '' ? from : (texts.find(({ name }) => name === address) ?? texts.find(isIt))
   if (text === undefined) {
     const hint =
-      'nothing is fetched from an address: register that schema, and name it in the references'
-    throw new SchemaError(`$ref ${quoted(ref)} leads to another schema, and ${hint}`)
+      'remote schemas are not fetched: register that schema, and list it in the references'
+    throw new SchemaError(`$ref ${quoted(ref)} points to another schema, and ${hint}`)
   }
   const start = text.named.get(address) ?? text.root
   const isPointer = fragment === '' || fragment.startsWith('/')
   const target = isPointer ? follow(start, fragment) : text.named.get(`#${fragment}`)
-  if (!isSchema(target)) throw new SchemaError(`$ref ${quoted(ref)} leads to no schema`)
+  if (!isSchema(target)) throw new SchemaError(`$ref ${quoted(ref)} cannot be resolved`)
   // A pointer may lead below a key that is no keyword, where nobody has looked for further ones.
   const visit = (json: Json): void => {
     if (!isObject(json) || text.seen.has(json)) return

@@ -68,7 +68,7 @@ function message(
 function removed({ label, oneof }: ProtoField, reader: ProtoMessage): readonly Breakage[] {
   if (label === 'required') return here('is required by the writer, and the reader lacks it')
   if (oneof === undefined || !reader.fields.some((one) => one.oneof === oneof)) return []
-  return here(`is missing in the reader’s oneof ${oneof}, which would seem not to be set`)
+  return here(`is missing in the reader’s oneof ${oneof}, which would appear unset`)
 }
 
 function field({ reader, writer }: Pair<ProtoField>, types: Pair<FieldType>): readonly Breakage[] {
@@ -120,5 +120,5 @@ function extensions(pair: Pair<ProtoScope>): readonly Breakage[] {
     !statement.startsWith('extend ') || read.has(statement)
   return pair.writer.others.every(isKept)
     ? []
-    : unsure('has another extend, for which there is no rule')
+    : unsure('has a different extend, for which there is no compatibility rule')
 }

@@ -87,7 +87,7 @@ function readVarint(reader: ByteReader): number {
     if (shift < 32) value |= (byte & 0x7f) << shift
     if (byte < 0x80) return value
   }
-  throw new MalformedBytesError('a number of more than ten bytes')
+  throw new MalformedBytesError('a varint of more than 10 bytes')
 }
 
 /** An option: its number, its name, and the words for its values from 0 on. Without words it is a text. */

@@ -45,7 +45,7 @@ export function linkProto(
   for (const { path } of file.imports)
     if (!isBuiltIn(path) && !imports.some(({ name }) => name === path))
       throw new SchemaError(
-        `it imports ${quoted(path)}: register that file, and name it in the references`,
+        `it imports ${quoted(path)}: register that file, and list it in the references`,
       )
   const seen = new Set<string>()
   for (const [name, type] of declared(file, file.package)) {
@@ -98,14 +98,15 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     oneof,
   }: ProtoField): string | undefined => {
     const other = taken.get(number)
-    if (taken.has(name)) return 'is there twice'
-    if (other !== undefined) return `has the number ${number}, as ${other} has`
+    if (taken.has(name)) return 'is defined twice'
+    if (other !== undefined) return `has the number ${number}, which ${other} already uses`
     if (number < 1 || number > numberMax) return `has the number ${number}, not 1 to ${numberMax}`
     if (reserved(name) || reserved(number)) return 'has a name or number that is reserved'
     if (typeOf(types, scope, type) === undefined) return `has the unknown type ${type}`
     if (keyType !== undefined && !/^(bool|string|\w*(32|64))$/.test(keyType))
       return `has keys of the type ${keyType}`
-    if (label === 'required' && file.syntax === 'proto3') return 'is required, which proto3 has not'
+    if (label === 'required' && file.syntax === 'proto3')
+      return 'is required, which proto3 does not support'
     const needsLabel = file.syntax === 'proto2' && (keyType ?? oneof) === undefined
     if (needsLabel && label === undefined)
       return 'has no label: begin the file with syntax = "proto3";'

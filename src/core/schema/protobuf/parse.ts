@@ -34,7 +34,7 @@ export function parseProto(text: string): ProtoFile {
       const isPublic = !tokens.takes('weak') && tokens.takes('public')
       imports.push({ path: tokens.string(), isPublic })
     } else if (tokens.peek() === 'edition')
-      throw tokens.wrong('it names an edition, and only proto2 and proto3 are supported')
+      throw tokens.wrong('it declares an edition, but only proto2 and proto3 are supported')
     else throw tokens.expected('syntax, package, import, option, message, enum or service')
     tokens.expect(';')
   }

@@ -31,7 +31,7 @@ export function protoText(given: string): string {
 
 function fileOf(fields: WireFields): ProtoFile {
   if (fields.text(12) === 'editions')
-    throw new SchemaError('it names an edition, and only proto2 and proto3 are supported')
+    throw new SchemaError('it declares an edition, but only proto2 and proto3 are supported')
   const syntax = fields.text(12) === 'proto3' ? 'proto3' : 'proto2'
   const open = new Set(fields.numbers(10))
   return {

@@ -52,7 +52,7 @@ export class Tokens {
 
   /** A text, with its escapes as they are written; texts side by side are one. */
   string(): string {
-    if (!this.isString()) throw this.expected('a text in quotes')
+    if (!this.isString()) throw this.expected('a quoted string')
     let text = ''
     while (this.isString()) text += this.take().slice(1, -1)
     return text.replaceAll(/\\.|"/g, (found) => (found === '"' ? '\\"' : found))
@@ -64,7 +64,7 @@ export class Tokens {
 
   whole(): number {
     const sign = this.takes('-') ? -1 : 1
-    if (!/^(0[xX][\da-fA-F]+|\d+)$/.test(this.#next ?? '')) throw this.expected('a whole number')
+    if (!/^(0[xX][\da-fA-F]+|\d+)$/.test(this.#next ?? '')) throw this.expected('an integer')
     const word = this.take()
     return sign * (/^0\d/.test(word) ? parseInt(word, 8) : Number(word))
   }
@@ -82,12 +82,12 @@ export class Tokens {
   }
 
   expected(what: string): SchemaError {
-    const found = this.#next === undefined ? 'the text ends' : `there is ${quoted(this.#next)}`
-    return this.wrong(`${what} should come, and ${found}`)
+    const found = this.#next === undefined ? 'the end of the input' : quoted(this.#next)
+    return this.wrong(`expected ${what}, but found ${found}`)
   }
 
   wrong(why: string): SchemaError {
-    return new SchemaError(`at ${placeIn(this.#text, this.#at)} ${why}`)
+    return new SchemaError(`at ${placeIn(this.#text, this.#at)}: ${why}`)
   }
 
   #advance(): void {
@@ -99,7 +99,7 @@ export class Tokens {
     this.#next = first === '"' || first === "'" ? this.#quotedAt(first) : token.exec(text)?.[0]
     if (first !== undefined && this.#next === undefined)
       throw this.wrong(
-        `there is ${quoted(text.slice(this.#at, this.#at + 20))}, which is no Protobuf`,
+        `found ${quoted(text.slice(this.#at, this.#at + 20))}, which is not valid Protobuf`,
       )
   }
 

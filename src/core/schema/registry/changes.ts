@@ -61,8 +61,8 @@ function subjectToDelete(
     : refuse('SUBJECT_SOFT_DELETED', `${name} ${softlyAlready}`)
 }
 
-const softlyFirst = 'has to be deleted softly before it is deleted permanently.'
-const softlyAlready = 'is deleted softly already: only a permanent deletion is left.'
+const softlyFirst = 'must be soft-deleted before it is permanently deleted.'
+const softlyAlready = 'is already soft-deleted. It can only be deleted permanently now.'
 
 function versionToDelete(
   registry: Registry,
@@ -139,7 +139,7 @@ export function decideConfigure(
     const versions = subject === undefined ? registry.allVersions() : registry.versionsOf(subject)
     if (versions.some(({ isDeleted }) => !isDeleted))
       return notPermitted(
-        'There are schemas already, so the mode IMPORT has to be forced: force=true.',
+        'The registry already has schemas. To switch to IMPORT mode anyway, set force=true.',
       )
   }
   const { compatibility, normalize } =

@@ -75,12 +75,12 @@ export function decodeCopy(bytes: Uint8Array): RegistryCopy {
   if (typeof found === 'number' && found !== format)
     throw new MalformedBytesError(`it has format ${found}, and this version reads format ${format}`)
   if (found !== format || typeof leaderEpoch !== 'number' || recordCount !== lines.length)
-    throw new MalformedBytesError('it is no whole copy of a schema registry')
+    throw new MalformedBytesError('it is not a complete copy of a schema registry')
   const records = lines.map(({ key, value }, index) => {
     const isText = typeof key === 'string' && typeof value === 'string'
     const record = isText ? registryCodec.decode({ key: utf8(key), value: utf8(value) }) : undefined
     if (record !== undefined && record.type !== 'left-out') return record
-    throw new MalformedBytesError(`its line ${index + 2} is no record of a schema registry`)
+    throw new MalformedBytesError(`its line ${index + 2} is not a schema registry record`)
   })
   return { leaderEpoch, records }
 }
@@ -96,7 +96,7 @@ export function planRestore(here: Registry, copy: RegistryCopy, life: string): R
   const reused = there.retiredIds().filter(([id, checksum]) => meansOther(here, id, checksum))
   const conflicts = [
     ...lacking.flatMap((one) => conflictOf(here, one) ?? []),
-    ...reused.map(([id]) => `the id ${id} of a deleted schema stands for another one here`),
+    ...reused.map(([id]) => `ID ${id} of a deleted schema belongs to a different schema here`),
   ]
   const added = new Set(lacking)
   const isEmpty = here.ids().length === 0
@@ -128,9 +128,9 @@ function conflictOf(
   { subject, version, id, schema }: StoredVersion,
 ): string | undefined {
   if (meansOther(here, id, checksumOf(schema)))
-    return `the id ${id} of ${quoted(subject)} stands for another schema here`
+    return `ID ${id} of ${quoted(subject)} belongs to a different schema here`
   if (here.version(subject, version) === undefined) return undefined
-  return `version ${version} of ${quoted(subject)} has another id here than ${id}`
+  return `version ${version} of ${quoted(subject)} has an ID other than ${id} here`
 }
 
 function meansOther(here: Registry, id: number, checksum: number): boolean {

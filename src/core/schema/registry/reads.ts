@@ -70,7 +70,7 @@ export function listVersions(
     .map((one) => shownVersion(withTexts ? one : { ...one, schema: { ...one.schema, text: '' } }))
   if (shown.reduce((sum, { schema }) => sum + schema.text.length, 0) <= answerLengthMax)
     return { ok: true, value: shown }
-  const message = `These schemas have more than ${answerLengthMax} characters: ask for fewer subjects at once.`
+  const message = `These schemas have more than ${answerLengthMax} characters. Request fewer subjects at once.`
   return refuse('INVALID_REQUEST', message)
 }
 
@@ -133,8 +133,8 @@ function unknownId(registry: Registry, id: number): Refusal {
   const why =
     registry.retired(id) === undefined
       ? 'There is no schema'
-      : 'Somebody has permanently deleted the schema'
-  return refuse('SCHEMA_NOT_FOUND', `${why} with the id ${id}.`)
+      : 'A client has permanently deleted the schema'
+  return refuse('SCHEMA_NOT_FOUND', `${why} with ID ${id}.`)
 }
 
 /** A schema with the texts of all that it refers to, each after its own. Refuses circles, which another registry may have stored. */
@@ -151,7 +151,7 @@ export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedS
       if (target === undefined) return `it refers to ${what}, which does not exist`
       if (target.schema.type !== schema.type)
         return `it refers to ${what}, which is ${target.schema.type}`
-      if (path.includes(target)) return `its references go round in a circle at ${what}`
+      if (path.includes(target)) return `its references form a cycle at ${what}`
       const key = JSON.stringify([name, subject, version])
       if (done.has(key)) continue
       if (done.add(key).size > importCountMax)
@@ -166,8 +166,8 @@ export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedS
   const value = { type: schema.type, text: schema.text, imports }
   if (wrong === undefined && lengthOf(value) <= answerLengthMax / 4) return { ok: true, value }
   const why =
-    wrong ?? `with all that it refers to it has more than ${answerLengthMax / 4} characters`
-  return refuse('INVALID_SCHEMA', `The schema is refused: ${why}.`)
+    wrong ?? `including its references, it has more than ${answerLengthMax / 4} characters`
+  return refuse('INVALID_SCHEMA', `The schema is invalid: ${why}.`)
 }
 
 function lengthOf({ text, imports }: TypedSource): number {
@@ -211,20 +211,20 @@ export function findingsOf(registry: Registry): readonly string[] {
       .withId(id)
       .slice(0, 5)
       .map((one) => `version ${one.version} of ${one.subject}`)
-    return `The id ${id} stands for different schemas: ${places.join(', ')}. Readers that name no subject get the first.`
+    return `ID ${id} is used by different schemas: ${places.join(', ')}. Readers that specify no subject get the first.`
   })
   const more = ambiguous.length - conflicts.length
   const reasons = {
-    unreadable: 'are none of a schema registry',
+    unreadable: 'are not schema registry records',
     context: 'belong to contexts, which are not supported',
   }
   return [
     ...conflicts,
-    ...(more > 0 ? [`${more} more ids stand for different schemas.`] : []),
+    ...(more > 0 ? [`${more} more IDs are used by different schemas.`] : []),
     ...Array.from(
       registry.leftOut(),
       ([why, { count, first }]) =>
-        `Records that ${reasons[why]} are left out: ${count}, the first at offset ${first}.`,
+        `Records that ${reasons[why]} are skipped: ${count}, the first at offset ${first}.`,
     ),
   ]
 }

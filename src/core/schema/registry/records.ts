@@ -206,11 +206,11 @@ function text(value: unknown): string {
 function whole(value: unknown): number {
   const isWhole = typeof value === 'number' && Number.isInteger(value)
   if (isWhole && value >= 0 && value <= schemaNumberMax) return value
-  throw new MalformedBytesError('no id or version')
+  throw new MalformedBytesError('invalid ID or version')
 }
 
 function oneOf<W extends string>(words: readonly W[], value: unknown): W {
   const word = words.find((one) => one === value)
-  if (word === undefined) throw new MalformedBytesError('an unknown word')
+  if (word === undefined) throw new MalformedBytesError('unknown enum value')
   return word
 }

@@ -48,26 +48,27 @@ export function refuseSubject(subject: string): Refusal | undefined {
   const isPlain =
     subject !== '' && subject.length <= subjectLengthMax && !/[\0-\x1f\x7f]|\p{Cs}/u.test(subject)
   if (isPlain && subject !== '__GLOBAL') return undefined
-  const rule = `it has 1 to ${subjectLengthMax} characters, and no control characters`
-  return refuse('INVALID_SUBJECT', `${quoted(subject)} is no name for a subject: ${rule}.`)
+  const rule = `it must have 1 to ${subjectLengthMax} characters and no control characters`
+  return refuse('INVALID_SUBJECT', `${quoted(subject)} is not a valid subject name: ${rule}.`)
 }
 
 /** The schema with a number for each reference to a latest version. Refuses what is too large, before any work on it. */
 export function pinned(registry: Registry, schema: SchemaText): Outcome<SchemaText> {
   const invalid = (why: string): Refusal =>
-    refuse('INVALID_SCHEMA', `The schema is refused: ${why}`)
+    refuse('INVALID_SCHEMA', `The schema is invalid: ${why}`)
   const bytes = schema.text.length > schemaBytesMax ? schema.text.length : utf8(schema.text).length
   if (bytes > schemaBytesMax)
-    return invalid(`it has ${bytes} bytes, and the bound is ${schemaBytesMax}.`)
+    return invalid(`it has ${bytes} bytes, but the limit is ${schemaBytesMax}.`)
   if (schema.text.trim() === '') return invalid('its text is empty.')
   if (schema.references.length > importCountMax)
     return invalid(`it refers to more than ${importCountMax} schemas.`)
   const references: SchemaReference[] = []
   for (const { name, subject, version } of schema.references) {
     const target = versionIn(registry, { subject, version, withDeleted: version > 0 })
-    if (!target.ok) return invalid(`its reference ${quoted(name)} leads nowhere. ${target.message}`)
+    if (!target.ok)
+      return invalid(`its reference ${quoted(name)} cannot be resolved. ${target.message}`)
     if (name.length > subjectLengthMax || references.some((other) => other.name === name))
-      return invalid(`the name of its reference ${quoted(name)} is too long, or there twice.`)
+      return invalid(`the name of its reference ${quoted(name)} is too long or is a duplicate.`)
     references.push({ name, subject, version: target.value.version })
   }
   return { ok: true, value: { ...schema, references } }
@@ -128,7 +129,7 @@ export function planCheck(
     if (!old.ok)
       return {
         ...old,
-        message: `Version ${one.version} of ${quoted(subject)} is broken. ${old.message}`,
+        message: `Version ${one.version} of ${quoted(subject)} is invalid. ${old.message}`,
       }
     const [isRead, isReader] = [
       !compatibility.startsWith('FORWARD'),
@@ -153,9 +154,9 @@ export function refuseRegistration(
   const { mode } = registry.settingsOf(subject)
   const name = `The subject ${quoted(subject)}`
   if (mode === 'IMPORT' && wanted.id === undefined)
-    return notPermitted(`${name} is in the mode IMPORT: it takes schemas only with their ids.`)
+    return notPermitted(`${name} is in IMPORT mode, which requires an ID with each schema.`)
   if (mode === 'READWRITE' && wanted.id !== undefined)
-    return notPermitted(`${name} takes a schema with its id only in the mode IMPORT.`)
+    return notPermitted(`${name} accepts a schema with an explicit ID only in IMPORT mode.`)
   const gone = schema.references.find(
     (one) => registry.version(one.subject, one.version)?.isDeleted === true,
   )
@@ -178,7 +179,7 @@ export function refuseReadOnly(
   const { mode } = registry.settingsOf(subject)
   const name = subject === undefined ? 'The registry' : `The subject ${quoted(subject)}`
   return mode.startsWith('READONLY')
-    ? notPermitted(`${name} is in the mode ${mode}: set READWRITE first.`)
+    ? notPermitted(`${name} is in ${mode} mode. Set the mode to READWRITE first.`)
     : undefined
 }
 
@@ -202,7 +203,7 @@ export function decideRegister(
     wanted.id === undefined ? version === next : registry.version(subject, version) === undefined
   if (!isFree || version < 1 || version > schemaNumberMax)
     return notPermitted(
-      `The subject ${quoted(subject)} cannot get the version ${version}: its next one is ${next}.`,
+      `The subject ${quoted(subject)} cannot have version ${version}: its next version is ${next}.`,
     )
   const lastId = safeLastId(registry, { life, wallMs })
   const twin = registry
@@ -218,9 +219,11 @@ export function decideRegister(
     registry.withId(id).length > 0 ||
     (registry.retired(id) ?? checksumOf(schema)) !== checksumOf(schema)
   if (twin === undefined && isTaken)
-    return notPermitted(`The id ${id} stands, or once stood, for another schema.`)
+    return notPermitted(`ID ${id} is or was used by a different schema.`)
   if (id > schemaNumberMax)
-    return notPermitted(`The registry has no ids left: the last one is ${schemaNumberMax}.`)
+    return notPermitted(
+      `The registry has run out of schema IDs: the maximum is ${schemaNumberMax}.`,
+    )
   const value = { subject, version, id, isDeleted: false, schema }
   const records: readonly RegistryRecord[] = [
     { type: 'last-id', value: { id: Math.max(id, lastId), life } },

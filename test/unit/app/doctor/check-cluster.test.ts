@@ -68,7 +68,7 @@ test('a super user that no caller can match is named once, with the brokers that
   const superUsers = new Map(settings.map((setting, index) => [index + 1, setting]))
   const wrong = checkCluster(cluster([], { superUsers })).filter(({ isOk }) => !isOk)
   expect(wrong.map(({ message }) => message)).toEqual([
-    expect.stringMatching(/^No caller can match User:\* in super.users.* on broker 1, 3.$/),
+    expect.stringMatching(/^No principal can match User:\* in super.users.* on broker 1, 3.$/),
   ])
 })
 

@@ -129,7 +129,7 @@ test('today’s program reads old records in every way, and asks for each id onc
     { item: 'jam', count: 2, note: 'x' },
     { item: 'tea', count: 3, note: null },
   ]
-  const unknown: unknown = expect.stringContaining('There is no schema with the id 99')
+  const unknown: unknown = expect.stringContaining('There is no schema with ID 99')
   expect(await valuesOf(client, newOrders, 6)).toStrictEqual([
     ...expected,
     unknown,

@@ -21,7 +21,7 @@ const changing = apisOfBrokers().filter(
 
 const caller = { principal: 'User:ann', peer: '10.0.0.1:99', nameOf: () => 'orders' }
 const code = 'TOPIC_AUTHORIZATION_FAILED'
-const error = { code, message: 'User:ann lacks it. This grants it: x' } as const
+const error = { code, message: 'User:ann lacks it. To grant it, run: x' } as const
 const refused = { isAllowed: false, reason: 'User:ann lacks it' }
 
 function eventsOf(api: ApiName, request: object, response: object): readonly AuditEvent[] {

@@ -78,8 +78,8 @@ test('no setting of Kafka is called unknown while a node runs, and no password i
     return checked.ok ? '' : checked.message
   }
   const changeable = kafkas.filter(({ changed }) => changed === 'per-broker')
-  expect(changeable.filter(({ key }) => refusalOf(key).includes('is no config'))).toEqual([])
+  expect(changeable.filter(({ key }) => refusalOf(key).includes('is not a config'))).toEqual([])
   expect(refusalOf('sasl.kerberos.min.time.before.relogin')).toBe('')
   for (const key of ['zookeeper.ssl.keystore.password', 'password.encoder.secret'])
-    expect(refusalOf(key)).toContain('about security')
+    expect(refusalOf(key)).toContain('is a security setting')
 })

@@ -46,10 +46,10 @@ test('a flag wins over the environment, the environment over the file, the file 
 
 test('an unknown key is refused with the nearest known one', () => {
   expect(messageOf(parseSettings([file({ 'log.segment.byte': '1' })]))).toBe(
-    'Setting log.segment.byte in node.properties is unknown: did you mean log.segment.bytes? All are listed by: sluice config show',
+    'Setting log.segment.byte in node.properties is unknown: did you mean log.segment.bytes? To list all settings, run: sluice config show',
   )
   expect(messageOf(parseSettings([environmentLayer({ SLUICE_NODEID: '1' }, []).layer]))).toBe(
-    'Setting SLUICE_NODEID in the environment is unknown: did you mean SLUICE_NODE_ID? All are listed by: sluice config show',
+    'Setting SLUICE_NODEID in the environment is unknown: did you mean SLUICE_NODE_ID? To list all settings, run: sluice config show',
   )
 })
 
@@ -60,7 +60,7 @@ test('a reserved variable is no setting', () => {
 
 test('a value out of bounds is refused with the bound', () => {
   expect(messageOf(parseSettings([file({ 'num.partitions': '0' })]))).toBe(
-    "Setting num.partitions in node.properties must be a whole number from 1 to 100000, not '0'.",
+    "Setting num.partitions in node.properties must be an integer from 1 to 100000, not '0'.",
   )
   expect(messageOf(parseSettings([file({ 'num.partitions': '1000001' })]))).toContain(
     'from 1 to 100000',
@@ -68,7 +68,7 @@ test('a value out of bounds is refused with the bound', () => {
 })
 
 test('text that is no number, truth value or known word is refused', () => {
-  expect(messageOf(parseSettings([file({ 'node.id': '1.5' })]))).toContain('a whole number from 0')
+  expect(messageOf(parseSettings([file({ 'node.id': '1.5' })]))).toContain('an integer from 0')
   expect(messageOf(parseSettings([file({ 'node.id': '' })]))).toContain("not ''")
   expect(messageOf(parseSettings([file({ 'auto.leader.rebalance.enable': 'yes' })]))).toContain(
     'true or false',
@@ -130,7 +130,7 @@ test('settings of Kafka in another unit or under another name count, those witho
     'log.cleaner.io.max.bytes.per.second': -1,
   })
   expect(parsed.remarks).toEqual([
-    'Settings of Kafka in node.properties that steer nothing here: num.io.threads, sasl.kerberos.service.name.',
+    'Kafka settings in node.properties that are accepted but ignored: num.io.threads, sasl.kerberos.service.name.',
   ])
   const own = parseSettings([file({ 'log.retention.hours': '2', 'log.retention.ms': '7' })])
   expect(own).toMatchObject({ settings: { 'log.retention.ms': 7 } })

@@ -18,9 +18,9 @@ test('a value out of bounds is refused with what was expected', () => {
     const parsed = parseSettingValue(settings[key], text)
     return parsed.ok ? 'accepted' : parsed.expected
   }
-  expect(expected('num.partitions', '0')).toBe('a whole number from 1 to 100000')
-  expect(expected('log.roll.ms', '0')).toBe('a whole number of at least 1')
-  expect(expected('num.partitions', '1e3')).toBe('a whole number from 1 to 100000')
+  expect(expected('num.partitions', '0')).toBe('an integer from 1 to 100000')
+  expect(expected('log.roll.ms', '0')).toBe('an integer of at least 1')
+  expect(expected('num.partitions', '1e3')).toBe('an integer from 1 to 100000')
   expect(expected('log.flush', 'never')).toBe('one of ack, interval')
   expect(expected('auto.create.topics.enable', 'yes')).toBe('true or false')
   expect(expected('leader.imbalance.per.broker.percentage', '101')).toBe('a number from 0 to 100')

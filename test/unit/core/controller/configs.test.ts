@@ -133,7 +133,7 @@ test('a compaction lag that ends before it may begin is refused, when created an
   const created = clerk.create('lags', {
     configs: { 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '5' },
   })
-  expect(JSON.stringify(created)).toContain('min.compaction.lag.ms is 10, more than')
+  expect(JSON.stringify(created)).toContain('min.compaction.lag.ms (10) must not exceed')
   expect(clerk.image().topicIds.has('lags')).toBe(false)
   expect(codeOf(clerk, topic, 'max.compaction.lag.ms', '5')).toBe('ok')
   expect(codeOf(clerk, topic, 'min.compaction.lag.ms', '6')).toBe('INVALID_CONFIG')

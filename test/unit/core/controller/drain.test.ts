@@ -45,7 +45,7 @@ test('a broker is forgotten once it has no replicas and has stopped, and its set
   expect(leave(2)).toMatch(/still has a replica of 1 partition, .*: sluice broker drain 2$/)
   clerk.move('t', 0, [1])
   clerk.alter('t', 0, { isr: [2, 1] })
-  expect(leave(2)).toMatch(/in service: stop its process/)
+  expect(leave(2)).toMatch(/still running. Stop its process/)
   clerk.fence(2)
   expect(leave(2)).toBe('gone')
   expect([...clerk.image().brokers.keys()]).toEqual([1])

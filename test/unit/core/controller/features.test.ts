@@ -44,7 +44,9 @@ test('a level that not every broker supports, and an unknown feature, are refuse
   clerk.bringUp(1)
   expect(update(clerk, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
   expect(update(clerk, 'metadata.version', 5)).toMatch(/at levels 1 to 4, not at 5/)
-  expect(update(clerk, 'nonsense', 1)).toMatch(/no feature "nonsense": there are metadata.version/)
+  expect(update(clerk, 'nonsense', 1)).toMatch(
+    /no feature "nonsense". Known features: metadata.version/,
+  )
 })
 
 /** A voter of the metadata log that has fetched, and says or does not say what it can read. */
@@ -95,7 +97,7 @@ test.each<{
   {
     who: 'a controller that is down',
     controllers: [controller(8, silent)],
-    answer: /: controller 8 does not answer\./,
+    answer: /: controller 8 is not responding\./,
   },
   {
     who: 'a follower without a vote',
@@ -125,7 +127,7 @@ test('at the first level, where no broker can leave, an old one is named without
   update(clerk, 'metadata.version', 1, true)
   clerk.register(4, { features: [] })
   expect(update(clerk, 'metadata.version', 2)).toMatch(
-    /broker 4, .*\nStart the version .* there\.$/,
+    /broker 4, .*\nRun the same version .* on those nodes\.$/,
   )
 })
 
@@ -147,7 +149,9 @@ test('partitions move only where all nodes know how, and the level stays while o
   expect(clerk.move('t', 0, [2])).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
   update(clerk, 'metadata.version', 3)
   expect(clerk.move('t', 0, [2])).toMatchObject({ ok: true })
-  expect(update(clerk, 'metadata.version', 1, true)).toMatch(/^Partitions are moving/)
+  expect(update(clerk, 'metadata.version', 1, true)).toMatch(
+    /^Older nodes do not support partition reassignment/,
+  )
 })
 
 test('a new cluster may use the extensions; one at level 3 is told how to get them', () => {
@@ -174,7 +178,9 @@ test('a quota that older nodes would pass over waits for level 4, and keeps the 
     return outcome.ok ? outcome.value.resources[0]?.error?.code : outcome.code
   }
   expect(set('user', 'producer_byte_rate', '10')).toBeUndefined()
-  expect(update(clerk, 'metadata.version', 3, true)).toMatch(/^There are quotas/)
+  expect(update(clerk, 'metadata.version', 3, true)).toMatch(
+    /^Older nodes would ignore some quotas/,
+  )
   set('user', 'producer_byte_rate')
   expect(set('client', 'producer_byte_rate', '10')).toBeUndefined()
   expect(update(clerk, 'metadata.version', 3, true)).toBe('ok')

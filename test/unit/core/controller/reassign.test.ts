@@ -119,10 +119,10 @@ test('targets that cannot be are refused, each with its reason', () => {
     const outcome = clerk.move('t', 0, replicas)
     return outcome.ok ? outcome.value.partitions[0]?.error?.message : outcome.message
   }
-  expect(refused([])).toMatch(/name at least one broker/)
-  expect(refused([1, 1])).toMatch(/a broker is named twice/)
+  expect(refused([])).toMatch(/specify at least one broker/)
+  expect(refused([1, 1])).toMatch(/a broker is listed twice/)
   expect(refused([1, 9])).toMatch(/broker 9 is not registered/)
-  expect(refused([1, 3])).toMatch(/broker 3 has no log directory that works/)
+  expect(refused([1, 3])).toMatch(/broker 3 has no usable log directory/)
   expect(codeOf(clerk.move('none', 0, [1]))).toBe('UNKNOWN_TOPIC_OR_PARTITION')
   expect(clerk.partition('t', 0).replicas).toEqual([1, 2])
 })

@@ -81,6 +81,6 @@ test('older nodes never meet these records', () => {
   levelTo(clerk, 3)
   expect(clerk.ask('alter-users', { changes })).toMatchObject({ ok: true })
   expect(levelTo(clerk, 2)).toMatchObject({
-    message: expect.stringMatching(/^There are users/) as unknown,
+    message: expect.stringMatching(/^Older nodes do not support users/) as unknown,
   })
 })

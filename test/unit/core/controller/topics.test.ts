@@ -103,7 +103,7 @@ test('configs are checked, and the nearest known key is named', () => {
         {
           error: {
             code: 'INVALID_CONFIG',
-            message: '"segment.byte" is no config of topic t: did you mean segment.bytes?',
+            message: '"segment.byte" is not a config of topic t: did you mean segment.bytes?',
           },
         },
       ],

@@ -40,7 +40,7 @@ test('a member that joins, and what it takes over', () => {
   })
   expect(changes.map(({ what }) => what)).toEqual([
     'b 01234567 joined from 10.0.0.1',
-    'a 01234567 gives up orders-1',
+    'a 01234567 released orders-1',
     'b 01234567 reads orders-1',
   ])
 })
@@ -49,6 +49,10 @@ test('a member that left by itself is told from one that fell silent', () => {
   const [before, after] = [classic({ a: [0], b: [1], c: [] }), classic({ c: [0, 1] })]
   const whyGone = (id: string): string | undefined => (id.startsWith('a-') ? 'it left' : undefined)
   const [a, b] = changesBetween(before, after, { topics, whyGone })
-  expect(a).toEqual({ type: 'cause', what: 'a 01234567 (orders-0) is gone', why: 'it left' })
-  expect(b?.why).toContain('nothing was heard of it any more')
+  expect(a).toEqual({
+    type: 'cause',
+    what: 'a 01234567 (orders-0) is no longer a member',
+    why: 'it left',
+  })
+  expect(b?.why).toContain('its session timed out')
 })

@@ -159,7 +159,7 @@ test('a member with an assignor or a pattern that is none is told what there is,
   const count = clerk.records.length
   expect(refused({ assignor: 'fair' })).toMatchObject({
     code: 'UNSUPPORTED_ASSIGNOR',
-    message: 'There is no assignor fair: there are uniform and range.',
+    message: 'There is no assignor fair. Supported assignors: uniform and range.',
   })
   expect(refused({ topicPattern: 'orders(' })).toMatchObject({ code: 'INVALID_REGULAR_EXPRESSION' })
   expect(refused({ instanceId: 'i' })).toMatchObject({ code: 'UNRELEASED_INSTANCE_ID' })

@@ -67,11 +67,11 @@ test('what cannot be read is refused with the reason', () => {
     '(a': 'a ( is not closed',
     'a)': 'a ) closes nothing',
     '[a': 'a [ is not closed',
-    '*a': 'a * stands where it cannot',
+    '*a': 'unexpected *',
     'a(?=b)': 'a (? is not supported',
     '\\bx': '\\b is not supported',
-    'a{3,2}': 'it repeats from more to fewer',
-    '(a{999}){999}': 'it repeats too much',
+    'a{3,2}': 'a repetition has a minimum above its maximum',
+    '(a{999}){999}': 'its repetition counts are too large',
   }
   for (const [pattern, reason] of Object.entries(faults)) {
     const parsed = parseTopicPattern(pattern)

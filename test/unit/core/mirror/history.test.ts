@@ -49,11 +49,11 @@ test('the notes stay few, however often the source changes its leader', () => {
 
 test.each([
   ['has gone on', { startOffset: 120, epoch: 5, epochEndOffset: 120 }, undefined],
-  ['lost a tail', { startOffset: 0, epoch: 5, epochEndOffset: 119 }, /from offset 119 on/],
+  ['lost a tail', { startOffset: 0, epoch: 5, epochEndOffset: 119 }, /diverge at offset 119,/],
   [
     'has more of the epoch before instead',
     { startOffset: 0, epoch: 4, epochEndOffset: 130 },
-    /from offset 100 on/,
+    /diverge at offset 100,/,
   ],
   [
     'dropped one record too many',

@@ -101,13 +101,13 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
       'a property more in a closed object',
       closed({ a: text }),
       closed({ a: text, b: text }),
-      '$.b is written, and',
+      '$.b is written, but',
     ],
     [
       'a property less in an open object',
       open({ a: text, b: text }),
       open({ a: text }),
-      '$.b is known only to the reader',
+      '$.b is defined only by the reader',
     ],
     [
       'a property that a pattern covered',
@@ -164,9 +164,14 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
       'no if',
       { ...text, if: { minLength: 3 }, then: { pattern: 'a' } },
       text,
-      'Cannot say whether',
+      'Cannot determine whether',
     ],
-    ['no contains', { type: 'array', contains: text }, { type: 'array' }, 'Cannot say whether'],
+    [
+      'no contains',
+      { type: 'array', contains: text },
+      { type: 'array' },
+      'Cannot determine whether',
+    ],
   ])('%s', (_, narrow, wide, problem) => {
     expect(verdict('JSON', wide, narrow)).toBe('')
     expect(verdict('JSON', narrow, wide)).toContain(problem)
@@ -282,7 +287,7 @@ describe('Protobuf', () => {
       'an extension is removed',
       `${proto2('extensions 5 to 9;')} extend Order { optional int32 x = 5; }`,
       proto2(''),
-      'Cannot say',
+      'Cannot determine',
     ],
   ])('%s', (_, before, after, problem) => {
     if (problem === '') expect(verdict('PROTOBUF', after, before)).toBe('')
@@ -414,24 +419,28 @@ test.each<[SchemaType, unknown, string]>([
   [
     'AVRO',
     record({ name: 'a', type: 'string', default: null }),
-    'Order.a is string, and its default is null',
+    'Order.a is string, but its default is null',
   ],
   ['AVRO', record({ name: 'a-b', type: 'int' }), '"a-b"'],
   ['AVRO', record({ name: 'a', type: 'Order', default: {} }), 'more than 400 deep'],
   ['AVRO', '['.repeat(100_000), 'nested more than 128 deep'],
   ['JSON', { type: 'text' }, '#/type is "text"'],
   ['JSON', open({ a: 5 }), '#/properties/a is 5'],
-  ['JSON', { $ref: 'http://127.0.0.1:1/order.json' }, 'nothing is fetched'],
-  ['JSON', { $ref: '#/$defs/gone' }, 'leads to no schema'],
-  ['PROTOBUF', proto('int32 a = 1'), 'line 1, column 49 ; should come'],
-  ['PROTOBUF', proto('int32 a = 1; int32 b = 1;'), 'Order.b has the number 1, as a has'],
+  ['JSON', { $ref: 'http://127.0.0.1:1/order.json' }, 'are not fetched'],
+  ['JSON', { $ref: '#/$defs/gone' }, 'cannot be resolved'],
+  ['PROTOBUF', proto('int32 a = 1'), 'line 1, column 49: expected ;'],
+  [
+    'PROTOBUF',
+    proto('int32 a = 1; int32 b = 1;'),
+    'Order.b has the number 1, which a already uses',
+  ],
   ['PROTOBUF', proto('reserved 1 to 3; int32 a = 2;'), 'reserved'],
   ['PROTOBUF', proto('Money a = 1;'), 'unknown type Money'],
-  ['PROTOBUF', proto('', 'import "money.proto";'), 'name it in the references'],
+  ['PROTOBUF', proto('', 'import "money.proto";'), 'list it in the references'],
   ['PROTOBUF', 'edition = "2023";', 'only proto2 and proto3'],
   ['PROTOBUF', 'message A {'.repeat(50_000), 'more than 128 deep'],
-  ['PROTOBUF', '/* '.repeat(100_000), 'no Protobuf'],
-  ['PROTOBUF', 'order', 'The schema is refused'],
+  ['PROTOBUF', '/* '.repeat(100_000), 'not valid Protobuf'],
+  ['PROTOBUF', 'order', 'The schema is invalid'],
 ])('%s that is no schema is refused with the place: case %#', (type, schema, message) => {
   expect(verdict(type, schema)).toContain(message)
 })
@@ -444,6 +453,6 @@ test('a comparison that would take too long ends with "cannot say"', () => {
       size: 1,
     }))
   expect(verdict('AVRO', union('A'), union('B'))).toContain(
-    'Cannot say whether it fits version 1: it takes more than',
+    'Cannot determine compatibility with version 1: it takes more than',
   )
 })

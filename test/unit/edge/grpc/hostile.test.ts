@@ -152,7 +152,7 @@ test('a request that cannot be read is refused by its id, and the stream goes on
       ),
     ),
   ])
-  expect(text).toContain('Not a request: not a topic id (22 characters of base64url).')
+  expect(text).toContain('Not a request: not a topic ID (22 characters of base64url).')
   expect(text).toContain('BBBBBBBBBBBBBBBBBBBBBB')
   session.destroy()
   await listener.close({ graceMs: 0 })

@@ -29,7 +29,7 @@ test.each([
   const read = (producerId: number): unknown =>
     mappings[api].readRequest(serialize({ transactionalId: 'billing', producerId }))
   expect(read(5)).toMatchObject({ producerId: 5 })
-  expect(() => read(-5)).toThrow('a producer id')
+  expect(() => read(-5)).toThrow('a producer ID')
 })
 
 test('every field of a Hello survives the wire', () => {

@@ -79,7 +79,7 @@ test('a registry that has an id for another schema, or that is not the clusterâ€
     await expect(schemas.list()).rejects.toThrow('is off')
     await schemas.takeOver()
     await schemas.register('own', { text: '"int"' })
-    await expect(restore(stage)).rejects.toThrow(/the id 1 of .a. stands for another schema/)
+    await expect(restore(stage)).rejects.toThrow(/ID 1 of .a. belongs to a different schema/)
     expect(await schemas.list()).toHaveLength(1)
   })
 })
@@ -110,7 +110,7 @@ test('a registry with other ids keeps its schemas and settings, and a restore th
 
 test('a copy that lacks its end is refused', async () => {
   await onTiers(1, async (stage) => {
-    await expect(restore(stage, copy.subarray(0, -9))).rejects.toThrow('no whole copy')
+    await expect(restore(stage, copy.subarray(0, -9))).rejects.toThrow('not a complete copy')
   })
 })
 

@@ -156,7 +156,7 @@ test('the error of a refused record names it, also when nobody waited for that r
   }))
   await producer.sendMany('t', records)
   await expect(producer.flush()).rejects.toThrow(
-    /^1 records .*with key "b": .* has time 1000000000000000/,
+    /^1 records .*with key "b": .* has timestamp 1000000000000000/,
   )
 })
 

@@ -22,7 +22,7 @@ test('a leader that died is why another one leads, and it returns when it is in 
   expect(topic).toMatch(/^topic orders was created\norders-0 was created on brokers/)
   expect(topic).toMatch(
     new RegExp(
-      `orders-0: broker \\d leads instead of broker ${id}, because broker ${id} was fenced`,
+      `orders-0: broker \\d replaced broker ${id} as the leader, because broker ${id} was fenced`,
     ),
   )
   await cluster.start(id)
@@ -32,7 +32,7 @@ test('a leader that died is why another one leads, and it returns when it is in 
   )
   const broker = await why(client, { type: 'broker', name: String(id) })
   expect(broker).toMatch(
-    new RegExp(`broker ${id} was fenced[^]*broker ${id} started\nbroker ${id} serves`),
+    new RegExp(`broker ${id} was fenced[^]*broker ${id} started\nbroker ${id} is online`),
   )
   expect(await why(client, { type: 'controller', name: '' })).toMatch(
     /^node \d is the active controller, in epoch \d+, because the quorum elected its first leader/,
@@ -69,9 +69,9 @@ test('a group tells who joined, who left or fell silent, and what moved because 
   await cluster.advance(1000)
   const group = await why(client, { type: 'group', name: 'billing' })
   expect(group).toMatch(/^first \S+ joined from .*\nfirst \S+ reads orders-0, orders-1/)
-  expect(group).toMatch(/second \S+ joined from .*\nfirst \S+ gives up orders-\d, because second/)
+  expect(group).toMatch(/second \S+ joined from .*\nfirst \S+ released orders-\d, because second/)
   expect(group).toMatch(
-    /second \S+ \(orders-\d\) is gone, because it left\nfirst \S+ reads orders-\d, because second/,
+    /second \S+ \(orders-\d\) is no longer a member, because it left\nfirst \S+ reads orders-\d, because second/,
   )
   await client.close()
   await reading.catch(() => undefined)

@@ -86,7 +86,7 @@ test('nothing but the mirror changes a copy: no record, no marker, no deletion, 
     ]
     for (const attempt of tries)
       await expect(attempt()).rejects.toThrow(
-        /read-only copy.*sluice mirror promote --topics orders/,
+        /read-only mirror.*sluice mirror promote --topics orders/,
       )
     await stage.brokers.sleep(1000)
     stage.fill(stage.log(), 1)
@@ -102,14 +102,14 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
       stage.log().elect(2, 3)
       stage.fill(stage.log(), 9)
     },
-    /differ from offset 7 on, and the copy ends at 10/,
+    /diverge at offset 7, and the mirror topic ends at 10/,
   ],
   [
     'lost a whole epoch',
     (stage) => {
       stage.log().elect(2, 7)
     },
-    /differ from offset 3 on/,
+    /diverge at offset 3,/,
   ],
   [
     'dropped records before they were copied',
@@ -117,7 +117,7 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
       stage.fill(stage.log(), 5)
       stage.log().dropTo(13)
     },
-    /dropped offsets 10 to 12 before/,
+    /deleted offsets 10 to 12 before/,
   ],
   [
     'was deleted and made again',
@@ -254,11 +254,11 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
         { topics: 'order' },
         /No topic .* matches order, as a pattern of whole names. It has orders, taken/,
       ],
-      [{ topics: '*' }, /Any text is written \.\*/],
+      [{ topics: '*' }, /To match any string, use \.\*/],
       [{ except: 'taken;audit' }, /No topic can match taken;audit/],
       [{ topics: 'orders,a b' }, /No topic can match a b/],
       [{ groups: 'billing,^a^b' }, /No group can match \^a\^b/],
-      [{}, /taken is a topic of this cluster/],
+      [{}, /taken already exists in this cluster/],
       [{ syncMs: 0 }, /every 100 ms/],
     ] as const
     for (const [mirror, why] of wrong) await expect(stage.start(mirror)).rejects.toThrow(why)
@@ -269,7 +269,7 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
     await expect(stage.start({ topics: 'orders' })).rejects.toThrow(/needs metadata.version 4/)
     await stage.client.admin.updateFeatures({ 'metadata.version': 4 })
     await stage.eventually(async () => stage.start({ topics: 'orders' }).catch(() => undefined))
-    await expect(lower()).rejects.toThrow(/There is a mirror/)
+    await expect(lower()).rejects.toThrow(/do not support mirrors/)
   })
 })
 
@@ -283,10 +283,10 @@ test('a start names each pattern that matches no topic yet', async () => {
       except: '.*secret,secret*',
     })
     expect(problems.map((one) => one.split(/ no (?:topic|group)/)[0])).toEqual([
-      'The pattern audit takes',
-      'The pattern __own takes',
-      'The pattern secret* leaves out',
-      'The pattern billing;audit takes',
+      'The pattern audit matches',
+      'The pattern __own matches',
+      'The pattern secret* excludes',
+      'The pattern billing;audit matches',
     ])
   })
 })

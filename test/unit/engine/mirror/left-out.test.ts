@@ -40,7 +40,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
   ],
   'a topic whose name is taken': [
     async ({ kafka, client }) => client.admin.createTopic('e').then(() => kafka.create('e', 1)),
-    'e is a topic of this cluster',
+    'e already exists in this cluster',
   ],
   'an entry about the cluster': [
     ({ kafka }) => (kafka.acls = [{ ...entry, resourceType: 'cluster', name: 'kafka-cluster' }]),
@@ -48,7 +48,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
   ],
   'an entry that can match nothing': [
     ({ kafka }) => (kafka.acls = [{ ...entry, host: 'localhost' }]),
-    'An access entry about orders is not copied',
+    'An ACL for orders is not copied',
   ],
   'a share group': [
     ({ kafka }) => {

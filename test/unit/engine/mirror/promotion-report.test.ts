@@ -56,7 +56,7 @@ test.each(['gone', 'reachable', 'stopped'] as const)(
       await stage.start()
       kafka.create('taken', 1)
       await stage.eventually(async () =>
-        /taken is a topic/.test((await mirrors.describe()).problems.join()),
+        /taken already exists/.test((await mirrors.describe()).problems.join()),
       )
       if (state === 'gone') kafka.away.set(1, 'down').set(2, 'down')
       if (state === 'stopped') await mirrors.stop()

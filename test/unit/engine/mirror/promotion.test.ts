@@ -106,16 +106,16 @@ test('a promotion that does not wait aborts what is open, lists what is torn, an
     expect(isWhole).toBe(false)
     expect(lines).toEqual([
       'Promoted: audit, orders. These differ from the source or could not be compared:',
-      'audit-0 ends at 6, and the source did not say where it ends.',
+      'audit-0 ends at 6, and the end offset of the source is unknown.',
       'audit-0: 1 open transaction was aborted.',
-      'Groups may be behind in audit: their offsets could not be copied a last time.',
+      'Committed offsets for audit may be stale: their final synchronization failed.',
       'The settings, ACLs and committed offsets of audit were not compared with the source.',
-      'orders-0 ends at 3, and the source did not say where it ends. Keys may be missing: the source may have compacted away their older records.',
+      'orders-0 ends at 3, and the end offset of the source is unknown. Keys may be missing: the source may have compacted away their older records.',
       'orders-0: 3 open transactions were aborted.',
-      'Groups may be behind in orders: their offsets could not be copied a last time.',
+      'Committed offsets for orders may be stale: their final synchronization failed.',
       'The settings, ACLs and committed offsets of orders were not compared with the source.',
-      'Torn: the transaction of producer 7 from offset 0 of orders-0 is aborted there, and committed in audit-0.',
-      'Perhaps torn: the transaction of producer 9 from offset 2 of orders-0 is aborted there, and committed in audit-0.',
+      'Partial commit: the transaction of producer 7 from offset 0 of orders-0 is aborted there, and committed in audit-0.',
+      'Possibly partial commit: the transaction of producer 9 from offset 2 of orders-0 is aborted there, and committed in audit-0.',
       'Before the promotion: The source cannot be asked: kafka-1:9092 refuses connections; kafka-2:9092 refuses connections.',
     ])
     await stage.client.producer().send('orders', { key: 'k', value: 'new' })
@@ -232,7 +232,7 @@ test('topics are promoted one by one, and one that is deleted afterwards does no
     await stage.start()
     await stage.mirrors.promote({ topics: 'orders' })
     await expect(stage.mirrors.restart('orders')).rejects.toThrow(
-      /orders is promoted, and no copy any more/,
+      /orders is promoted and is no longer a mirror topic/,
     )
     await stage.client.admin.deleteTopic('orders')
     stage.fill(stage.log('audit'), 1)

@@ -63,7 +63,7 @@ function sample(kind: Kind, hiddenPath = '', path = '', found: string[] = []): u
   const inner = (of: Kind, at = path): unknown => sample(of, hiddenPath, at, found)
   const name = path === hiddenPath ? 'hidden' : 'open'
   const isResource =
-    kind.is === 'id' ? kind.what === 'a topic id' : kind.is === 'text' && resourceField.test(path)
+    kind.is === 'id' ? kind.what === 'a topic ID' : kind.is === 'text' && resourceField.test(path)
   if (isResource) found.push(path)
   if (kind.is === 'text') return path.endsWith('subject') ? `${name}-value` : name
   if (kind.is === 'id') return ids[name]

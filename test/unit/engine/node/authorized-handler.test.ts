@@ -98,7 +98,7 @@ test('a produce writes what it may, and has an error for each other partition', 
   const outcome = await stage.ask('produce', { acks: 'all', partitions: entries })
   expect(stage.asked).toEqual([{ acks: 'all', partitions: [place('orders')] }])
   const message =
-    'User:ann lacks the right write on the topic bills. This grants it: sluice acl add --principal User:ann --operation write --topic bills'
+    'User:ann lacks the permission write on the topic bills. To grant it, run: sluice acl add --principal User:ann --operation write --topic bills'
   const refused = { ...place('bills'), error: { code: 'TOPIC_AUTHORIZATION_FAILED', message } }
   expect(outcome).toMatchObject({ ok: true, value: { partitions: [refused, written, refused] } })
 })
@@ -151,7 +151,7 @@ test('a caller is told which of its rights are missing, and nobody is asked to d
   const write = { operation: 'write', resourceType: 'topic', name: 'orders' } as const
   const read = { operation: 'read', resourceType: 'group', name: 'billing' } as const
   const message =
-    'User:ann lacks the right read on the group billing. This grants it: sluice acl add --principal User:ann --operation read --group billing'
+    'User:ann lacks the permission read on the group billing. To grant it, run: sluice acl add --principal User:ann --operation read --group billing'
   expect(await stage.ask('check-rights', { rights: [read, write] })).toEqual({
     ok: true,
     value: { results: [{ error: { code: 'GROUP_AUTHORIZATION_FAILED', message } }, {}] },

@@ -42,11 +42,11 @@ test('a node whose requests others would refuse does not start, and says what to
 })
 
 test.each([
-  ['User:', 'A principal is User:NAME'],
-  ['User:*', '* stands for nobody'],
-  ['User:ops*', '* stands for nobody'],
-  ['User:CN=ops, O=Example', 'without blanks'],
-  ['User:O = Example, CN = ops', 'without blanks'],
+  ['User:', 'must have the form User:NAME'],
+  ['User:*', '* is not a wildcard here'],
+  ['User:ops*', '* is not a wildcard here'],
+  ['User:CN=ops, O=Example', 'no spaces between its parts'],
+  ['User:O = Example, CN = ops', 'no spaces between its parts'],
   ['User:CN=*.example.com', undefined],
   ['User:CN=Tkac\\, Adam,OU=ITZ', undefined],
   ['User:a:b', undefined],

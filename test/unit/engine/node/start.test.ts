@@ -295,7 +295,7 @@ test('a node that the controller refuses says why, with the name that it has the
     const node = await Node.start({ ports, settings, nodeId: nodeId(1) })
     await yard.pass(4000)
     const reason: unknown = expect.stringMatching(
-      /super\.users, .* User:ANONYMOUS lacks the right cluster-action/,
+      /super\.users, .* User:ANONYMOUS lacks the permission cluster-action/,
     )
     expect(told).toEqual([reason])
     expect(node.whyNotServing()).toEqual(reason)

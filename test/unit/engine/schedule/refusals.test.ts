@@ -32,7 +32,7 @@ test('a record that can never arrive is refused when it is sent, with the reason
       ['jobs', { delayMs: wallMs() }, 'INVALID_RECORD', 'scheduled.delay.max.ms'],
       ['jobs', { deliverAtMs: wallMs() + 400 * dayMs }, 'INVALID_RECORD', 'scheduled.delay.max.ms'],
       ['small', { delayMs: 1, value: 'x'.repeat(2000) }, 'MESSAGE_TOO_LARGE', 'max.message.bytes'],
-      ['table', { delayMs: 1 }, 'INVALID_RECORD', 'without a key'],
+      ['table', { delayMs: 1 }, 'INVALID_RECORD', 'requires a key'],
       ['fresh', { delayMs: dayMs, timestampMs: wallMs() }, 'INVALID_TIMESTAMP', 'before.max.ms'],
       ['nowhere', { delayMs: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION', 'nowhere'],
     ]
@@ -65,12 +65,12 @@ test('__scheduled takes nothing but records for later, and cannot be given a ret
       'deliverAtMs or delayMs',
     )
     await expect(producer.send('__scheduled', { value: 'x', delayMs: 1 })).rejects.toThrow(
-      'cluster only',
+      'only brokers can write',
     )
     const topic = { type: 'topic', name: '__scheduled' } as const
     for (const policy of ['delete', 'compact,delete', undefined])
       await expect(admin.alterConfig(topic, { 'cleanup.policy': policy })).rejects.toThrow(
-        'is compact',
+        'must have cleanup.policy=compact',
       )
     const hasty = client.producer({ acks: 1 })
     await expect(hasty.send('jobs', { value: 'x', delayMs: 1 })).rejects.toThrow("acks: 'all'")
@@ -109,7 +109,7 @@ test('a record whose topic is gone or new becomes a dead letter with that reason
     await sleep(1500)
     const { reasons, letters } = await admin.deadLetters.list('mail')
     expect(reasons).toEqual([
-      { reason: 'the topic mail was deleted and made again', count: 2 },
+      { reason: 'the topic mail was deleted and recreated', count: 2 },
       { reason: 'the topic mail was deleted', count: 1 },
     ])
     expect(await admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 0 }])
@@ -132,7 +132,9 @@ test('the right to write to its topic is all that a record needs, when it is sen
       const producer = ann.producer()
       const allowed = producer.send('jobs', { value: 'allowed', delayMs: 100 })
       const forbidden = producer.send('payroll', { value: 'forbidden', delayMs: 100 })
-      await expect(forbidden).rejects.toThrow('User:ann lacks the right write on the topic payroll')
+      await expect(forbidden).rejects.toThrow(
+        'User:ann lacks the permission write on the topic payroll',
+      )
       await allowed
       await producer.send('jobs', { value: 'withdrawn', delayMs: 1500 })
       await sleep(500)
@@ -141,7 +143,7 @@ test('the right to write to its topic is all that a record needs, when it is sen
       expect(values()).toEqual(['allowed'])
       expect(await scheduled.counts()).toEqual([{ topic: 'jobs', waitingCount: 0, deadCount: 1 }])
       const { reasons } = await deadLetters.list('jobs')
-      expect(reasons[0]?.reason).toContain('User:ann lacks the right write on the topic jobs')
+      expect(reasons[0]?.reason).toContain('User:ann lacks the permission write on the topic jobs')
       await deadLetters.retry('jobs')
       await sleep(200)
       expect(values()).toEqual(['allowed', 'withdrawn'])
@@ -201,12 +203,12 @@ test('where unlisted topics are open to all, __scheduled is not, and a denial on
       await producer.send('jobs', { value: 'secret', delayMs: dayMs })
       await using eve = newClient({ clientId: 'User:eve' })
       const read = eve.consumer({ from: 'earliest' }).subscribe('__scheduled').next()
-      await expect(read).rejects.toThrow('lacks the right alter on the cluster')
+      await expect(read).rejects.toThrow('lacks the permission alter on the cluster')
       await client.admin.acls.add([{ ...right('ann', 'write', '__scheduled'), permission: 'deny' }])
       await sleep(100)
       await using ann = newClient({ clientId: 'User:ann' })
       const sent = ann.producer().send('jobs', { value: 'x', delayMs: 1 })
-      await expect(sent).rejects.toThrow('lacks the right write on the topic __scheduled')
+      await expect(sent).rejects.toThrow('lacks the permission write on the topic __scheduled')
     },
     open,
   )

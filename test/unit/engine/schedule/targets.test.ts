@@ -41,10 +41,10 @@ test('a record without the id of a schema, and one for the log of the registry, 
   await client.admin.schemas.takeOver()
   const producer = client.producer()
   await expect(producer.send('orders', { value: 'plain', delayMs: 1000 })).rejects.toThrow(
-    'without the id of a schema',
+    'without a schema ID',
   )
   await expect(producer.send('_schemas', { key: 'k', value: 'x', delayMs: 1000 })).rejects.toThrow(
-    'cluster only',
+    'only brokers can write',
   )
   await producer.send('orders', { key: 'no value', value: undefined, delayMs: 1000 })
 })

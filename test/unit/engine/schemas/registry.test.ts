@@ -70,13 +70,11 @@ test('another registry goes on until the takeover; then its schemas are served, 
     subjectCount: 4,
     inForce: { compatibility: 'FULL' },
     findings: [
+      expect.stringContaining('ID 8 is used by different schemas: version 1 of a, version 1 of b'),
       expect.stringContaining(
-        'The id 8 stands for different schemas: version 1 of a, version 1 of b',
+        'contexts, which are not supported are skipped: 1, the first at offset 4',
       ),
-      expect.stringContaining(
-        'contexts, which are not supported are left out: 1, the first at offset 4',
-      ),
-      expect.stringContaining('left out: 1, the first at offset 7'),
+      expect.stringContaining('skipped: 1, the first at offset 7'),
     ],
   })
   await expect(producer.send(log, { key: 'k', value: 'v' })).rejects.toMatchObject(
@@ -122,7 +120,7 @@ test('_schemas has one partition and is compacted, and nothing changes that', as
   await admin.deleteTopic('_schemas')
   await admin.schemas.takeOver()
   await admin.schemas.register('a', recordOf())
-  const refused = failing('INVALID_TOPIC_EXCEPTION', 'keeps the schemas')
+  const refused = failing('INVALID_TOPIC_EXCEPTION', 'stores the schemas')
   await expect(admin.deleteTopic('_schemas')).rejects.toMatchObject(refused)
   await expect(admin.createPartitions('_schemas', 2)).rejects.toMatchObject(refused)
   const resource = { type: 'topic', name: '_schemas' } as const
@@ -309,7 +307,7 @@ test('while _schemas is a mirror the registry follows its source and only reads;
     const source = present(stage.kafka.topics.get('_schemas'), 'the source')
     const problems = async () => (await stage.mirrors.describe()).problems.join()
     source.configs = { 'cleanup.policy': 'compact,delete' }
-    await stage.eventually(async () => (await problems()).includes('another cleanup.policy'))
+    await stage.eventually(async () => (await problems()).includes('a cleanup.policy other than'))
     const { logs } = source
     stage.kafka.grow(source)
     await stage.eventually(async () => (await problems()).includes('more than one partition'))

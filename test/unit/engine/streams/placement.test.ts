@@ -85,7 +85,7 @@ test('a process copies large stores before it takes their tasks over, and says w
   expect(reasons.at(-1)).toMatch(/^1_[01]: this process has caught up with 1_[01]$/)
   const events = await client.admin.explain({ type: 'group', name: 'words' })
   expect(events.map(({ what }) => what).join('\n')).toMatch(
-    /second .* has caught up with the stores of 1_/,
+    /second .* has caught up with the state stores of 1_/,
   )
   await second.close()
   await first.close()

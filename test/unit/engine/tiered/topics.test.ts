@@ -46,12 +46,12 @@ test('settings that do not go together are refused, for a new topic and for one 
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const refused = [
-      [{ 'cleanup.policy': 'compact' }, /Compacted topics stay on the brokers/],
-      [{ 'cleanup.policy': 'compact,delete' }, /Compacted topics stay on the brokers/],
-      [{ 'local.retention.ms': '2000', 'retention.ms': '1000' }, /local\.retention\.ms is 2000/],
+      [{ 'cleanup.policy': 'compact' }, /does not support compacted topics/],
+      [{ 'cleanup.policy': 'compact,delete' }, /does not support compacted topics/],
+      [{ 'local.retention.ms': '2000', 'retention.ms': '1000' }, /local\.retention\.ms \(2000\)/],
       [
         { 'local.retention.bytes': '-1', 'retention.bytes': '1000' },
-        /local\.retention\.bytes is -1/,
+        /local\.retention\.bytes \(-1\)/,
       ],
     ] as const
     for (const [config, said] of refused) {
@@ -62,10 +62,10 @@ test('settings that do not go together are refused, for a new topic and for one 
       await expect(stage.alter({ 'remote.storage.enable': value })).rejects.toThrow(
         /remote\.log\.delete\.on\.disable/,
       )
-    await expect(stage.alter({ 'remote.restore.from': 'x' })).rejects.toThrow(/Only a new topic/)
+    await expect(stage.alter({ 'remote.restore.from': 'x' })).rejects.toThrow(/only a new topic/)
     const lower = async () =>
       stage.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
-    await expect(lower()).rejects.toThrow(/object store/)
+    await expect(lower()).rejects.toThrow(/tiered storage/)
     await stage.admin.deleteTopic('t')
     await lower()
     await expect(stage.create([1])).rejects.toThrow(/needs metadata\.version 4/)
@@ -234,7 +234,7 @@ test('a default of the cluster or of a broker cannot make a topic in the store a
     const cluster = { type: 'cluster', name: '' } as const
     for (const resource of [cluster, { type: 'broker', name: '1' } as const])
       await expect(stage.admin.alterConfig(resource, compact)).rejects.toThrow(
-        /Give topic t cleanup\.policy=delete first/,
+        /Set cleanup\.policy=delete on topic t first/,
       )
     await stage.alter({ 'cleanup.policy': 'delete' })
     await stage.admin.alterConfig(cluster, compact)

@@ -111,7 +111,7 @@ test('subjects, versions and ids', async () => {
     [
       'POST /subjects/s/versions',
       { schema: `"${'x'.repeat(1_000_000)}"` },
-      /^422 42201 .*bound is 1000000/,
+      /^422 42201 .*limit is 1000000/,
     ],
     ['POST /subjects/%00/versions', first, /^422 42208/],
     ['GET /subjects', none, ['a/b.proto', 's']],
@@ -171,7 +171,7 @@ test('references', async () => {
     [
       'POST /subjects/bill/versions',
       { schema: bill, references: references(1) },
-      /^422 42201 .*leads nowhere/,
+      /^422 42201 .*cannot be resolved/,
     ],
     ['POST /subjects/order/versions', first, { id: 1 }],
     ['POST /subjects/bill/versions', { schema: bill }, /^422 42201 .*unknown type "Order"/],
@@ -236,7 +236,7 @@ test('configuration, normalize and modes', async () => {
     ['DELETE /subjects/s', none, /^422 42205/],
     ['PUT /mode', { mode: 'IMPORT' }, /^422 42205 .*force=true/],
     ['PUT /mode?force=true', { mode: 'IMPORT' }, { mode: 'IMPORT' }],
-    ['POST /subjects/t/versions', { ...first, id: 1 }, /^422 42205 .*another schema/],
+    ['POST /subjects/t/versions', { ...first, id: 1 }, /^422 42205 .*a different schema/],
     ['POST /subjects/t/versions', { ...first, id: 50, version: 7 }, { id: 50 }],
     ['POST /subjects/t/versions', { ...asText, id: 20, version: 3 }, { id: 20 }],
     ['GET /subjects/t/versions', none, [3, 7]],

@@ -86,5 +86,5 @@ test('share groups and their settings wait for metadata.version 4, which stays o
   await setLevel(4)
   await cluster.advance(100)
   await queue.run(async () => queue.close())
-  await expect(setLevel(3)).rejects.toThrow('Share groups')
+  await expect(setLevel(3)).rejects.toThrow('do not support share groups')
 })
