@@ -32,7 +32,7 @@ test('a broker that is not there, runs already or does not run', async () => {
   )
   await cluster.kill(2)
   expect(await refusal(async () => cluster.kill(2))).toBe(
-    'INVALID_ARGUMENT: broker 2 does not run: start(2) starts it',
+    'INVALID_ARGUMENT: broker 2 is not running: call start(2) first',
   )
   await cluster.start(2)
 })
