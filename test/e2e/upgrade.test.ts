@@ -1,13 +1,18 @@
-/** The shortest walk of `npm run upgrade`: the last release becomes this version while its programs work. */
+/** The shortest runs of `npm run upgrade`: a release is upgraded to this version while its programs work. */
 import { expect, test } from 'vitest'
-import { buildOf, isInHistory, lastRelease } from '../rolling/releases.ts'
+import { buildOf, isInHistory, lastRelease, releases, thisBuild } from '../rolling/releases.ts'
 import { walkUpgrade } from '../rolling/upgrade.ts'
 
-test.runIf(await isInHistory(lastRelease))(
-  'a cluster is upgraded node by node under load, and its features wait for the last old node',
-  async () => {
-    const from = await buildOf(lastRelease)
-    const walk = { from, order: 'nnN', programs: [from], isWhole: false, tell: () => undefined }
-    expect(await walkUpgrade(walk)).toBeGreaterThan(0)
-  },
-)
+// Only a release with a lower `metadata.version` shows that features wait for the last old node.
+const lastWithLowerLevel = releases.findLast(({ level }) => level < thisBuild.level) ?? lastRelease
+
+for (const release of new Set([lastWithLowerLevel, lastRelease])) {
+  test.runIf(await isInHistory(release))(
+    `a cluster of ${release.name} is upgraded node by node under load, and new features wait for the last old node`,
+    async () => {
+      const from = await buildOf(release)
+      const walk = { from, order: 'nnN', programs: [from], isWhole: false, tell: () => undefined }
+      expect(await walkUpgrade(walk)).toBeGreaterThan(0)
+    },
+  )
+}

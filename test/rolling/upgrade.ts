@@ -53,9 +53,10 @@ async function steps(walk: Walk): Promise<number> {
   await client.admin.createTopic(loadTopic, { partitions: 3, replicationFactor: 3 })
   await work((build) => build)
   await begin(from)
-  await roll(walk, { to: thisBuild, triesToRaise: true })
+  const hasNewLevel = from.level < metadataVersionMax
+  await roll(walk, { to: thisBuild, triesToRaise: hasNewLevel })
   if (isWhole) {
-    await useWhatIsNew(client)
+    await useWhatIsNew(client, hasNewLevel)
     await roll(walk, { to: from, killsFirst: true })
     await roll(walk, { to: thisBuild, killsFirst: true })
   }
@@ -83,7 +84,7 @@ async function roll(
   how: {
     readonly to: Build
     readonly killsFirst?: true
-    readonly triesToRaise?: true
+    readonly triesToRaise?: boolean
   },
 ): Promise<void> {
   const { order, dir, cluster, client, load, tell } = walk
@@ -140,10 +141,11 @@ async function refusesToRaise(
 }
 
 /** Before the features are raised, everything that is new is refused, or is nothing that old nodes stumble over. */
-async function useWhatIsNew({ admin }: Client): Promise<void> {
+async function useWhatIsNew({ admin }: Client, hasNewLevel: boolean): Promise<void> {
   await admin.createTopic('made-by-new', { config: { 'segment.jitter.ms': '5' } })
   await admin.createTopic('deleted-by-new')
   await admin.deleteTopic('deleted-by-new')
+  if (!hasNewLevel) return
   await assert.rejects(admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 }), {
     code: 'UNSUPPORTED_VERSION',
   })
