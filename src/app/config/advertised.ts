@@ -15,9 +15,9 @@ export function remarksOnAdvertised(
     const [, name = '', host] = pattern.exec(advertised.trim()) ?? []
     if (host === undefined) return []
     if (!names.includes(name))
-      return `advertised.listeners has an address for ${name}, which is not among listeners (${names.join(', ')}): nobody is told of it.`
+      return `advertised.listeners has an address for ${name}, which is not among listeners (${names.join(', ')}): it is ignored.`
     if (wildcards.includes(host))
-      return `advertised.listeners sends clients to ${advertised}, which is no address to go to: name one at which they reach this node.`
+      return `advertised.listeners contains ${advertised}, which is not a routable address: specify one at which clients can reach this node.`
     return []
   })
 }

@@ -51,11 +51,11 @@ export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
     { source: 'flag', where: '--set', values: Object.fromEntries((input.set ?? []).map(pairOf)) },
     environment,
   ]
-  const remarks = strangers.map((name) => `${name} in the environment is no setting.`)
+  const remarks = strangers.map((name) => `The environment variable ${name} is not a known setting.`)
   if (input.file !== undefined) {
     const { layer, remarks: onFile } = await fileLayer(input.file)
     remarks.push(...onFile)
-    if (Object.keys(layer.values).length === 0) remarks.push(`The file ${input.file} sets nothing.`)
+    if (Object.keys(layer.values).length === 0) remarks.push(`The file ${input.file} contains no settings.`)
     layers.push(layer)
   }
   const parsed = parseSettings(layers)
@@ -71,7 +71,7 @@ export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
 export function pairOf(text: string): readonly [string, string] {
   const at = text.indexOf('=')
   // The text may be a password, and is not repeated.
-  if (at < 1) throw invalid('A setting is given as key=value.')
+  if (at < 1) throw invalid('A setting must be given as key=value.')
   return [text.slice(0, at).trim(), text.slice(at + 1)]
 }
 
@@ -96,7 +96,7 @@ async function bytesOf(path: string): Promise<Uint8Array> {
     const message = `The file ${path} cannot be read: ${reason}.`
     throw new StartFailure('INVALID_CONFIG', message, { cause })
   }
-  throw invalid(`The file ${path} is larger than a configuration may be (${fileBytesMax} bytes).`)
+  throw invalid(`The file ${path} exceeds the size limit for a configuration file (${fileBytesMax} bytes).`)
 }
 
 async function readYaml(text: string, path: string): Promise<Readonly<Record<string, string>>> {
@@ -122,7 +122,7 @@ async function readYaml(text: string, path: string): Promise<Readonly<Record<str
   const values = new Map<string, string>()
   const isEmpty = document === null || document === undefined || document === ''
   if (!isEmpty && (typeof document !== 'object' || Array.isArray(document)))
-    throw invalid(`The file ${path} holds no YAML of the form key: value.`)
+    throw invalid(`The file ${path} is not a YAML mapping (key: value).`)
   if (!isEmpty) flatten(document, [], values)
   return Object.fromEntries(values)
 }
@@ -130,7 +130,7 @@ async function readYaml(text: string, path: string): Promise<Readonly<Record<str
 function checkUnique(keys: readonly string[]): void {
   const seen = new Set<string>()
   for (const key of keys) {
-    if (seen.has(key)) throw new Error(`the key ${key} is there twice`)
+    if (seen.has(key)) throw new Error(`duplicate key ${key}`)
     seen.add(key)
   }
 }
@@ -142,7 +142,7 @@ function flatten(node: unknown, path: readonly string[], values: Map<string, str
     throw invalid(`Setting ${path.slice(0, 3).join('.')}… is nested in itself.`)
   if (Array.isArray(node)) {
     if (node.some((item) => typeof item === 'object' && item !== null))
-      throw invalid(`Setting ${key} takes a list of texts.`)
+      throw invalid(`Setting ${key} must be a list of strings.`)
     // Names from certificates have commas.
     values.set(key, node.map(String).join(key === 'super.users' ? ';' : ','))
   } else if (typeof node === 'object' && node !== null) {
@@ -157,9 +157,9 @@ function checkRoles(settings: Settings): void {
   const roles = settings['process.roles']
   const stranger = roles.find((role) => role !== 'broker' && role !== 'controller')
   if (stranger !== undefined)
-    throw invalid(`Setting process.roles knows broker and controller, not '${stranger}'.`)
+    throw invalid(`Setting process.roles accepts broker and controller, not '${stranger}'.`)
   if (roles.length === 0)
-    throw invalid('Setting process.roles is empty: name broker, controller or both.')
+    throw invalid('Setting process.roles is empty: specify broker, controller or both.')
 }
 
 function invalid(message: string): StartFailure {

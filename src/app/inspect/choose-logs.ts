@@ -30,6 +30,6 @@ async function topicIdOf(metadata: string, topic: string): Promise<string> {
   for (const [id, name] of await topicNamesIn(metadata)) if (name === topic) return id
   if (isUuid(topic)) return topic
   throw new Error(
-    `No topic '${topic}' in the metadata log ${metadata}: say with --metadata where that is (metadata.log.dir), or name the topic by its id`,
+    `No topic '${topic}' in the metadata log ${metadata}: pass its directory (metadata.log.dir) with --metadata, or specify the topic by its ID`,
   )
 }

@@ -39,8 +39,8 @@ export interface CopyOptions {
 /** The marker file of the log directory at `path`. Rejects with a sentence when there is none. */
 export async function markerAt(path: string): Promise<DirectoryMarker> {
   if (existsSync(join(path, markerName))) return readMarker(storagePorts().files, resolve(path))
-  const problem = existsSync(path) ? 'is no log directory' : 'does not exist'
-  throw new Error(`${path} ${problem}: name a directory of log.dirs, or that of metadata.log.dir`)
+  const problem = existsSync(path) ? 'is not a log directory' : 'does not exist'
+  throw new Error(`${path} ${problem}: specify a directory of log.dirs, or metadata.log.dir`)
 }
 
 /** Copies the directory at `path`, calls `look` with the opened copy, and removes the copy. */

@@ -20,7 +20,7 @@ export async function readMetadataLog(path: string): Promise<MetadataImage> {
   return withDirectoryCopy(path, { kind: 'metadata' }, async (directory) => {
     const log = directory.find(metadataTopicId, partitionIndex(0))
     if (log === undefined)
-      throw new Error(`${path} holds no metadata log: name the directory of metadata.log.dir`)
+      throw new Error(`${path} contains no metadata log: specify the directory of metadata.log.dir`)
     return replayLog(log, await readNewestSnapshot(log.home().path))
   })
 }
@@ -30,7 +30,7 @@ async function replayLog(
   snapshot: MetadataImage | undefined,
 ): Promise<MetadataImage> {
   if (snapshot === undefined && log.startOffset() > 0) {
-    throw new Error('the snapshots of the metadata log are damaged, and its first records are gone')
+    throw new Error('the snapshots of the metadata log are corrupt, and its first records are deleted')
   }
   const publisher = new MetadataPublisher()
   if (snapshot !== undefined) publisher.publishAnew(snapshot)

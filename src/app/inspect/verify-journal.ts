@@ -87,6 +87,6 @@ async function verifyRing(
   const groupCount = groups.length
   if (!isHoled) return { groupCount, findings: broken }
   const name = `${directory}/${mode}-* groups ${mark.floor} to ${mark.answered}`
-  const missing: Finding = { what: 'journal', name, problem: 'answered groups are missing' }
+  const missing: Finding = { what: 'journal', name, problem: 'acknowledged groups are missing' }
   return { groupCount, findings: [missing, ...broken] }
 }

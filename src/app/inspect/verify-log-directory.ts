@@ -138,7 +138,7 @@ async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
       return cutLogs.map(({ topicId, partition }) => ({
         what: 'log' as const,
         name: `${topicId}-${partition}`,
-        problem: 'rows of it are missing or damaged: a node would cut it there',
+        problem: 'its rows in the segment table are missing or corrupt: a node would truncate the log there',
       }))
     const problem =
       'rows are missing, and maybe whole logs: segment files may hold acknowledged records that no row names. ' +
@@ -236,7 +236,7 @@ async function problemOf(
   if (typeof bytes === 'string') return bytes
   if (bytes.length < length) return `${path} ends after ${position + bytes.length} bytes`
   if (describeRun([bytes], first)?.headersCrc !== headersCrc)
-    return 'its batch headers are others than its row says'
+    return 'its batch headers do not match its row'
   return bodiesAreSound(bytes) ? undefined : 'the CRC of a batch is wrong'
 }
 

@@ -25,7 +25,7 @@ export async function requireClusterOrEmpty(dir: string): Promise<void> {
   if (names.length === 0 || names.includes(stateFileName)) return
   throw new LocalClusterError(
     'USAGE',
-    `The directory ${dir} holds something else than a cluster: choose an empty one with --dir.`,
+    `The directory ${dir} is not empty and does not contain a cluster: choose an empty one with --dir.`,
   )
 }
 

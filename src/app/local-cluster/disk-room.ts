@@ -27,7 +27,7 @@ export async function fullDisks(
       const reserveBytes = reserveBytesOf(wanted, space.totalBytes)
       if (space.freeBytes >= reserveBytes) return []
       return [
-        `Node ${id} takes no records: the disk of ${path} has ${megabytes(space.freeBytes)} free, and ${megabytes(reserveBytes)} are its reserve (log.dir.reserve.bytes).`,
+        `Node ${id} rejects writes: the disk of ${path} has ${megabytes(space.freeBytes)} free, and its reserve is ${megabytes(reserveBytes)} (log.dir.reserve.bytes).`,
       ]
     })
     return (await Promise.all(found)).flat()

@@ -87,7 +87,7 @@ function refuseShared(
     if (shared === undefined) continue
     throw new LocalClusterError(
       'USAGE',
-      `Every node would have ${shared} in ${key}, and a directory takes one node: leave ${key} out, or take --nodes 1.`,
+      `Every node would have ${shared} in ${key}, but nodes cannot share a directory: omit ${key}, or use --nodes 1.`,
     )
   }
 }

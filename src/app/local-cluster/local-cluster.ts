@@ -120,7 +120,7 @@ export class LocalCluster {
   async kill(id: number): Promise<void> {
     const node = await this.#find(id)
     if (node.process === undefined || !signal(node.process, 'SIGKILL'))
-      throw new LocalClusterError('FAILED', `Node ${id} does not run, so it cannot be killed.`)
+      throw new LocalClusterError('FAILED', `Node ${id} is not running, so it cannot be killed.`)
     await waitForEnd(node.process, stopLimitMs)
     await this.#forget([node.process])
   }
@@ -184,7 +184,7 @@ export class LocalCluster {
 
   #checkShape(known: LocalClusterState, { nodeCount, isSplit }: ClusterToStart): void {
     const count = known.nodes.filter(({ roles }) => roles.includes('broker')).length
-    const change = `a cluster does not change its shape: take another --dir, or wipe it first`
+    const change = 'the layout of an existing cluster cannot be changed: use another --dir, or wipe it first'
     if (nodeCount !== undefined && nodeCount !== count)
       throw new LocalClusterError(
         'USAGE',
@@ -193,7 +193,7 @@ export class LocalCluster {
     if (isSplit && known.nodes.length === count)
       throw new LocalClusterError(
         'USAGE',
-        `The cluster in ${this.#dir} has no controllers of their own: ${change}.`,
+        `The cluster in ${this.#dir} has no dedicated controllers: ${change}.`,
       )
   }
 
@@ -203,7 +203,7 @@ export class LocalCluster {
     if (used !== undefined)
       throw new LocalClusterError(
         'FAILED',
-        `Port ${used} is in use: stop what runs there, or choose free ports with --ports auto.`,
+        `Port ${used} is in use: stop the process that uses it, or choose free ports with --ports auto.`,
       )
     // Loaded only here, since a cluster that is formatted needs none of the storage code to start.
     const { formatCluster } = await import('./format-cluster.ts')
@@ -264,14 +264,14 @@ export class LocalCluster {
     const owner = idle.find(({ ports }) => Object.values(ports).includes(used))
     throw new LocalClusterError(
       'FAILED',
-      `Port ${used} of node ${owner?.id} is in use, and the cluster in ${this.#dir} did not start what runs there: stop that first. It may be a copy of this cluster, which has the same ports.`,
+      `Port ${used} of node ${owner?.id} is in use by a process that the cluster in ${this.#dir} did not start: stop that process first. It may be a copy of this cluster, which has the same ports.`,
     )
   }
 
   async #signal(id: number, name: NodeJS.Signals): Promise<ProcessIdentity> {
     const node = await this.#find(id)
     if (node.process === undefined || !signal(node.process, name))
-      throw new LocalClusterError('FAILED', `Node ${id} does not run: start it first.`)
+      throw new LocalClusterError('FAILED', `Node ${id} is not running: start it first.`)
     return node.process
   }
 
@@ -306,7 +306,7 @@ export class LocalCluster {
     if (state !== undefined) return state
     throw new LocalClusterError(
       'FAILED',
-      `There is no cluster in ${this.#dir}: make one with: ${commandLine('cluster up', [], { dir: this.#dir })}`,
+      `There is no cluster in ${this.#dir}. Create one with: ${commandLine('cluster up', [], { dir: this.#dir })}`,
     )
   }
 }

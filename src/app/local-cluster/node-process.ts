@@ -97,7 +97,7 @@ export async function waitForReady(
     if (log.includes('quorum-without-leader') && !(await hasQuorum())) return false
     if (performance.now() > limitAtMs)
       throw new Error(
-        `The node is not ready after ${limitMs / 1000} s: see ${started.logFile}, and whether the other nodes run.`,
+        `The node is not ready after ${limitMs / 1000} s: see ${started.logFile}, and check that the other nodes are running.`,
       )
     await pause(pollMs)
   }
@@ -117,7 +117,7 @@ export async function waitForEnd(identity: ProcessIdentity, limitMs: number): Pr
 function reasonIn(log: string): string {
   const lines = log.trimEnd().split('\n')
   const sentence = lines.findLast((line) => line.startsWith('sluice: '))
-  return sentence?.slice('sluice: '.length) ?? `The node ended at once: ${lines.at(-1) ?? ''}`
+  return sentence?.slice('sluice: '.length) ?? `The node exited during startup: ${lines.at(-1) ?? ''}`
 }
 
 function readFrom(path: string, start: number): string {

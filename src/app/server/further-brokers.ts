@@ -187,7 +187,7 @@ class BrokerProcess {
     })
     const how = once(this.#child, 'close').then(
       ([status, signal]: readonly unknown[]) =>
-        `Its process has ended with ${typeof signal === 'string' ? signal : `status ${String(status)}`}.`,
+        `Its process exited with ${typeof signal === 'string' ? signal : `status ${String(status)}`}.`,
       (cause: unknown) => `Its process cannot be started: ${String(cause)}.`,
     )
     this.ended = how.then((message) => {

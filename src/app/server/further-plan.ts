@@ -11,13 +11,13 @@ const portMax = 65_535
 export function planFurtherBrokers(settings: Settings): readonly Settings[] {
   const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
   if (count > 1 && settings['broker.machine'] !== -1)
-    throw invalid('is for the first node of a machine: leave it out, or broker.machine')
+    throw invalid('applies only to the first node of a host: omit either it or broker.machine')
   return Array.from({ length: count - 1 }, (_, index) => further(settings, index + 1))
 }
 
 function further(settings: Settings, rank: number): Settings {
   const id = settings['node.id'] + processIdStep * rank
-  if (id > idMax) throw invalid(`would give a broker the id ${id}: choose a smaller node.id`)
+  if (id > idMax) throw invalid(`would give a broker the ID ${id}: choose a smaller node.id`)
   const step = settings['broker.processes.port.step']
   const moved = (listeners: readonly string[]): readonly string[] =>
     listeners

@@ -14,7 +14,7 @@ import { watchHeapSecrets } from './heap-secrets.ts'
 import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
 
-const starting = 'This node reads its directories.'
+const starting = 'This node is loading its log directories.'
 /** The history begins so long after the start unless somebody looks before: a start has enough to do. */
 const historyAfterMs = 60_000
 
@@ -40,7 +40,7 @@ export class HttpPort {
     if (port === '' || host === '')
       throw new StartFailure(
         'INVALID_CONFIG',
-        `Setting http.listener is host:port, not '${listener}'.`,
+        `Setting http.listener must be host:port, not '${listener}'.`,
       )
     const http = new HttpPort(listener.replace(/:\d+$/, ''))
     try {

@@ -153,7 +153,7 @@ async function decompressSnappy(packed: Uint8Array, plainBytesMax: number): Prom
 }
 
 function checkLength(length: number | undefined, plainBytesMax: number): void {
-  if (length === undefined) throw new StorageFault('corrupt', 'the length cannot be told')
+  if (length === undefined) throw new StorageFault('corrupt', 'the uncompressed length is unknown')
   if (length > plainBytesMax) throw tooLarge(plainBytesMax)
 }
 
@@ -163,6 +163,6 @@ function isTooLong(cause: unknown): boolean {
 }
 
 function tooLarge(plainBytesMax: number, cause?: unknown): StorageFault {
-  const sentence = `it would inflate to more than ${plainBytesMax} bytes`
+  const sentence = `it would decompress to more than ${plainBytesMax} bytes`
   return new StorageFault('too-large', sentence, { cause })
 }

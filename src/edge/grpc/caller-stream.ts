@@ -82,7 +82,7 @@ export class CallerStream<A extends ApiName> {
     const { timeoutMs, signal } = options
     const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
     if (frame.length > frameBytesMax) {
-      const sentence = `The request has ${frame.length} bytes; a frame takes ${frameBytesMax}.`
+      const sentence = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
       return refuse('MESSAGE_TOO_LARGE', sentence)
     }
     if (!this.#hasRoom(frame.length)) throw this.#overloaded()
@@ -119,7 +119,7 @@ export class CallerStream<A extends ApiName> {
   #overloaded(): TransportFault {
     const { host, port } = this.#options.target
     const held = `${this.#waiting.size} requests and ${this.#unsentBytes} unsent bytes`
-    return new TransportFault('overloaded', `${host}:${port} does not keep up: ${held} wait here.`)
+    return new TransportFault('overloaded', `${host}:${port} is not keeping up: ${held} are pending.`)
   }
 
   #write(frame: WireMessage): void {
@@ -136,7 +136,7 @@ export class CallerStream<A extends ApiName> {
     owner.heard(body.type === 'hello' ? body.hello : undefined)
     if (body.type === 'hello') return
     if (correlationId === 0) {
-      const sentence = body.outcome.ok ? 'an answer to nothing' : body.outcome.message
+      const sentence = body.outcome.ok ? 'a response without a request' : body.outcome.message
       const fault = new TransportFault('rejected', `${target.host}:${target.port}: ${sentence}`)
       this.close(fault)
       owner.ended(fault, undefined)
@@ -147,7 +147,7 @@ export class CallerStream<A extends ApiName> {
 
   #expire(id: number, waiting: SentRequest<Apis[A]['response']>): void {
     const { host, port } = this.#options.target
-    waiting.settle(new TransportFault('timeout', `${host}:${port} has not answered in time.`))
+    waiting.settle(new TransportFault('timeout', `${host}:${port} did not respond in time.`))
     this.#write(cancelFrame(id))
     this.#options.owner.timedOut()
   }
@@ -155,7 +155,7 @@ export class CallerStream<A extends ApiName> {
   #abort(id: number): void {
     const waiting = this.#waiting.take(id)
     if (waiting === undefined) return
-    waiting.settle(new TransportFault('cancelled', 'The request was given up.'))
+    waiting.settle(new TransportFault('cancelled', 'The request was cancelled.'))
     this.#write(cancelFrame(id))
   }
 
@@ -170,7 +170,7 @@ export class CallerStream<A extends ApiName> {
         const sentence = `${target.host}:${target.port} does not serve ${mapping.service}.${mapping.method}.`
         waiting.settle(refuse('UNSUPPORTED_VERSION', sentence))
       } else if (waiting.frameBytes === longBytes) {
-        const sentence = `The request has ${longBytes} bytes, more than ${target.host}:${target.port} takes.`
+        const sentence = `The request has ${longBytes} bytes, more than ${target.host}:${target.port} accepts.`
         waiting.settle(refuse('MESSAGE_TOO_LARGE', sentence))
       } else waiting.settle(fault)
     }

@@ -159,7 +159,7 @@ export class Connection {
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (options.signal?.aborted === true) {
-      throw new TransportFault('cancelled', 'The request was given up.')
+      throw new TransportFault('cancelled', 'The request was cancelled.')
     }
     const mapping: Mapping<A> = mappings[api]
     if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
@@ -230,7 +230,7 @@ export class Connection {
     { timeoutMs, signal }: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (this.#calls.size >= callerRequestCountMax) {
-      throw new TransportFault('overloaded', `${this.#calls.size} calls wait for their answer.`)
+      throw new TransportFault('overloaded', `${this.#calls.size} calls are already waiting for a response.`)
     }
     const message = mapping.requestMessage(request)
     const path = `/${mapping.service}/${mapping.method}`
@@ -256,7 +256,7 @@ export class Connection {
         },
       )
       const abort = (): void => {
-        rejection = new TransportFault('cancelled', 'The request was given up.')
+        rejection = new TransportFault('cancelled', 'The request was cancelled.')
         call.cancel()
       }
       this.#calls.add(call)
@@ -286,7 +286,7 @@ export class Connection {
       const sentence = `${at} does not serve ${mapping.service}.${mapping.method}.`
       promise.resolve(refuse('UNSUPPORTED_VERSION', sentence))
     } else if (tooLongBytes(ended) === requestBytes) {
-      const sentence = `The request has ${requestBytes} bytes, more than ${at} takes.`
+      const sentence = `The request has ${requestBytes} bytes, more than ${at} accepts.`
       promise.resolve(refuse('MESSAGE_TOO_LARGE', sentence))
     } else {
       const fault = faultOf(ended, target)
@@ -337,7 +337,7 @@ export class Connection {
   #timedOut(): void {
     if (this.#hasHeard) return
     const { host, port } = this.#options.connect
-    this.close(new TransportFault('timeout', `${host}:${port} does not answer.`))
+    this.close(new TransportFault('timeout', `${host}:${port} does not respond.`))
   }
 }
 

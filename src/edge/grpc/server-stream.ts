@@ -113,9 +113,9 @@ export class ServerStream<A extends ApiName> {
     } else if (body.type === 'cancel') {
       this.#cancel(correlationId)
     } else if (this.#hello === undefined) {
-      this.#close(refuse('INVALID_REQUEST', 'The first frame of a stream holds a Hello.'))
+      this.#close(refuse('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'))
     } else if (correlationId === 0 || this.#running.has(correlationId)) {
-      this.#close(refuse('INVALID_REQUEST', `Correlation id ${correlationId} is not free.`))
+      this.#close(refuse('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`))
     } else if (body.type === 'malformed') {
       this.#answer(correlationId, refuse('INVALID_REQUEST', `Not a request: ${body.message}.`))
     } else {
@@ -127,7 +127,7 @@ export class ServerStream<A extends ApiName> {
   #greet(hello: Hello): void {
     const { service, mapping, api, call } = this.#options
     if (this.#hello !== undefined) {
-      this.#close(refuse('INVALID_REQUEST', 'A stream takes one Hello.'))
+      this.#close(refuse('INVALID_REQUEST', 'A stream accepts only one Hello.'))
       return
     }
     const answer = greet(hello, service.listen)
@@ -198,7 +198,7 @@ export class ServerStream<A extends ApiName> {
 
   #expire(correlationId: number, running: RunningRequest): void {
     running.life.abort()
-    const sentence = `Node ${this.#options.service.listen.nodeId} was not done in time.`
+    const sentence = `The request timed out on node ${this.#options.service.listen.nodeId}.`
     this.#answer(correlationId, refuse('REQUEST_TIMED_OUT', sentence))
     this.#settled(running)
   }

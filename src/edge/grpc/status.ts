@@ -35,27 +35,27 @@ function faultOfStatus(
   const at = `${target.host}:${target.port}`
   const details = ended.details
   if (ended.code === status.DEADLINE_EXCEEDED) {
-    return new TransportFault('timeout', `${at} has not answered in time.`)
+    return new TransportFault('timeout', `${at} did not respond in time.`)
   }
   if (ended.code === status.OK) {
     return new TransportFault('disconnected', `${at} ended the stream.`)
   }
   if (ended.code === status.FAILED_PRECONDITION) {
-    return new TransportFault('untrusted', `${at} refuses the connection: ${details}`)
+    return new TransportFault('untrusted', `${at} rejected the connection: ${details}`)
   }
   if (ended.code !== status.UNAVAILABLE) {
     return new TransportFault('disconnected', `${at} ended the call: ${details}.`)
   }
   if (details.includes('Name resolution failed') || /ENOTFOUND|EAI_AGAIN/.test(details)) {
-    return new TransportFault('unresolved', `The name ${target.host} has no address.`)
+    return new TransportFault('unresolved', `Cannot resolve the host name ${target.host}.`)
   }
   if (details.includes('No connection established')) {
     return new TransportFault(
       'refused',
-      `Nobody takes the connection at ${at}: ${reason(details)}.`,
+      `Cannot connect to ${at}: ${reason(details)}.`,
     )
   }
-  return new TransportFault('disconnected', `The connection to ${at} broke: ${details}.`)
+  return new TransportFault('disconnected', `The connection to ${at} was lost: ${details}.`)
 }
 
 /** The status for a caller whose login is over: it gives the connection up, and logs in on another one. */

@@ -45,7 +45,7 @@ export function unaryHandler<A extends ApiName>(
     const share = service.shareOf(peer)
     if (!share.hasRoomFor(frameBytes)) {
       answer(
-        refuse('THROTTLED', 'Too many requests of this connection are in hand: wait for some.'),
+        refuse('THROTTLED', 'Too many requests are in flight on this connection: wait for some to complete.'),
       )
       return
     }

@@ -58,7 +58,7 @@ async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uin
 }
 
 function tooLarge(bytesMax: number): HttpRefusal {
-  const message = `The body is larger than ${bytesMax} bytes: send less at once.`
+  const message = `The body is larger than ${bytesMax} bytes: send a smaller request.`
   return new HttpRefusal(413, 'BODY_TOO_LARGE', message)
 }
 

@@ -182,7 +182,7 @@ export class WebDoor<Reach> {
     if (known !== undefined)
       return { status: known.status, code: known.code, message: known.message }
     this.#options.telemetry.log('error', 'http-request-failed', { path, cause })
-    const message = 'The node failed to answer: its log has the reason (http-request-failed).'
+    const message = 'Internal error: see http-request-failed in the log of the node.'
     return { status: 500, code: 'UNKNOWN_SERVER_ERROR', message }
   }
 }
@@ -226,7 +226,7 @@ function routeOf<Reach>(
   if (methods.size === 0) throw new HttpRefusal(404, 'NOT_FOUND', `There is nothing at ${shown}.`)
   const allowed = [...methods].join(', ')
   response.setHeader('allow', allowed)
-  throw new HttpRefusal(405, 'METHOD_NOT_ALLOWED', `${shown} takes ${allowed}, not ${method}.`)
+  throw new HttpRefusal(405, 'METHOD_NOT_ALLOWED', `${shown} accepts ${allowed}, not ${method}.`)
 }
 
 function visitOf(request: IncomingMessage): Visit {

@@ -37,7 +37,7 @@ export class ArrivingAnswer {
     }
     const length = target.readInt32BE()
     if (length < 1 || length > answerBytesMax)
-      throw new MalformedBytesError(`an answer of ${length} bytes`)
+      throw new MalformedBytesError(`a response of ${length} bytes`)
     this.#target = Buffer.allocUnsafeSlow(length)
   }
 

@@ -247,7 +247,7 @@ export class KafkaConnection {
         return
       }
       if (!login.isOpen(api.schema.key)) {
-        this.#refuse(`it asked for ${api.schema.name} before it logged in`)
+        this.#refuse(`it sent ${api.schema.name} before authenticating`)
         answer([])
         return
       }

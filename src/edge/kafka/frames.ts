@@ -63,7 +63,7 @@ export class Frames {
     const length = new DataView(prefix.buffer, prefix.byteOffset).getInt32(0)
     const bytesMax = this.#bytesMax()
     if (length >= frameBytesMin && length <= bytesMax) return length
-    throw new MalformedBytesError(`a request of ${length} bytes, at most ${bytesMax} are taken`)
+    throw new MalformedBytesError(`a request of ${length} bytes exceeds the limit of ${bytesMax}`)
   }
 }
 

@@ -65,7 +65,7 @@ class SocketLine implements KafkaLine {
     const look = (): void => {
       const leftMs = this.#heardAtMs + silenceMsMax - clock.nowMs()
       if (leftMs > 0) timer = clock.after(leftMs, look)
-      else this.#fail('timeout', `does not answer within ${silenceMsMax} ms`)
+      else this.#fail('timeout', `did not respond within ${silenceMsMax} ms`)
     }
     this.#heardAtMs = clock.nowMs()
     let timer = clock.after(silenceMsMax, look)
@@ -130,7 +130,7 @@ class SocketLine implements KafkaLine {
       else this.#arriving.push(arrived)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      this.#fail('rejected', `does not speak Kafka’s protocol${this.#tlsHint()}`)
+      this.#fail('rejected', `does not speak the Kafka protocol${this.#tlsHint()}`)
     }
   }
 
@@ -138,7 +138,7 @@ class SocketLine implements KafkaLine {
     const waiting = this.#waiting
     this.#waiting = undefined
     this.#hasHeard = true
-    if (waiting === undefined) this.#fail('rejected', 'answers what nobody asked')
+    if (waiting === undefined) this.#fail('rejected', 'sent a response without a request')
     else waiting.resolve(answer)
   }
 
@@ -146,7 +146,7 @@ class SocketLine implements KafkaLine {
     const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
     if (code === 'ECONNREFUSED') this.#fail('refused', 'refuses connections')
     else if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
-      this.#fail('unresolved', 'has no address')
+      this.#fail('unresolved', 'cannot be resolved')
     else if (code.endsWith('UNREACH')) this.#fail('refused', 'cannot be reached')
     else this.#fail('disconnected', `ended the connection${this.#tlsHint()}`)
   }
@@ -191,7 +191,7 @@ async function fetchToken(login: SourceLogin): Promise<string> {
   const { username, password, tokenUrl = '', scope } = login
   const refusal = (what: string): TransportFault =>
     new TransportFault('rejected', `the token endpoint of the source ${what}`)
-  if (!/^https?:\/\//.test(tokenUrl)) throw refusal('is no http or https address')
+  if (!/^https?:\/\//.test(tokenUrl)) throw refusal('is not an http or https URL')
   const credentials = `${encodeURIComponent(username)}:${encodeURIComponent(password)}`
   const response = await fetch(tokenUrl, {
     method: 'POST',
@@ -205,8 +205,8 @@ async function fetchToken(login: SourceLogin): Promise<string> {
   }).catch(() => undefined)
   if (response === undefined) throw refusal('cannot be reached')
   const body: unknown = await response.json().catch(() => undefined)
-  if (!response.ok) throw refusal(`refuses the client ${username} (status ${response.status})`)
+  if (!response.ok) throw refusal(`rejected the client ${username} (status ${response.status})`)
   const isToken = typeof body === 'object' && body !== null && 'access_token' in body
   if (isToken && typeof body.access_token === 'string') return body.access_token
-  throw refusal('answers without a token')
+  throw refusal('returned no token')
 }

@@ -120,14 +120,14 @@ export class KafkaLogin {
 
   async #step(message: Uint8Array): Promise<Outcome<LoginStep>> {
     const talk = this.#talk
-    if (talk === undefined) return refuse('ILLEGAL_SASL_STATE', 'SaslHandshake comes first')
+    if (talk === undefined) return refuse('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
     const outcome = await talk.login.answer(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (this.#session !== undefined && this.#session.principal !== principal)
       return refuse(
         'SASL_AUTHENTICATION_FAILED',
-        `This connection belongs to ${this.#session.principal}: another user takes one of its own.`,
+        `This connection is authenticated as ${this.#session.principal}: a different user requires a separate connection.`,
       )
     const { clock } = this.#options
     const lifetimeMs = loginMs(outcome.value, this.#options.loginMsMax(talk.mechanism))

@@ -59,14 +59,14 @@ export class ServedApis {
    */
   find({ apiKey, version }: RequestHeader): ServedApi | string {
     const row = this.#rows.get(apiKey)
-    if (row === undefined) return `it asked for API ${apiKey}, which is not served here`
+    if (row === undefined) return `it requested API ${apiKey}, which is not served here`
     const { schema, plan, min, max } = row
     if (version >= min && version <= max) {
       const hasTagsInHeader = schema.key !== apiVersionsApi.key && isFlexible(schema, version)
       return { schema, plan, version, hasTagsInHeader }
     }
     if (schema.key === apiVersionsApi.key) return tooNew(min, max)
-    return `it asked for ${schema.name} ${version}, and ${min} to ${max} are served`
+    return `it requested ${schema.name} version ${version}, but only versions ${min} to ${max} are supported`
   }
 }
 

@@ -112,7 +112,7 @@ function limitConnections(server: Server, refused: Takers['refused']): void {
   const countMax = connectionCountMax(openFileCountMax())
   server.maxConnections = countMax
   server.on('drop', (dropped) => {
-    const why = `the listener has ${countMax} connections, and takes no more (at most 100000, and three quarters of ulimit -n)`
+    const why = `the listener has reached its limit of ${countMax} connections (at most 100000, and three quarters of ulimit -n)`
     refused(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, why)
   })
 }
@@ -137,7 +137,7 @@ function recognise(socket: Socket, { grpc, kafka, refused }: Takers): void {
     const start = head.length === 4 ? head.readUInt32BE(0) : 0
     if (start === http2Start) grpc(socket)
     else if (start >>> 16 === handshakeStart) {
-      refused(peerOf(socket), 'it begins with TLS, and the listener is not encrypted')
+      refused(peerOf(socket), 'it started a TLS handshake on a plaintext listener')
       socket.destroy()
     } else kafka(socket)
   })
@@ -167,7 +167,7 @@ async function addressOf(host: string): Promise<string> {
   try {
     return (await lookup(host)).address
   } catch (cause) {
-    const message = `The host ${host} of a listener has no address.`
+    const message = `Cannot resolve the listener host ${host}.`
     throw new TransportFault('unresolved', message, { cause })
   }
 }
@@ -178,8 +178,8 @@ function sentence({ listener, host, port }: Endpoint, error: Error): string {
     return `${cannot}: another program uses the port. Stop it, or give the listener another port.`
   }
   if (error.message.includes('EADDRNOTAVAIL')) {
-    return `${cannot}: this machine does not have the address.`
+    return `${cannot}: the address does not belong to this host.`
   }
-  if (error.message.includes('EACCES')) return `${cannot}: the port needs more rights.`
+  if (error.message.includes('EACCES')) return `${cannot}: permission denied for this port.`
   return `${cannot}: ${error.message}.`
 }

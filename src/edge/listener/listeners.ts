@@ -87,7 +87,7 @@ class SocketListener implements Listener {
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
     const refusals = new Refusals(options)
     const strangers = new Strangers(clock, (peer) => {
-      const why = `more than ${strangerCountMax} connections have yet to log in or to say anything, and its address has the most of them`
+      const why = `more than ${strangerCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
       refusals.add(peer, why)
     })
     const service = { listen, clock, telemetry, strangers, itemBudget }

@@ -25,7 +25,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
   // Neither is repeated in the message: it has a secret.
   if ([url, endpoint].some((text) => /^(s3|https?):\/\/.*@/.test(text)))
     throw unfit(
-      'The address of an object store takes no keys, since it is shown to others: give them as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+      'The object store URL must not contain credentials, because it is visible to clients: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     )
   keepFreedMemory() // blocks of 4 MiB come and go
   if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
@@ -35,11 +35,11 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
   const [, bucket, path = ''] = /^s3:\/\/([\w][\w.-]*)((?:\/[^/]+)*)\/?$/.exec(url) ?? []
   if (bucket === undefined)
     throw unfit(
-      `An object store is s3://BUCKET, s3://BUCKET/PREFIX or file:///FOLDER, not '${url}'`,
+      `The object store URL must be s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY, not '${url}'`,
     )
   if (endpoint !== '' && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
     throw unfit(
-      `The endpoint of an object store is https://HOST:PORT or http://…, not '${endpoint}'`,
+      `The object store endpoint must be https://HOST:PORT or http://…, not '${endpoint}'`,
     )
   const { S3Store } = await import('./s3-store.ts')
   return S3Store.open({ ...address, bucket, prefix: path === '' ? '' : `${path.slice(1)}/` })

@@ -6,7 +6,7 @@ export function library(name: string): unknown {
   try {
     return createRequire(import.meta.url)(name)
   } catch (cause) {
-    const hint = 'a program that is bundled into one file needs it installed beside that'
+    const hint = 'a bundled program needs it installed next to the bundle'
     throw new Error(`the package ${name} cannot be loaded: ${hint}`, { cause })
   }
 }

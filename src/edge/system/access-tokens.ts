@@ -45,10 +45,10 @@ export class AccessTokens implements Tokens {
     await this.#reading
     const again = await this.#verify(jose, token)
     if (again !== 'no-key') return again
-    if (!this.#tried.hasFailed) return wrong('the issuer has no key of its name')
+    if (!this.#tried.hasFailed) return wrong('the issuer has no key with its key ID')
     return refuse(
       'NOT_READY',
-      "The keys of the tokens' issuer cannot be had: the node's log says why.",
+      'Cannot fetch the JWKS of the token issuer: see the log of the node.',
     )
   }
 
@@ -104,7 +104,7 @@ async function textAt(url: string): Promise<string> {
   if (url.startsWith('file:')) return readFile(new URL(url), 'utf8')
   const answer = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMsMax) })
   const text = await answer.text()
-  if (!answer.ok) throw new Error(`the answer has the status ${answer.status}`)
+  if (!answer.ok) throw new Error(`the response has status ${answer.status}`)
   return text
 }
 

@@ -60,7 +60,7 @@ async function take(directory: string): Promise<void> {
     if (!isLeft) throw locked(directory, holder.pid)
     await setAside(file, found)
   }
-  throw new StorageFault('locked', `${directory} is being taken by other processes`)
+  throw new StorageFault('locked', `${directory} is being locked by other processes`)
 }
 
 /** Makes the file with its content at once, so that a reader never finds half of it. */

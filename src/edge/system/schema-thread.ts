@@ -49,7 +49,7 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
       return await gate.run(async () => ask(question))
     } catch (cause) {
       if (!(cause instanceof GateFullError)) throw cause
-      return refuse('THROTTLED', 'Too many schemas wait for their check: try again shortly.')
+      return refuse('THROTTLED', 'Too many schema checks are pending: try again shortly.')
     }
   }
 }

@@ -97,7 +97,7 @@ export class SystemFile implements File {
   }
 
   #assertWritable(): void {
-    if (!this.#canWrite) throw new StorageFault('denied', `${this.#path} was opened to be read`)
+    if (!this.#canWrite) throw new StorageFault('denied', `${this.#path} was opened read-only`)
   }
 
   async #using<T>(what: string, work: () => Promise<T>): Promise<T> {

@@ -48,7 +48,7 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
     secured.once('secureConnect', () => {
       // A node that does not trust a certificate only ends the connection.
       if (pem.cert !== undefined) {
-        const sentence = `${host}:${port} ended the connection right after the TLS handshake: it may not trust the certificate that it was shown.`
+        const sentence = `${host}:${port} closed the connection right after the TLS handshake: it may not trust the client certificate.`
         options.mayFail?.(sentence)
         secured.once('close', () => {
           failed(sentence)
@@ -68,9 +68,9 @@ function sentenceOf(
     case 'CERT_HAS_EXPIRED':
       return `The certificate of ${place} has expired.`
     case 'CERT_NOT_YET_VALID':
-      return `The certificate of ${place} is not valid yet: compare the clocks.`
+      return `The certificate of ${place} is not valid yet: check the clocks of both hosts.`
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
-      return `The certificate of ${place} is for other hosts than ${name}: ${cause.message.replace(/^.*altnames: /, '')}`
+      return `The certificate of ${place} does not match the host name ${name}. It is valid for: ${cause.message.replace(/^.*altnames: /, '')}`
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
     case 'ERR_SSL_PACKET_LENGTH_TOO_LONG':
       return `${place} does not speak TLS: its listener is not encrypted.`
@@ -80,13 +80,13 @@ function sentenceOf(
         : undefined
   }
   if (/^ERR_SSL_.*ALERT_CERTIFICATE_REQUIRED$/.test(code))
-    return `${place} wants to see a certificate of its callers, and there is none (ssl.client.auth there).`
+    return `${place} requires a client certificate (ssl.client.auth), and none is configured.`
   if (/^ERR_SSL_.*ALERT/.test(code))
-    return `${place} refuses the TLS handshake or the certificate that it was shown (${code}).`
+    return `${place} rejected the TLS handshake or the client certificate (${code}).`
   if (code === 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' || code === 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY')
-    return `The certificate of ${place} comes from an authority that is not trusted here, or its chain has a gap: its file has its own certificate first, then each intermediate one (${code}).`
+    return `The certificate of ${place} is signed by an untrusted CA, or its chain is incomplete: the file must contain the server certificate first, then each intermediate certificate (${code}).`
   if (/CERT|ISSUER|SIGNATURE|CA$/.test(code))
-    return `The certificate of ${place} comes from an authority that is not trusted here (${code}).`
+    return `The certificate of ${place} is signed by an untrusted CA (${code}).`
   return code.startsWith('ERR_SSL')
     ? `The TLS handshake with ${place} failed (${code}).`
     : undefined

@@ -118,7 +118,7 @@ export class Certificates {
       const shown = secret === undefined ? undefined : new X509Certificate(certificates[0] ?? '')
       if (secret !== undefined && shown?.checkPrivateKey(secret) === false)
         throw new CertificateProblem(
-          `The key in ${names} does not belong to the first certificate.`,
+          `The private key in ${names} does not match the first certificate.`,
         )
       const loaded = { pem, context: createSecureContext(pem) }
       if (shown !== undefined) this.#tell(shown)

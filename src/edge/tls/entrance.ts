@@ -82,7 +82,7 @@ export class TlsEntrance {
       this.#server.emit('connection', socket)
       return
     }
-    this.#options.refused(peerOf(socket), 'it does not encrypt, and the listener does')
+    this.#options.refused(peerOf(socket), 'it sent plaintext to a TLS listener')
     if (head.length === 4 && head.readUInt32BE(0) === http2Start) {
       this.#forPlainCallers.emit('connection', socket)
       socket.setTimeout(this.#options.handshakeMsMax, () => socket.destroy())
@@ -107,7 +107,7 @@ export class TlsEntrance {
     if (!socket.authorized) return distrustOf(socket) ?? 'its certificate is not trusted'
     const subject = subjectOf(certificate.raw)
     const name = this.#options.nameOf(subject)
-    if (name === undefined) return `no rule of ssl.principal.mapping.rules gives ${subject} a name`
+    if (name === undefined) return `no rule of ssl.principal.mapping.rules matches ${subject}`
     socket.principal = `User:${name}`
     return undefined
   }

@@ -74,7 +74,7 @@ function issue(
   extensions: readonly Uint8Array[],
 ): Issued {
   if (name === '' || name.length > nameLengthMax)
-    throw new CertificateProblem(`The name in a certificate has 1 to ${nameLengthMax} letters.`)
+    throw new CertificateProblem(`The common name of a certificate must have 1 to ${nameLengthMax} characters.`)
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const subject = sequence(element(0x31, sequence(objectId('2.5.4.3'), element(0x0c, utf8(name)))))
   const by = signer ?? { name: subject, key: privateKey }
@@ -110,16 +110,16 @@ function signerOf(
     key = createPrivateKey({ key: authority.key, passphrase: '' })
   } catch (cause) {
     throw new CertificateProblem(
-      'The authority needs a certificate and a key without a password, both as PEM.',
+      'The CA needs a certificate and an unencrypted private key, both in PEM format.',
       { cause },
     )
   }
   if (!certificate.ca || !certificate.checkPrivateKey(key))
     throw new CertificateProblem(
-      'The certificate is of no authority, or the key is of another one.',
+      'The certificate is not a CA certificate, or the key does not match it.',
     )
   if (certificate.validToDate.getTime() <= nowMs)
-    throw new CertificateProblem(`The authority ended on ${certificate.validToDate.toISOString()}.`)
+    throw new CertificateProblem(`The CA certificate expired on ${certificate.validToDate.toISOString()}.`)
   const name = subjectElement(certificate.raw).whole
   return { signer: { name, key }, keyId: keyIdOf(certificate.publicKey) }
 }
@@ -128,7 +128,7 @@ function algorithmOf({ asymmetricKeyType: type }: KeyObject): Uint8Array {
   if (type === 'ec') return sequence(objectId('1.2.840.10045.4.3.2'))
   if (type === 'rsa') return sequence(objectId('1.2.840.113549.1.1.11'), element(0x05))
   throw new CertificateProblem(
-    `The key of the authority is ${type ?? ''}, and has to be EC or RSA.`,
+    `The CA key is ${type ?? ''}, but must be EC or RSA.`,
   )
 }
 
@@ -156,7 +156,7 @@ function hostElement(host: string): Uint8Array {
   const name = /[\s/:?#]/.test(host) ? '' : domainToASCII(host)
   if (/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(name) && !isIPv4(name)) return element(0x82, utf8(name))
   throw new CertificateProblem(
-    `${JSON.stringify(host)} is no host: give a name or an address, without a port.`,
+    `${JSON.stringify(host)} is not a valid host: specify a host name or an IP address, without a port.`,
   )
 }
 

@@ -50,7 +50,7 @@ export function openNodeTls(
     const options = sourcesOf(settings, listener)
     if (opened.includes(listener) && options.own.length === 0)
       throw new CertificateProblem(
-        `The listener ${listener} is encrypted and the node has no certificate for it: set ssl.keystore.location to a file with the certificate and its key.`,
+        `The listener ${listener} uses TLS, but the node has no certificate for it: set ssl.keystore.location to a file with the certificate and its key.`,
       )
     // Listeners with the same files share what is read of them.
     const sources = JSON.stringify(options)
@@ -81,7 +81,7 @@ function namesAt(settings: Settings, listener: string): PrincipalNames {
   const names = readPrincipalRules(settingOfListener(settings, listener, key))
   if (names !== undefined) return names
   throw new CertificateProblem(
-    `Setting ${key} takes DEFAULT and RULE:PATTERN/REPLACEMENT/ with L or U behind it, separated by commas: one is malformed, or its pattern is none that JavaScript has.`,
+    `Setting ${key} must be a comma-separated list of DEFAULT and RULE:PATTERN/REPLACEMENT/ with an optional L or U suffix: a rule is malformed, or its pattern is not a JavaScript regular expression.`,
   )
 }
 
@@ -128,7 +128,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
   const unknown = named.find((suite) => !known.has(openSslName(suite).toLowerCase()))
   if (unknown !== undefined)
     throw new CertificateProblem(
-      `Setting ssl.cipher.suites names ${unknown}, which is not known here: take it out.`,
+      `Setting ssl.cipher.suites contains the unknown cipher suite ${unknown}: remove it.`,
     )
   const ciphers = named.map(openSslName)
   // Node would give a version of which no suite is named all of its suites.
@@ -141,7 +141,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
   const maxVersion = versions.at(-1)
   if (minVersion === undefined || maxVersion === undefined)
     throw new CertificateProblem(
-      `Setting ssl.cipher.suites names no suite of ${enabled.join()}, which ssl.enabled.protocols asks for.`,
+      `Setting ssl.cipher.suites has no cipher suite for ${enabled.join()}, which ssl.enabled.protocols enables.`,
     )
   return { minVersion, maxVersion, ...(ciphers.length > 0 && { ciphers: ciphers.join(':') }) }
 }

@@ -17,7 +17,7 @@ export function partsOfStore(path: string, bytes: Buffer, password: string): Pem
   if (javaStarts.includes(bytes.subarray(0, 4).toString('hex'))) {
     const target = `${path.replace(/\.\w+$/, '')}.p12`
     throw new CertificateProblem(
-      `${path} is in Java's own format (JKS). Convert it and name the new file: keytool -importkeystore -srckeystore ${path} -destkeystore ${target} -deststoretype PKCS12`,
+      `${path} is a JKS keystore, which is not supported. Convert it and use the new file: keytool -importkeystore -srckeystore ${path} -destkeystore ${target} -deststoretype PKCS12`,
     )
   }
   const parts =
@@ -29,7 +29,7 @@ export function partsOfStore(path: string, bytes: Buffer, password: string): Pem
 function partsOfPkcs12(path: string, bytes: Buffer, password: string): PemParts {
   if (isCutShort(bytes))
     throw new CertificateProblem(
-      `${path} is cut short: it ends after ${bytes.length} bytes, in the middle of its PKCS12. Copy or export it again.`,
+      `${path} is a truncated PKCS12 file: it ends after ${bytes.length} bytes. Copy or export it again.`,
     )
   try {
     return readPkcs12(bytes, password)
@@ -37,7 +37,7 @@ function partsOfPkcs12(path: string, bytes: Buffer, password: string): PemParts 
     const convert = `openssl pkcs12 -legacy -in ${path} -nodes -out ${path.replace(/\.\w+$/, '')}.pem`
     const why =
       cause instanceof OldEncryptionError
-        ? `is encrypted in an old way. Convert it and name the new file: ${convert}`
+        ? `uses legacy encryption. Convert it and use the new file: ${convert}`
         : 'cannot be read as PKCS12: check its password.'
     throw new CertificateProblem(`${path} ${why}`, { cause })
   }

@@ -32,13 +32,13 @@ export function chooseBackups(
     if (first === undefined) return lacks(name)
     if (others.length > 0) {
       const ids = [first, ...others].map((one) => `${one.topicId} of cluster ${one.clusterId}`)
-      const message = `The store has ${ids.length} topics ${name}: ${ids.join(', ')}. Name one by its id, or give --cluster.`
+      const message = `The store has ${ids.length} topics named ${name}: ${ids.join(', ')}. Specify one by its ID, or pass --cluster.`
       return { why: 'ambiguous', message }
     }
     const rivals = unreadable.filter((one) => !liveIds.has(one.topicId) && mayBeMeant(one, first))
     if (!isAll && first.topicId !== name && rivals.length > 0) {
       const which = first.deletedAtMs === undefined ? 'another topic' : 'a deleted topic'
-      const advice = `The only readable backup named ${name} is of ${which}. To restore that one, name it by its id: ${first.topicId}`
+      const advice = `The only readable backup named ${name} is of ${which}. To restore it, specify its ID: ${first.topicId}`
       return { why: 'unavailable', message: [...rivals.map(describeUnreadable), advice].join('\n') }
     }
     chosen.add(first)

@@ -89,7 +89,7 @@ export async function restoreTopic(
 
 /** Such as `offsets 10 to 19 of partition 2: REASON`. */
 export function describeDamage({ partition, offsets, reason }: Damage): string {
-  if (partition === undefined) return `the positions of some groups: ${reason}`
+  if (partition === undefined) return `the committed offsets of some groups: ${reason}`
   const which =
     offsets === undefined ? 'all records' : `offsets ${offsets.from} to ${offsets.to - 1}`
   return `${which} of partition ${partition}: ${reason}`
@@ -126,7 +126,7 @@ class Restore {
     if (mark !== this.#source && mark !== copied)
       throw new SluiceError(
         'TOPIC_ALREADY_EXISTS',
-        `Topic ${name} exists, and a restore writes over nothing: delete it, or restore under another name with --as`,
+        `Topic ${name} exists, and a restore never overwrites a topic: delete it, or restore under another name with --as`,
       )
     await this.#configure(config)
     const { id, partitions: described } = await this.#onceKnown(async () =>
@@ -291,7 +291,7 @@ class Restore {
       // A caller that is no member may commit only while the group has none.
       else if (error.code === 'UNKNOWN_MEMBER_ID')
         groupsLeftOut.push({ group, reason: 'it has members' })
-      else throw new SluiceError(error.code, `positions of group ${group}: ${error.message}`)
+      else throw new SluiceError(error.code, `committed offsets of group ${group}: ${error.message}`)
     }
     return { groups, groupsLeftOut }
   }

@@ -65,7 +65,7 @@ export class AbsentLogs {
       this.#telemetry.log('error', 'log-not-found', {
         topic: topic?.name,
         partition: id.partition,
-        reason: `Its records may be in ${paths}: start this node again when that can be opened.`,
+        reason: `Its records may be in ${paths}: restart this node when that directory can be opened.`,
       })
     }
     return this.#missed.has(key)

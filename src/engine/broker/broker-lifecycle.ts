@@ -344,9 +344,9 @@ function isOfNamesake(outcome: object): boolean {
 
 function reasonToWait({ code, message }: RegistrationRefused): string {
   if (code === 'DUPLICATE_BROKER_REGISTRATION')
-    return 'The controller still counts on an earlier process with this node.id and other directories: this one waits until that session is over (broker.session.timeout.ms).'
+    return 'An earlier process with this node.id and different directories is still registered. Waiting for its session to expire (broker.session.timeout.ms).'
   // The controller's message names this node as super.users has to spell it.
   if (code === 'CLUSTER_AUTHORIZATION_FAILED')
-    return `Nodes belong in super.users, by the name that others see. ${message}`
+    return `Add the principal of each node to super.users. ${message}`
   return message
 }

@@ -38,7 +38,7 @@ export async function enlist(
   deadlineAtMs: number,
 ): Promise<Outcome<AddPartitionsToTransactionResponse>> {
   const name = `“${request.transactionalId}”`
-  let last = refuse('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${name} did not answer`)
+  let last = refuse('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${name} did not respond`)
   for (
     let leftMs = deadlineAtMs - clock.nowMs();
     leftMs > 0;
@@ -48,7 +48,7 @@ export async function enlist(
     const topicId = topicIds.get(transactionsTopic)
     const partitions = topicId === undefined ? [] : (topics.get(topicId)?.partitions ?? [])
     if (partitions.length === 0)
-      return refuse('INVALID_PRODUCER_ID_MAPPING', `nobody began transactions as ${name}`)
+      return refuse('INVALID_PRODUCER_ID_MAPPING', `no producer has initialized the transactional ID ${name}`)
     const leader =
       partitions[coordinatorPartition(request.transactionalId, partitions.length)]?.leader
     const call = { api: 'add-partitions-to-transaction', request } as const

@@ -49,7 +49,7 @@ export class ProducerIds {
       if (this.#next < this.#end) return { ok: true, value: this.#next++ }
       const leftMs = context.deadlineAtMs - clock.nowMs()
       if (leftMs <= 0 || context.signal?.aborted === true)
-        return refuse('NOT_READY', 'no controller gave this broker producer ids in time')
+        return refuse('NOT_READY', 'timed out waiting for producer IDs from the controller')
       await this.#ask()
       if (this.#next < this.#end) continue
       const timeout = { clock, ms: Math.min(retryMs, leftMs) }

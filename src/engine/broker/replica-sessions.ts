@@ -109,7 +109,7 @@ export class ReplicaSessions {
   ): Promise<Outcome<ReplicaFetchResponse>> {
     const stream = this.#streamOf(request)
     if (stream === undefined || !stream.session.accept(request)) {
-      return refuse('INVALID_REQUEST', 'the fetch session is not known here: start it anew')
+      return refuse('INVALID_REQUEST', 'unknown fetch session: start a new one')
     }
     const nowMs = this.#parts.clock.nowMs()
     stream.seenAtMs = nowMs

@@ -82,7 +82,7 @@ export class ControllerRuntime {
       return notController(this.#options.quorum)
     }
     if (context.deadlineAtMs <= this.#nowMs()) {
-      return refuse('THROTTLED', 'The request waited longer than its time-out; nothing was done.')
+      return refuse('THROTTLED', 'The request timed out in the queue; nothing was changed.')
     }
     hear(active, request, this.#nowMs())
     remember(active, request)

@@ -11,6 +11,6 @@ export function notController(log: {
     'NOT_CONTROLLER',
     leaderId === undefined
       ? 'This node is not the active controller, and none is known yet: try again shortly.'
-      : `This node is not the active controller: ask node ${leaderId}.`,
+      : `This node is not the active controller: send the request to node ${leaderId}.`,
   )
 }

@@ -172,5 +172,5 @@ export class ClassicDesk {
 /** The answer to all requests that wait when the group's coordinator moves. */
 export const movedAway: Refusal = refuse(
   'NOT_COORDINATOR',
-  'The group has another coordinator now: find it and ask again.',
+  'The group coordinator has changed: find the new coordinator and retry.',
 )

@@ -132,7 +132,7 @@ export class GroupCoordinator {
       })
       const { groupId, member, transaction } = request
       if (outcome.ok && member === undefined && transaction === undefined)
-        this.#history.note(groupId, `offsets were set by ${context.clientId}, which is no member`)
+        this.#history.note(groupId, `offsets were set by ${context.clientId}, which is not a member`)
       return outcome
     },
     'fetch-offsets': async (request, context) =>
@@ -328,7 +328,7 @@ export class GroupCoordinator {
 
   async #deskFor(partition: PartitionIndex | undefined): Promise<Outcome<GroupDesk>> {
     if (partition === undefined) {
-      return refuse('NOT_COORDINATOR', `This broker does not know ${offsetsTopic} yet: ask again.`)
+      return refuse('NOT_COORDINATOR', `This broker does not know ${offsetsTopic} yet: try again shortly.`)
     }
     const seat = this.#options.coordinator.seat(partition)
     return seat.ok ? this.#deskOf(seat.value) : seat
@@ -338,7 +338,7 @@ export class GroupCoordinator {
     { groupId }: { readonly groupId: string },
     serve: (desk: GroupDesk) => Promise<Outcome<T>>,
   ): Promise<Outcome<T>> {
-    if (groupId === '') return refuse('INVALID_GROUP_ID', 'A group needs a name.')
+    if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
     const desk = await this.#deskFor(this.#partitionOf(groupId))
     return desk.ok ? serve(desk.value) : desk
   }

@@ -82,8 +82,8 @@ import {
 const storeTimeoutMs = 5000
 
 const endings: Readonly<Record<SessionEnd, string>> = {
-  silent: 'nothing was heard of it any more: it died, was stopped, or was cut off',
-  late: 'it did not let go of its partitions, or join again, within its rebalance time-out',
+  silent: 'its session timed out: it crashed, was stopped, or lost its connection',
+  late: 'it did not revoke its partitions or rejoin within its rebalance timeout',
 }
 
 export class GroupDesk {
@@ -244,7 +244,7 @@ export class GroupDesk {
     if (consumers === undefined) {
       const group = this.#groups.group(groupId)
       if (group?.type === 'streams' && group.members.size > 0) {
-        const message = `Group ${groupId} belongs to an application that processes streams.`
+        const message = `Group ${groupId} belongs to a Streams application.`
         return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
       }
       const stored = group?.type === 'classic' ? group : undefined
@@ -323,8 +323,8 @@ export class GroupDesk {
       if (!outcome.ok) return
       const { expiredCount } = outcome.value
       if (expiredCount === 0) continue
-      const why = 'it had no members for offsets.retention.minutes, or the topics are gone'
-      this.#parts.history.note(groupId, `${expiredCount} committed offsets were forgotten`, why)
+      const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
+      this.#parts.history.note(groupId, `${expiredCount} committed offsets expired`, why)
       this.#parts.ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
     }
     this.#ages.sweep()

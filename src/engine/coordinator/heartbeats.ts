@@ -246,7 +246,7 @@ export class Heartbeats {
       const refusal = await this.#parts.makeTopics(missingTopics, context)
       this.#makingTopics.delete(groupId)
       if (refusal === undefined) return
-      this.#parts.history.note(groupId, 'its own topics could not be made', refusal.message)
+      this.#parts.history.note(groupId, 'its internal topics could not be created', refusal.message)
       this.#parts.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...refusal })
     })
   }

@@ -118,7 +118,7 @@ export class ShareOffsets {
     return this.#whileBusy([groupId], async () => {
       const reset = await this.#reset({ groupId, partitions: changes }, { makesIt }, context)
       if (!reset.ok) return reset
-      history.note(groupId, `offsets were ${makesIt ? 'set' : 'forgotten'} by ${context.clientId}`)
+      history.note(groupId, `offsets were ${makesIt ? 'set' : 'deleted'} by ${context.clientId}`)
       return { ok: true, value: { partitions } }
     })
   }
@@ -210,7 +210,7 @@ export class ShareOffsets {
 
   #refusePlace({ topicId, partition }: ShareStart): ItemError | undefined {
     if (this.#parts.topics().byId(topicId)?.partitions[partition] !== undefined) return undefined
-    const message = `There is no partition ${partition} of a topic with the id ${topicId}.`
+    const message = `There is no partition ${partition} of a topic with the ID ${topicId}.`
     return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
   }
 }

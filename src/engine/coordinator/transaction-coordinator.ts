@@ -234,7 +234,7 @@ export class TransactionCoordinator {
     const { transactionalId, timeoutMs } = request
     const timeoutMsMax = this.#options.settings['transaction.max.timeout.ms']
     if (timeoutMs < 1 || timeoutMs > timeoutMsMax) {
-      const message = `A transaction of “${transactionalId}” may take 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), not ${timeoutMs}.`
+      const message = `The transaction timeout of “${transactionalId}” must be 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), not ${timeoutMs}.`
       return refuse('INVALID_TRANSACTION_TIMEOUT', message)
     }
     if ((request.incarnationId?.length ?? 0) > 64)
@@ -248,7 +248,7 @@ export class TransactionCoordinator {
     if (!outcome.ok) return outcome
     if (outcome.value !== 'aborting') return { ok: true, value: outcome.value }
     const who = `${context.clientId} at ${context.peer}`
-    this.#aborted(transactionalId, `a producer began anew with this id (${who}) while it was open`)
+    this.#aborted(transactionalId, `a new producer initialized this transactional ID (${who}) while it was open`)
     const message = `The open transaction of “${transactionalId}” is being aborted: try again shortly.`
     return refuse('CONCURRENT_TRANSACTIONS', message)
   }
@@ -267,7 +267,7 @@ export class TransactionCoordinator {
     const events = this.#aborts.of(transactionalId)
     const wasAborted = state === 'prepare-abort' || state === 'complete-abort'
     if (wasAborted && events.length === 0) {
-      const why = 'its coordinator was another broker then, which alone knew why'
+      const why = 'the reason is unknown, because another broker was its coordinator at the time'
       const what = 'the transaction was aborted'
       return { ok: true, value: { events: [{ atMs: updatedAtMs, what, why }] } }
     }
@@ -297,7 +297,7 @@ export class TransactionCoordinator {
       ports.telemetry.log('warn', 'transaction-timed-out', { transactionalId })
       this.#aborted(
         transactionalId,
-        'it was open for longer than its producer allowed (transaction.timeout.ms): the producer died, was cut off, or is slow',
+        'it exceeded its timeout (transaction.timeout.ms): the producer crashed, lost its connection, or is slow',
       )
     }
     const idleMsMax = settings['transactional.id.expiration.ms']
@@ -404,7 +404,7 @@ export class TransactionCoordinator {
     decide: (machine: Transactions, nowMs: number) => Decision<TransactionRecord, T>,
   ): Promise<Outcome<T>> {
     if (transactionalId === '')
-      return refuse('INVALID_REQUEST', 'A transaction needs a transactional id that is not empty.')
+      return refuse('INVALID_REQUEST', 'The transactional ID must not be empty.')
     const seat = this.#seatOf(transactionalId)
     if (!seat.ok) return seat
     this.#unnoted.get(transactionalId)?.note()
@@ -491,6 +491,6 @@ function mayFollow(
 }
 
 function refuseUnknown(transactionalId: string): Refusal {
-  const message = `No producer began with the transactional id “${transactionalId}”.`
+  const message = `No producer has initialized the transactional ID “${transactionalId}”.`
   return refuse('TRANSACTIONAL_ID_NOT_FOUND', message)
 }

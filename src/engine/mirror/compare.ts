@@ -58,12 +58,12 @@ export async function compareCopies(
 /** Says what the source answered for a partition. */
 export function refusedSentence(errorCode: number): string {
   const name = errorName(errorCode)
-  const advice = name.endsWith('AUTHORIZATION_FAILED') ? ': the login needs the right Read' : ''
-  return `the source answers ${name}${advice}`
+  const advice = name.endsWith('AUTHORIZATION_FAILED') ? ': the mirror needs the Read permission' : ''
+  return `the source returned ${name}${advice}`
 }
 
 function unknownEpoch(epoch: number, { leaderEpoch }: SourcePartition): string {
-  return `the source, at epoch ${leaderEpoch}, knows no epoch ${epoch}: if it was restored or made again, the copy has to begin anew`
+  return `the source, at leader epoch ${leaderEpoch}, does not know epoch ${epoch}: if it was restored or recreated, mirror the topic again from the start`
 }
 
 async function askEpochEnds(

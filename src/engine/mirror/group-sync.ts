@@ -220,7 +220,7 @@ export class GroupSyncRound {
   }
 
   #noteUnreadable(group: string, error: string): void {
-    if (error !== 'GROUP_AUTHORIZATION_FAILED') this.#fail(group, `the source answers ${error}.`)
+    if (error !== 'GROUP_AUTHORIZATION_FAILED') this.#fail(group, `the source returned ${error}.`)
     else if (!this.#unreadable.some((one) => one.group === group)) {
       const message = `The offsets of group ${group} cannot be read at the source: ${error}. The mirror needs the Describe permission on the group.`
       this.#unreadable.push({ kind: 'offset', group, message })

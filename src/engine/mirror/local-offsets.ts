@@ -16,7 +16,7 @@ const timeoutMs = 3000
 
 export const noCoordinator: ItemError = {
   code: 'COORDINATOR_NOT_AVAILABLE',
-  message: 'its coordinator here does not answer.',
+  message: 'its coordinator in this cluster does not respond.',
 }
 
 /** The coordinator of one partition of `__consumer_offsets`. A broker of an older release issues no fence. */

@@ -179,12 +179,12 @@ function placeCopy(led: LedCopy, layout: SourceLayout, notes: Note[]): Address |
   const knownId = led.topic()?.sourceTopicId
   led.place = undefined
   if (id !== undefined && knownId !== undefined && id !== knownId) {
-    const message = `the source's topic was deleted and made again: its id is ${id}, and the copy is of ${knownId}`
+    const message = `the source topic was deleted and recreated: its ID is ${id}, but the mirrored ID is ${knownId}`
     notes.push(haltNote(led, { reason: 'recreated', message }))
   } else if (error === 'UNKNOWN_TOPIC_OR_PARTITION')
-    led.rest('the source has no such topic any more')
-  else if (error !== undefined) led.rest(`the source answers ${error}`)
-  else if (place === undefined) led.rest('the source has no such partition any more')
+    led.rest('the topic no longer exists at the source')
+  else if (error !== undefined) led.rest(`the source returned ${error}`)
+  else if (place === undefined) led.rest('the partition no longer exists at the source')
   else if (address === undefined) led.rest('it has no leader at the source')
   else led.place = place
   return led.place && address

@@ -168,12 +168,12 @@ export class Mirrors {
     if (layout.clusterId === this.#parts.identity.clusterId)
       return refuse(
         'INVALID_CONFIG',
-        `${settings.from} is this cluster itself: name the one to copy from.`,
+        `${settings.from} is this cluster itself: specify the address of the source cluster.`,
       )
     const names = [...layout.topics.keys()].filter((name) => !name.startsWith('__')).toSorted()
     if (!names.some(chosen.topics)) {
-      const seen = names.length === 0 ? 'It shows none.' : `It has ${someOf(names)}.`
-      const message = `No topic at ${settings.from} matches ${settings.topics}, as a pattern of whole names. ${seen}`
+      const seen = names.length === 0 ? 'It lists no topics.' : `It has ${someOf(names)}.`
+      const message = `No topic at ${settings.from} matches ${settings.topics} (the pattern must match the whole name). ${seen}`
       return refuse('INVALID_CONFIG', message)
     }
     // Brokers are reached by the addresses that they advertise, which may be others than the first one.
@@ -182,9 +182,9 @@ export class Mirrors {
     )
     const away = opened
       .filter((one) => one instanceof TransportFault)
-      .map(({ message }) => `The source names a broker that cannot be asked from here: ${message}.`)
+      .map(({ message }) => `The source advertises a broker that is unreachable from this cluster: ${message}.`)
     if (away.length === opened.length)
-      return refuse('INVALID_CONFIG', `${away[0] ?? ''} Look at advertised.listeners there.`)
+      return refuse('INVALID_CONFIG', `${away[0] ?? ''} Check advertised.listeners at the source.`)
     const surveyed = await survey(layout, chosen, settings.copiesAcls)
     if (surveyed.topics.length === 0) return refuse('INVALID_CONFIG', surveyed.problems.join(' '))
     const idle = [
@@ -229,7 +229,7 @@ export class Mirrors {
   ): Promise<T | TransportFault> {
     let late: TransportFault | undefined
     const timer = this.#parts.ports.clock.after(msMax, () => {
-      late = new TransportFault('timeout', `it does not answer within ${Math.round(msMax)} ms`)
+      late = new TransportFault('timeout', `it did not respond within ${Math.round(msMax)} ms`)
       source.close()
     })
     this.#asking.add(source)
@@ -268,12 +268,12 @@ function refuseNumbers({ bytesPerSecondMax, syncMs }: MirrorSettings): Refusal |
   if (bytesPerSecondMax === 0)
     return refuse(
       'INVALID_CONFIG',
-      'A mirror with 0 bytes a second copies nothing: stop it instead.',
+      'The rate limit of a mirror must be above 0 bytes per second. To copy nothing, stop the mirror.',
     )
   if (syncMs >= syncMsMin && syncMs <= syncMsMax) return undefined
   return refuse(
     'INVALID_CONFIG',
-    `A mirror looks at its source every ${syncMsMin} ms to 1 hour, not every ${syncMs} ms.`,
+    `The sync interval of a mirror must be ${syncMsMin} ms to 1 hour, not ${syncMs} ms.`,
   )
 }
 

@@ -48,7 +48,7 @@ export async function gatherReports(
     problems: outcomes.flatMap((outcome, index) =>
       outcome?.ok === true
         ? outcome.value.problems
-        : [`Broker ${ids[index] ?? ''} does not answer.`],
+        : [`Broker ${ids[index] ?? ''} does not respond.`],
     ),
   }
 }

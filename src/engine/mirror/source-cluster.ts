@@ -132,12 +132,12 @@ export class SourceCluster {
     const answer = await orFault(link.ask(metadataApi, request, { min: 7, max: 12 }))
     if (answer instanceof TransportFault) {
       const mayNeedLogin = answer.code === 'disconnected' && this.#access.login === undefined
-      const hint = mayNeedLogin ? ': if it expects a login, set security.protocol' : ''
+      const hint = mayNeedLogin ? ': if it requires authentication, set security.protocol' : ''
       throw new TransportFault(answer.code, `${answer.message}${hint}`)
     }
     const clusterId = answer.clusterId ?? ''
     if (clusterId !== (this.#sourceId ?? clusterId)) {
-      const what = `is of the cluster ${clusterId}, not of the source ${this.#sourceId ?? ''}`
+      const what = `belongs to cluster ${clusterId}, not to the source cluster ${this.#sourceId ?? ''}`
       throw new TransportFault('rejected', `${addressText(link.address)} ${what}`)
     }
     const topics = answer.topics.map(({ name, topicId, errorCode, partitions }) => {

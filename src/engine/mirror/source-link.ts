@@ -127,8 +127,8 @@ export class SourceLink {
       : undefined
     if (offered?.errorCode !== 0) {
       const others = offered?.mechanisms.join(', ') ?? ''
-      const instead = others === '' ? 'it asks for no login there' : `it takes ${others}`
-      throw this.#fault('rejected', `takes no login by ${mechanism}: ${instead}`)
+      const instead = others === '' ? 'that listener does not use SASL' : `it supports ${others}`
+      throw this.#fault('rejected', `does not support the SASL mechanism ${mechanism}: ${instead}`)
     }
     const send = async (authBytes: Uint8Array): Promise<Uint8Array> => {
       const versions = { min: 0, max: 2 }
@@ -153,15 +153,15 @@ export class SourceLink {
     const { passwords } = this.#ports
     const { mechanism, username, password } = login
     if (passwords === undefined)
-      throw this.#fault('rejected', 'needs passwords, which are off here')
+      throw this.#fault('rejected', 'needs password authentication, which is disabled here')
     const nonce = toBase64(passwords.random(nonceBytes))
     const client = new ScramClient(passwords, { mechanism, username, nonce })
     const challenge = await send(client.first())
     const salting = client.salting(challenge)
-    if (salting === undefined) throw this.#fault('rejected', `does not speak ${mechanism}`)
+    if (salting === undefined) throw this.#fault('rejected', `sent an invalid ${mechanism} message`)
     const proof = client.finish(challenge, await passwords.salted(mechanism, password, salting))
     if (!client.isGenuine(await send(proof)))
-      throw this.#fault('untrusted', `cannot prove that it knows the user ${username}`)
+      throw this.#fault('untrusted', `failed SCRAM server verification for the user ${username}`)
   }
 
   async #exchange<A extends Api>(
@@ -173,8 +173,8 @@ export class SourceLink {
     const version = Math.min(asking.max, this.newestVersion(api))
     const oldest = this.#served.find(({ apiKey }) => apiKey === api.key)?.minVersion ?? 0
     if (version < Math.max(asking.min, oldest)) {
-      const what = `lacks ${api.name} in versions ${asking.min} to ${asking.max}`
-      throw this.#fault('rejected', `${what}: a source is a broker of Kafka 2.1 or newer`)
+      const what = `does not support ${api.name} versions ${asking.min} to ${asking.max}`
+      throw this.#fault('rejected', `${what}: the source must be Kafka 2.1 or newer`)
     }
     this.#requestCount = (this.#requestCount + 1) % 0x7fffffff
     const call = { api, version, correlationId: this.#requestCount }
@@ -185,12 +185,12 @@ export class SourceLink {
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       line.close()
-      throw this.#fault('rejected', `gives a malformed answer to ${api.name}: ${cause.message}`)
+      throw this.#fault('rejected', `sent a malformed response to ${api.name}: ${cause.message}`)
     }
   }
 
   #refusedLogin({ username, mechanism }: SourceLogin): TransportFault {
-    return this.#fault('rejected', `refuses the login of ${username} by ${mechanism}`)
+    return this.#fault('rejected', `rejected the credentials of ${username} (${mechanism})`)
   }
 
   #fault(code: TransportFault['code'], what: string): TransportFault {
@@ -209,5 +209,5 @@ export async function orFault<T>(work: Promise<T>): Promise<T | TransportFault> 
 }
 
 export function unreachedSentence({ message }: TransportFault): string {
-  return `The source cannot be asked: ${message}.`
+  return `Cannot query the source: ${message}.`
 }

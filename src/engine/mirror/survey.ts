@@ -36,7 +36,7 @@ const askedCountMax = 200
 const resourceTypes = { topic: 2, broker: 4 }
 /** Kafka's number for a field of a filter that selects everything. */
 const any = 1
-const needsRight = ' The login needs the right DescribeConfigs on it.'
+const needsRight = ' The mirror needs the DescribeConfigs permission on it.'
 
 /** Rejects with `TransportFault`. */
 export async function survey(
@@ -78,7 +78,7 @@ async function surveyAcls(
   const rights = typeof acls === 'string' ? undefined : planRights(acls, { topics, groups })
   if (rights?.firstLeftOut !== undefined)
     problems.push(
-      `Access entries about the cluster itself, or of a kind that does not exist here, are not copied: ${rights.leftOutCount}, the first about ${rights.firstLeftOut}.`,
+      `ACLs on the cluster resource, or of an unsupported kind, are not copied: ${rights.leftOutCount}, the first on ${rights.firstLeftOut}.`,
     )
   return {
     request: {
@@ -103,7 +103,7 @@ async function surveyTopics(
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
       const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? needsRight : ''
-      const reason = `The source does not tell the settings of ${name}: ${errorName(errorCode)}.${why}`
+      const reason = `Cannot read the configuration of ${name} at the source: ${errorName(errorCode)}.${why}`
       differences.push({ kind: 'unchecked', topic: name, message: reason })
       skipped.push({ name, reason })
       continue
@@ -120,7 +120,7 @@ async function surveyTopics(
   }
   const problems = differences.map(({ message }) => message)
   const sentenceOf = (all: typeof sourceOnly): string =>
-    `Settings of the source's throttles and object store are not copied: ${someOf(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
+    `Throttle and tiered storage settings are not copied: ${someOf(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
   if (sourceOnly.length > 0) problems.push(sentenceOf(sourceOnly))
   for (const one of sourceOnly)
     differences.push({ kind: 'config', ...one, message: sentenceOf([one]) })
@@ -170,7 +170,7 @@ export async function askRights(
   }
   const { errorCode, resources } = await link.ask(describeAclsApi, filter, { min: 1, max: 3 })
   if (errorCode === 0 || errorCode === errorNumbers.SECURITY_DISABLED) return resources
-  return `Access entries are not copied: the source answers ${errorName(errorCode)}. The login needs the right Describe on the cluster; --no-acls does without.`
+  return `ACLs are not copied: the source returned ${errorName(errorCode)}. The mirror needs the Describe permission on the cluster; --no-acls skips ACLs.`
 }
 
 async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
@@ -178,7 +178,7 @@ async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
   if (link.newestVersion(api) < 0) return []
   const { errorCode, results } = await link.ask(api, { users: null }, { min: 0, max: 0 })
   if (errorCode === 0) return results.map(({ user }) => user).toSorted()
-  return `The source does not tell its users: ${errorName(errorCode)}.`
+  return `Cannot list the users of the source: ${errorName(errorCode)}.`
 }
 
 /** The quotas of a source, of which none comes along. */
@@ -195,7 +195,7 @@ export async function askQuotas(link: SourceLink): Promise<SourceQuotas> {
   const all = { components: [], strict: false }
   const { errorCode, entries } = await link.ask(api, all, { min: 0, max: 1 })
   if (errorCode !== 0) {
-    const problem = `Quotas are not copied, and the source does not tell whether it has any: ${errorName(errorCode)}. To have them counted, the login needs the right DescribeConfigs on the cluster.`
+    const problem = `Quotas are not copied, and those of the source cannot be listed: ${errorName(errorCode)}. To list them, the mirror needs the DescribeConfigs permission on the cluster.`
     return { isTold: false, problems: [problem] }
   }
   const owners = (entries ?? []).map(({ entity }) =>
@@ -203,7 +203,7 @@ export async function askQuotas(link: SourceLink): Promise<SourceQuotas> {
   )
   const [first] = owners.toSorted()
   if (first === undefined) return { isTold: true, problems: [] }
-  const problem = `Quotas are not copied: ${owners.length}, the first of ${first}. Set those that you need by hand.`
+  const problem = `Quotas are not copied: ${owners.length}, the first of ${first}. Set those that you need manually.`
   return { isTold: true, problems: [problem] }
 }
 
@@ -223,7 +223,7 @@ export async function askGroups(
   const request = { statesFilter: [], typesFilter: [] }
   const { errorCode, groups } = await link.ask(listGroupsApi, request, { min: 0, max: 5 })
   if (errorCode === 0) return groups
-  throw new TransportFault('rejected', `a broker lists no groups: ${errorName(errorCode)}`)
+  throw new TransportFault('rejected', `a broker failed to list its groups: ${errorName(errorCode)}`)
 }
 
 /** Committed offsets by group. A group whose offsets the broker does not return has the name of the error instead. */

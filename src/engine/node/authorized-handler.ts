@@ -40,7 +40,7 @@ export function authorized(
       if (access === undefined) return handler.handle(api, request, context)
       if (!isReady())
         return Promise.resolve(
-          refuse('NOT_READY', 'This node is starting and does not know who may do what yet.'),
+          refuse('NOT_READY', 'This node is starting and has not loaded the ACLs yet.'),
         )
       const guard: Guard<A> = guards[api]
       const ruling = guard(access, request)

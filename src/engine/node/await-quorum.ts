@@ -34,11 +34,11 @@ export async function awaitQuorum(
 /** A sentence that says why no leader is known and where to look. */
 export function quorumSentence(quorum: Told): string {
   const distrust = quorum.distrust()
-  if (distrust !== undefined) return `No answer from the quorum. ${distrust}`
+  if (distrust !== undefined) return `No response from the quorum. ${distrust}`
   const recorded = quorum.recordedElsewhere()
   if (recorded !== undefined)
-    return `The quorum has no leader yet. Its metadata log has this controller at ${recorded}, where the other voters look for it, and it listens elsewhere: give it that address back (listeners, advertised.listeners, or a name that leads here). A voter gets another address while the others run: sluice quorum remove-voter --help`
+    return `The quorum has no leader yet. The metadata log records this controller at ${recorded}, but it listens elsewhere, so the other voters cannot reach it. Restore that address (listeners, advertised.listeners, or DNS). To change the address of a voter while the others are running, see: sluice quorum remove-voter --help`
   const silent = quorum.silent()
-  if (silent.length === 0) return 'The quorum has no leader yet: a majority of its voters must run.'
-  return `No answer from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`
+  if (silent.length === 0) return 'The quorum has no leader yet: a majority of its voters must be running.'
+  return `No response from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`
 }

@@ -96,7 +96,7 @@ export class BrokerHost {
   whyNot(): string | undefined {
     if (this.#broker !== undefined) return this.#broker.whyNot()
     const paths = this.#unopened.map(({ path }) => path).join(', ')
-    return `The disk of ${paths} is full: the broker starts when there is room.`
+    return `The disk of ${paths} is full: the broker starts when there is free space.`
   }
 
   status(): BrokerHostStatus {

@@ -31,7 +31,7 @@ export class CatchUp {
     const count = countBehind(image, broker)
     this.#isOver = count === 0 || this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
     if (this.#isOver) return undefined
-    return `This broker still catches up with the leaders of ${count} partitions.`
+    return `This broker is still catching up with the leaders of ${count} partitions.`
   }
 }
 

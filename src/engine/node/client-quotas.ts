@@ -155,7 +155,7 @@ export class ClientQuotas {
     }
     if (context.pause !== undefined) return { ok: true, value: { partitions: [] } }
     // The SDK would take an empty answer for the end of its partitions.
-    const message = `The quota of bytes that are read (consumer_byte_rate) is used up for ${owedMs} ms.`
+    const message = `The fetch quota (consumer_byte_rate) is exceeded: throttled for ${owedMs} ms.`
     return refuse('THROTTLED', message)
   }
 
@@ -248,7 +248,7 @@ export class ClientQuotas {
 const none: Budgets = {}
 
 function sentence(waitMs: number): string {
-  return `The quota of changes to topics (controller_mutation_rate) is used up for ${waitMs} ms: try again then.`
+  return `The quota for topic changes (controller_mutation_rate) is exceeded: retry in ${waitMs} ms.`
 }
 
 function waitMs(budgets: readonly (Budget | undefined)[], nowMs: number): number {

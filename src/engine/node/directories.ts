@@ -29,13 +29,13 @@ export function pathsOf(settings: Settings): NodePaths {
   const data = settings['log.dirs'].map(withoutEndSlash)
   const [first] = data
   if (first === undefined) {
-    throw new StartFailure('INVALID_CONFIG', 'log.dirs names no directory.')
+    throw new StartFailure('INVALID_CONFIG', 'log.dirs is empty: specify at least one directory.')
   }
   const given = settings['metadata.log.dir']
   const metadata = given === '' ? beside(first) : withoutEndSlash(given)
   const twice = [...data, metadata].find((path, index, all) => all.indexOf(path) < index)
   if (twice !== undefined) {
-    const message = `${twice} is named twice: log.dirs and metadata.log.dir are directories of their own.`
+    const message = `${twice} is listed twice: log.dirs and metadata.log.dir must be separate directories.`
     throw new StartFailure('INVALID_CONFIG', message)
   }
   return { data, metadata }
@@ -135,7 +135,7 @@ export async function withRoom<T>(
       await makeRoom()
       await sleep(clock, roomPauseMs, signal)
       if (signal?.aborted === true) {
-        const message = `The node was told to stop while it waited for room in ${path}.`
+        const message = `The node was stopped while it was waiting for free space in ${path}.`
         throw new StartFailure('CLOSED', message)
       }
     }
@@ -176,7 +176,7 @@ function sentence(code: StartFailureCode, path: string, cause: StorageFault): st
   if (code === 'NOT_FORMATTED')
     return `${path} is not formatted. Format it first: sluice format --ignore-formatted`
   if (code === 'DIRECTORY_IN_USE') return `${path} is in use by another process.`
-  if (code === 'ALREADY_FORMATTED') return `${path} is formatted already; nothing was changed.`
+  if (code === 'ALREADY_FORMATTED') return `${path} is already formatted; nothing was changed.`
   return cause.message.includes(path) ? cause.message : `${path}: ${cause.message}`
 }
 

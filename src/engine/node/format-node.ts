@@ -66,12 +66,12 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
   const kept = await keptDirectories(options, [paths.metadata, ...data])
   const isFirst = isController && initialControllers.length > 0 && !kept.has(paths.metadata)
   if (isFirst && self === undefined) {
-    const message = `Node ${nodeId} has the role controller but is not an initial controller.`
+    const message = `Node ${nodeId} has the controller role but is not an initial controller.`
     throw new StartFailure('INVALID_CONFIG', message)
   }
   const inexact = initialControllers.find(({ directoryId }) => !isExact(directoryId))
   if (inexact !== undefined) {
-    const message = `${inexact.directoryId} is not an id: its last character is A, Q, g or w.`
+    const message = `${inexact.directoryId} is not a valid ID: its last character must be A, Q, g or w.`
     throw new StartFailure('INVALID_CONFIG', message)
   }
   const { files, stores, entropy } = ports

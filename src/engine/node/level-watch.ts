@@ -16,6 +16,6 @@ export async function watchLevel(
   if (!(await images.published.until(isTooHigh, { signal }))) return
   throw new StartFailure(
     'INVALID_CONFIG',
-    `The cluster is at ${metadataVersionFeature} ${level()}, and this version knows ${metadataVersionMax} at most: start the version that the other nodes run.`,
+    `The cluster is at ${metadataVersionFeature} ${level()}, but this release supports at most ${metadataVersionMax}: start the release that the other nodes run.`,
   )
 }

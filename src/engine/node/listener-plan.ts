@@ -32,7 +32,7 @@ export function rolesOf(settings: Settings): readonly Role[] {
   const roles = settings['process.roles']
   const known = (['broker', 'controller'] as const).filter((role) => roles.includes(role))
   if (known.length === 0 || known.length !== new Set(roles).size) {
-    throw invalid(`process.roles takes broker, controller or both, not '${roles.join(',')}'`)
+    throw invalid(`process.roles must be broker, controller or both, not '${roles.join(',')}'`)
   }
   return known
 }
@@ -49,13 +49,13 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
     return { endpoint, role, protocol, ...(told !== undefined && { advertised: told }) }
   })
   const names = new Set(planned.map(({ endpoint }) => endpoint.listener))
-  if (names.size !== planned.length) throw invalid('listeners names one listener twice')
+  if (names.size !== planned.length) throw invalid('listeners contains the same listener name twice')
   const wrong = wrongProtocolMap(settings, [...names])
   if (wrong !== undefined) throw invalid(wrong)
   const opened = planned.filter(({ role }) => roles.includes(role))
   for (const role of roles) {
     if (opened.some((listener) => listener.role === role)) continue
-    throw invalid(`listeners has none for the role ${role} (see controller.listener.names)`)
+    throw invalid(`listeners has no listener for the ${role} role (see controller.listener.names)`)
   }
   const between = settings['inter.broker.listener.name']
   if (roles.includes('broker') && !opened.some(({ endpoint }) => endpoint.listener === between)) {
@@ -64,7 +64,7 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   for (const { endpoint, advertised: told } of opened) {
     if (told !== undefined || !wildcards.includes(endpoint.host)) continue
     const name = endpoint.listener
-    throw invalid(`listener ${name} is on every address: name one in advertised.listeners`)
+    throw invalid(`listener ${name} binds to all interfaces: set its address in advertised.listeners`)
   }
   return opened
 }
@@ -92,7 +92,7 @@ export function firstAdvertised(
 function parseListener(text: string): Endpoint {
   const [, listener, bracketed, plain, port] = pattern.exec(text.trim()) ?? []
   if (listener === undefined || Number(port) > 65_535) {
-    throw invalid(`a listener is NAME://host:port, not '${text}'`)
+    throw invalid(`a listener must be NAME://host:port, not '${text}'`)
   }
   return { listener, host: bracketed ?? plain ?? '', port: Number(port) }
 }

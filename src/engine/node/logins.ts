@@ -247,7 +247,7 @@ export class NodeLogins implements Logins {
 
   async #nonsense(mechanism: string): Promise<Refusal> {
     await sleep(this.#options.clock, failurePauseMs)
-    return refuse('SASL_AUTHENTICATION_FAILED', `That is no login by ${mechanism}.`)
+    return refuse('SASL_AUTHENTICATION_FAILED', `Invalid ${mechanism} authentication message.`)
   }
 }
 
@@ -258,10 +258,10 @@ function done(name: string, bytes: Uint8Array): Outcome<LoginStep> {
 function noPasswords(): Refusal {
   return refuse(
     'SASL_AUTHENTICATION_FAILED',
-    'This node takes access tokens and no passwords (sasl.enabled.mechanisms).',
+    'This node accepts only access tokens, not passwords (sasl.enabled.mechanisms).',
   )
 }
 
 function notReady(): Refusal {
-  return refuse('NOT_READY', 'This node is starting and does not know the users yet.')
+  return refuse('NOT_READY', 'This node is starting and has not loaded the user credentials yet.')
 }

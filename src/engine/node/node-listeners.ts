@@ -95,7 +95,7 @@ export class NodeListeners {
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       const where = `${endpoint.host}:${endpoint.port}`
-      const message = `Listener ${endpoint.listener} cannot be opened: ${where} is in use or not of this host.`
+      const message = `Listener ${endpoint.listener} cannot be opened: ${where} is in use or is not an address of this host.`
       throw new StartFailure('PORT_IN_USE', message, { cause })
     }
     audit.listening(options)

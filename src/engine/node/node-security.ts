@@ -90,20 +90,20 @@ function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
   const mechanisms = settings['sasl.enabled.mechanisms']
   const stranger = mechanisms.find((mechanism) => !known.includes(mechanism))
   if (stranger !== undefined || mechanisms.length === 0)
-    throw invalid(`sasl.enabled.mechanisms knows ${known.join(', ')}, not '${stranger ?? ''}'`)
+    throw invalid(`sasl.enabled.mechanisms supports ${known.join(', ')}, not '${stranger ?? ''}'`)
   const keys = settings['sasl.oauthbearer.jwks.endpoint.url']
   if (mechanisms.includes('OAUTHBEARER') && !/^(?:https?|file):\/\/./.test(keys))
     throw invalid(
-      'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.jwks.endpoint.url: the address of the keys of whoever issues the tokens',
+      'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.jwks.endpoint.url: the JWKS URL of the token issuer',
     )
   if (settings['sasl.jaas.config'] !== '' && nodes === undefined)
     throw invalid(
-      'sasl.jaas.config names no user with a password: end it with username="admin" password="…";',
+      'sasl.jaas.config has no username and password: end it with username="admin" password="…";',
     )
   const guarded = listenersOfNodes(settings).find((name) => hasLogin(protocolOf(settings, name)))
   if (guarded !== undefined && nodes === undefined)
     throw invalid(
-      `nodes log in to each other on the listener ${guarded}: sasl.jaas.config has to say as whom`,
+      `nodes authenticate to each other on the listener ${guarded}: set their credentials in sasl.jaas.config`,
     )
 }
 
@@ -111,10 +111,10 @@ function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
 function checkSuperUsers(superUsers: ReadonlySet<string>): void {
   for (const name of superUsers) {
     if (!name.startsWith('User:'))
-      throw invalid(`super.users takes User:NAME, separated by semicolons, not ${name}`)
+      throw invalid(`super.users must be User:NAME entries separated by semicolons, not ${name}`)
     if (name.includes(',User:'))
       throw invalid(
-        `super.users separates names by semicolons: ${name.replaceAll(',User:', ';User:')}`,
+        `super.users must be separated by semicolons: ${name.replaceAll(',User:', ';User:')}`,
       )
   }
 }
@@ -133,7 +133,7 @@ function checkNodes(
     throw invalid(
       `with authorizer.class.name, nodes have to be super users, and on the listener ${listener} (${protocol}) they are ${principal}: ` +
         (principal === anonymous
-          ? 'give it the protocol SASL_PLAINTEXT or SASL_SSL in listener.security.protocol.map'
+          ? 'map it to SASL_PLAINTEXT or SASL_SSL in listener.security.protocol.map'
           : `add ${principal} to super.users`),
     )
   }

@@ -215,7 +215,7 @@ export class Node {
     if (leaderId === undefined || isSilent === true) return quorumSentence(quorum)
     const why = this.#broker?.whyNot()
     if (why !== undefined) return why
-    return `The quorum is led by node ${leaderId}, and the controller has not let this broker serve yet.`
+    return `The quorum is led by node ${leaderId}, and the controller has not unfenced this broker yet.`
   }
 
   /** Why an orchestrator should not count on this node yet, in a sentence; undefined once it may go on to the next one. */

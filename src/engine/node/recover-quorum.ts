@@ -129,7 +129,7 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
         })
   const voters = raft?.log.voterSets.at(-1)?.voters.voters ?? []
   if (log === undefined || raft === undefined || voters.length === 0) {
-    const message = `${path} has no metadata to go on with: recover from another node.`
+    const message = `${path} has no metadata to recover: recover from another node.`
     throw new StartFailure('STORAGE_FAILED', message)
   }
   const { endOffset, epochs, start } = raft.log
@@ -252,7 +252,7 @@ async function imageAtEnd(
 function controllerEndpoint(settings: Settings): Endpoint {
   if (!rolesOf(settings).includes('controller')) {
     const message =
-      'This node has no role controller: give it one in process.roles, with a listener of controller.listener.names.'
+      'This node does not have the controller role: add it to process.roles, with a listener from controller.listener.names.'
     throw new StartFailure('INVALID_CONFIG', message)
   }
   const planned = planListeners(settings).filter(({ role }) => role === 'controller')
@@ -262,7 +262,7 @@ function controllerEndpoint(settings: Settings): Endpoint {
   const { advertised, endpoint } = first ?? {}
   const known = advertised ?? endpoint
   if (known === undefined || known.port === 0) {
-    const message = 'The controller listener needs a fixed port, which other nodes are told.'
+    const message = 'The controller listener needs a fixed port, because it is advertised to other nodes.'
     throw new StartFailure('INVALID_CONFIG', message)
   }
   return known

@@ -77,7 +77,7 @@ export class Appender {
   /** Why a partition takes nothing but copies: any other batch would take an offset that belongs to one of them. */
   readOnly(hosted: HostedPartition): Refusal | undefined {
     if (!hosted.isRestoring) return this.#parts.readOnly?.(hosted)
-    const message = `Topic ${hosted.topicName} is being restored from a backup, and takes records once sluice backup restore has come to its end`
+    const message = `Topic ${hosted.topicName} is being restored from a backup, and accepts records once sluice backup restore has finished`
     return refuse('POLICY_VIOLATION', message)
   }
 
@@ -220,12 +220,12 @@ export class Appender {
     if (!hosted.hasRoom())
       return refuse(
         'STORAGE_FULL',
-        `${name}: the disk of ${hosted.log.home().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free room on it, and it takes more by itself`,
+        `${name}: the disk of ${hosted.log.home().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
       )
     if (hosted.isHeld())
       return refuse('NOT_READY', `${name} is changing its log directory: try again`)
     upkeep.load(hosted)
-    return refuse('NOT_READY', `${name}: its producers are being read from its log`)
+    return refuse('NOT_READY', `${name} is still loading its producer state`)
   }
 
   #machineRefusal(hosted: HostedPartition, leader: Leader): Refusal | undefined {
@@ -235,7 +235,7 @@ export class Appender {
       return refuse('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
     }
     if (!this.#parts.purgatory.hasRoom('append'))
-      return refuse('THROTTLED', 'too many requests wait at this broker; nothing was appended')
+      return refuse('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
     return this.refusal(hosted)
   }
 
@@ -282,5 +282,5 @@ export class Appender {
 }
 
 function notLed({ topicName, partition }: HostedPartition): Refusal {
-  return refuse('NOT_COORDINATOR', `${topicName}-${partition} is not led by this broker any more`)
+  return refuse('NOT_COORDINATOR', `${topicName}-${partition} is no longer led by this broker`)
 }

@@ -58,13 +58,13 @@ export function planFollowerAppends(
     if (baseOffset(bytes, at) < end) {
       const beginsInside = runEpoch === undefined && follower.startOffset === end
       if (!beginsInside)
-        return { ok: false, message: `offset ${baseOffset(bytes, at)} where ${end} was due` }
+        return { ok: false, message: `offset ${baseOffset(bytes, at)} where ${end} was expected` }
       restartsAt = baseOffset(bytes, at)
     }
     const epoch = leaderEpoch(bytes, at)
     if (epoch > follower.epochMax || epoch < (epochMin ?? epoch)) {
       const known = `${epochMin ?? 'none'} to ${follower.epochMax}`
-      return { ok: false, message: `epoch ${epoch}, where those from ${known} may follow` }
+      return { ok: false, message: `epoch ${epoch}, expected ${known}` }
     }
     epochMin = epoch
     if (runEpoch !== undefined && epoch !== runEpoch) {

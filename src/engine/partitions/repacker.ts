@@ -237,13 +237,13 @@ export class Repacker {
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       if (cause.code === 'too-large') {
-        const bound = `inflates to more than ${plainBytesMax} bytes, which is all that is opened here`
-        return refuseClaim('MESSAGE_TOO_LARGE', `${bound}: send less in one batch`)
+        const bound = `decompresses to more than the limit of ${plainBytesMax} bytes`
+        return refuseClaim('MESSAGE_TOO_LARGE', `${bound}: send smaller batches`)
       }
       if (cause.code === 'no-codec')
-        return refuseClaim('UNSUPPORTED_COMPRESSION_TYPE', `cannot be opened: ${cause.message}`)
-      const wrong = `cannot be inflated: ${cause.message}`
-      return refuseClaim('CORRUPT_MESSAGE', `${wrong}; compress it anew`)
+        return refuseClaim('UNSUPPORTED_COMPRESSION_TYPE', `cannot be decompressed: ${cause.message}`)
+      const wrong = `cannot be decompressed: ${cause.message}`
+      return refuseClaim('CORRUPT_MESSAGE', `${wrong}; compress it again`)
     }
   }
 }
@@ -279,7 +279,7 @@ export function claimLimitsOf(config: TopicConfig, time: SteadyTime): ClaimLimit
 
 function tooLarge(batch: OneBatch, length: number, config: TopicConfig): ClaimRefusal {
   const stored = `has ${length} bytes when stored with compression.type=${config['compression.type']}`
-  const bound = `max.message.bytes is ${config['max.message.bytes']}: send less at once or raise it`
+  const bound = `max.message.bytes is ${config['max.message.bytes']}: send smaller batches or raise it`
   return refuseClaim('MESSAGE_TOO_LARGE', `${batch.name} ${stored}, ${bound}`)
 }
 

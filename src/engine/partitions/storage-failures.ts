@@ -96,7 +96,7 @@ export class StorageFailures {
     const from = hosted.log.damagedFrom()
     if (from === undefined || hosted.isDropped()) return
     const { topicName, partition } = hosted
-    const message = `${topicName}-${partition} is damaged from offset ${from} on`
+    const message = `${topicName}-${partition} is corrupt from offset ${from} on`
     this.foundDamage(hosted, new StorageFault('corrupt', message))
   }
 }

@@ -21,14 +21,14 @@ export function checkStart(
   const hasForgotten = saved === undefined && ((log.epochs.at(-1) ?? log.start)?.epoch ?? 0) > 0
   if (isController && !isAlone && hasForgotten) {
     const message =
-      `the file election is gone, and with it how this controller voted: it could vote twice in one epoch. ` +
-      'Put the file back, or replace this controller as one whose disk is lost: sluice quorum remove-voter --help'
+      'the file election, which records the vote of this controller, is missing: it could vote twice in one epoch. ' +
+      'Restore the file, or replace this controller as after a disk failure: sluice quorum remove-voter --help'
     throw new StorageFault('corrupt', message)
   }
   if (isVoter && raft.isShortOfMark()) {
-    const what = 'the metadata log is shorter than what this node answered for'
+    const what = 'the metadata log is shorter than what this node acknowledged'
     if (isAlone) {
-      throw new StorageFault('corrupt', `Node ${nodeId}: ${what}, and nobody else has it.`)
+      throw new StorageFault('corrupt', `Node ${nodeId}: ${what}, and there is no other replica.`)
     }
     telemetry.log('warn', 'quorum-short-of-mark', { nodeId })
   }

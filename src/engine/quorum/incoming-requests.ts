@@ -101,7 +101,7 @@ export class IncomingRequests {
   abandon(): void {
     for (const resolve of this.#waiting.values()) resolve(undefined)
     const message =
-      'The leader of the quorum stopped before the change was committed: it may have happened, as this shows: sluice quorum status'
+      'The quorum leader stopped before the change was committed. To check whether it was applied, run: sluice quorum status'
     for (const resolve of this.#changes.values()) resolve(refuse('UNKNOWN_OUTCOME', message))
   }
 
@@ -119,7 +119,7 @@ export class IncomingRequests {
     const notReady = refuse('NOT_READY', 'This quorum node is stopping.')
     if (this.#isClosed) return notReady
     if (this.#waiting.size >= waitingCountMax) {
-      return refuse('THROTTLED', 'Too many requests wait at this quorum node.')
+      return refuse('THROTTLED', 'Too many requests are pending on this quorum node.')
     }
     const requestId = this.#nextRequest++
     const answered = new Promise<RaftAnswer | undefined>((resolve) => {

@@ -86,12 +86,12 @@ const ofElections: readonly string[] = [
 /** The answers of the quorum carry a code and no sentence. */
 const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
   INCONSISTENT_CLUSTER_ID:
-    'That node is of another cluster: correct the address, or format all nodes with one cluster id.',
+    'That node belongs to another cluster: correct the address, or format all nodes with the same cluster ID.',
   INCONSISTENT_VOTER_SET:
-    'That node is not the voter that the metadata log has at its address: it has another node.id, or was formatted anew. To replace the voter, see: sluice quorum remove-voter --help',
-  KAFKA_STORAGE_ERROR: 'That node cannot write its metadata log: its own log says why.',
-  SNAPSHOT_NOT_FOUND: 'The leader does not have the snapshot that it has named, or cannot read it.',
-  INVALID_REQUEST: 'That node knows another leader of this epoch, or has the id of this node.',
+    'That node is not the voter that the metadata log records at its address: it has another node.id, or was reformatted. To replace the voter, see: sluice quorum remove-voter --help',
+  KAFKA_STORAGE_ERROR: 'That node cannot write its metadata log: see its log for the reason.',
+  SNAPSHOT_NOT_FOUND: 'The leader does not have the snapshot that it announced, or cannot read it.',
+  INVALID_REQUEST: 'That node knows another leader for this epoch, or has the same node ID as this node.',
 }
 
 const nobody: Reception = { type: 'none', isRefused: false }
@@ -211,7 +211,7 @@ export class QuorumChannels {
     }
     this.#namesakeSinceMs ??= clock.nowMs()
     if (clock.nowMs() - this.#namesakeSinceMs < namesakeMsMax) return
-    const message = `Another node with node.id ${nodeId} leads the quorum: give this node an id of its own.`
+    const message = `Another node with node.id ${nodeId} leads the quorum: give this node a unique ID.`
     onRefused({ code: 'DUPLICATE_NODE_ID', message })
   }
 
@@ -224,7 +224,7 @@ export class QuorumChannels {
     if (refusal === undefined) watch.passed(subject)
     else if (!ofElections.includes(refusal.code))
       watch.refused(
-        { code: refusal.code, message: `${nameOf(address)} refuses: ${refusal.message}` },
+        { code: refusal.code, message: `${nameOf(address)} rejected the request: ${refusal.message}` },
         subject,
       )
   }
@@ -269,7 +269,7 @@ function refusalIn(reception: Reception): Reason | undefined {
   if (reception.type === 'none') return reception.refusal
   const code = reception.response.error
   if (code === undefined) return undefined
-  return { code, message: reasons[code] ?? 'That node gives no reason but the code.' }
+  return { code, message: reasons[code] ?? 'That node returned only the error code.' }
 }
 
 /** A refusal counts as no answer. Throws for missing rights, which a node that starts names as why it waits. */
@@ -278,7 +278,7 @@ function unanswered({ code, message }: Refusal): Reception {
     return { type: 'none', isRefused: false, refusal: { code, message } }
   throw new TransportFault(
     'untrusted',
-    `Nodes belong in super.users, by the name that others see. ${message}`,
+    `Add the principal of each node to super.users. ${message}`,
   )
 }
 

@@ -87,7 +87,7 @@ async function readLog(
     ports.telemetry.log('error', 'metadata-state-lost', { logStartOffset: log.startOffset() })
     if (isOnlyAddress(options)) {
       const message =
-        'no snapshot of the metadata log is sound, its first records are deleted, and ' +
+        'the metadata log has no intact snapshot, its first records are deleted, and ' +
         'controller.quorum.bootstrap.servers names no other controller that has them'
       throw new StorageFault('corrupt', message)
     }

@@ -212,7 +212,7 @@ export class SnapshotFiles {
       if (wrong !== undefined) throw this.#damaged(id, new MalformedBytesError(wrong))
       end += length
     }
-    if (end === 0) throw this.#damaged(id, new MalformedBytesError('a batch is not whole'))
+    if (end === 0) throw this.#damaged(id, new MalformedBytesError('a batch is incomplete'))
     return bytes.subarray(0, end)
   }
 
@@ -220,7 +220,7 @@ export class SnapshotFiles {
     if (!(cause instanceof MalformedBytesError)) return cause
     this.#damagedCount += 1
     this.damaged.ring()
-    return new StorageFault('corrupt', `${this.pathOf(id)} is damaged: ${cause.message}`, { cause })
+    return new StorageFault('corrupt', `${this.pathOf(id)} is corrupt: ${cause.message}`, { cause })
   }
 }
 

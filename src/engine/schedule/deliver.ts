@@ -120,7 +120,7 @@ async function sendOnce(
     if (answer?.ok === false) return answer
     const produced = answer?.value.partitions[0]
     if (produced !== undefined) return produced.error
-    return { code: 'REQUEST_TIMED_OUT', message: `broker ${leader} does not answer` }
+    return { code: 'REQUEST_TIMED_OUT', message: `broker ${leader} does not respond` }
   } finally {
     signal.removeEventListener('abort', end)
     end()

@@ -103,7 +103,7 @@ export class Dispatcher {
   async change(request: Omit<Change, 'answer'>): Promise<Outcome<ChangeScheduledResponse>> {
     if (this.isEnded()) return this.#notLed()
     if (this.#changes.length >= changeCountMax)
-      return refuse('THROTTLED', 'too many changes wait at this broker: try again shortly')
+      return refuse('THROTTLED', 'too many changes are pending on this broker: try again shortly')
     return new Promise((answer) => {
       this.#changes.push({ ...request, answer })
       this.#options.wake()
@@ -177,7 +177,7 @@ export class Dispatcher {
       if (change === undefined || isBlocked(change.ids[0])) return
       this.#changes.shift()
       if (clock.nowMs() >= change.deadlineAtMs) {
-        change.answer(refuse('THROTTLED', 'the change waited too long at this broker'))
+        change.answer(refuse('THROTTLED', 'the change timed out in the queue of this broker'))
         continue
       }
       const answers: ScheduledChange[] = []
@@ -290,7 +290,7 @@ export function notLed(partition: number): Refusal {
 }
 
 function unknownOutcome({ partition }: ScheduleLog): Refusal {
-  const message = `__scheduled-${partition} got another leader before the change was committed: it may have happened`
+  const message = `the leader of __scheduled-${partition} changed before the change was committed: it may have happened`
   return refuse('UNKNOWN_OUTCOME', message)
 }
 

@@ -172,7 +172,7 @@ export class ScheduleIndex {
   #read(id: Offset): Uint8Array | undefined {
     const bytes = this.#store.getNow(entryKey(id))
     if (bytes !== undefined && !isSound(bytes))
-      throw new StorageFault('corrupt', `${this.path} has a damaged entry, ${id}`)
+      throw new StorageFault('corrupt', `${this.path} has a corrupt entry, ${id}`)
     this.#unturned.rowCount += 1
     this.#unturned.bytes += bytes?.length ?? 0
     return bytes

@@ -277,7 +277,7 @@ export class RegistryDesk {
 
   async #change<T>(caller: AskDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
     const { clock, whyReadOnly } = this.#parts
-    const busy = refuse('THROTTLED', 'Too many changes of schemas wait: try again shortly.')
+    const busy = refuse('THROTTLED', 'Too many schema changes are pending: try again shortly.')
     try {
       return await this.#changes.run(async () =>
         clock.nowMs() < caller.deadlineAtMs ? (whyReadOnly() ?? work()) : busy,

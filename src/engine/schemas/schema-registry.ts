@@ -148,7 +148,7 @@ export class SchemaRegistry {
       )
     return (
       (await this.#passOn(leader, { api, request: { ...request, isPassedOn: true } }, caller)) ??
-      refuse('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not answer.`)
+      refuse('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not respond.`)
     )
   }
 

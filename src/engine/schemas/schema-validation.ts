@@ -93,8 +93,8 @@ export class SchemaValidation {
     const [first] = wrong
     if (first === undefined) return undefined
     const [index, id] = first
-    const what = id === undefined ? 'without the id of a schema' : `with the schema ${id}`
-    const rule = `the topic takes only those of the subject ${subject} (${setting})`
+    const what = id === undefined ? 'without a schema ID' : `with the schema ${id}`
+    const rule = `the topic accepts only schemas of the subject ${subject} (${setting})`
     const message = `has a ${side} ${what} in record ${index}, and ${rule}${asked.ok ? '' : `. ${asked.message}`}`
     return { ...refuseClaim('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
   }

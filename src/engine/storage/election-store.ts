@@ -80,7 +80,7 @@ function decode(bytes: Uint8Array, path: string): ElectionState {
   const reader = new ByteReader(bytes)
   const format = reader.uint8()
   if (format !== formatNumber)
-    throw new StorageFault('denied', `${path} is of format ${format}, known is ${formatNumber}`)
+    throw new StorageFault('denied', `${path} has format ${format}, expected ${formatNumber}`)
   const savedEpoch = epoch(reader.int32())
   const leader = reader.int32()
   const candidate = reader.int32()

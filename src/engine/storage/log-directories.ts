@@ -402,7 +402,7 @@ function copyAmong(opened: readonly LogDirectory[]): UnopenedDirectory | undefin
     const other = known.get(directory.directoryId)
     if (other !== undefined) {
       const { path } = directory
-      const message = `${path} is a copy of ${other.path}: both have directory id ${directory.directoryId}, remove one of them from log.dirs`
+      const message = `${path} is a copy of ${other.path}: both have directory ID ${directory.directoryId}. Remove one of them from log.dirs`
       return { path, state: 'offline', fault: new StorageFault('denied', message) }
     }
     known.set(directory.directoryId, directory)

@@ -103,11 +103,11 @@ export class LogDirectory {
       const isFile = cause instanceof StorageFault && cause.code === 'not-found'
       throw isFile ? new StorageFault('denied', `${path} is a file, not a directory`) : cause
     })
-    if (names.includes(markerName)) throw new StorageFault('exists', `${path} is formatted already`)
+    if (names.includes(markerName)) throw new StorageFault('exists', `${path} is already formatted`)
     // The root of every ext4 volume has this directory.
     const [foreign] = names.filter((name) => name !== 'lost+found')
     if (foreign === undefined) return
-    const message = `${path} is not empty and was not made by sluice format: it contains ${foreign}. Empty it, or use a subdirectory of it`
+    const message = `${path} is not empty and was not created by sluice format: it contains ${foreign}. Empty it, or use a subdirectory of it`
     throw new StorageFault('denied', message)
   }
 
@@ -436,7 +436,7 @@ export class LogDirectory {
         )
         if (before === undefined) continue
         if (losses.isTableHoled || losses.logIds.has(before.state.logId)) {
-          const next = 'start the node again, and the leader gives them to it'
+          const next = 'restart the node to replicate them from the leader'
           throw new StorageFault('corrupt', `${nameOf(log)} has lost records: ${next}`)
         }
         if (now === undefined) continue
@@ -472,10 +472,10 @@ export function withAdvice(path: string, cause: StorageFault): StorageFault {
   if (code !== 'not-found' && code !== 'corrupt' && code !== 'io') return cause
   const [what, mend] =
     code === 'not-found'
-      ? ['is formatted, but lacks a part', 'Put it back']
-      : ['cannot be opened', 'Mend the disk or put the file back']
+      ? ['is formatted, but a file is missing', 'Restore it']
+      : ['cannot be opened', 'Repair the disk or restore the file']
   const otherwise =
-    'move the whole directory away and make a new one, which the other replicas fill: sluice format --ignore-formatted'
+    'move the whole directory away and format a new one, which is refilled from the other replicas: sluice format --ignore-formatted'
   const message = `${path} ${what}: ${cause.message}. ${mend}, or ${otherwise}`
   return new StorageFault(code === 'io' ? 'io' : 'corrupt', message, { cause })
 }

@@ -193,6 +193,6 @@ function keyedRecordOf(view: RecordView): KeyedRecord {
 
 /** The answer of a broker that does not coordinate a partition. */
 export function notCoordinator(topic: string, partition: PartitionIndex): Refusal {
-  const message = `This broker does not lead ${topic}-${partition}: ask for the coordinator again.`
+  const message = `This broker does not lead ${topic}-${partition}: find the coordinator again.`
   return refuse('NOT_COORDINATOR', message)
 }

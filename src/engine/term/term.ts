@@ -119,7 +119,7 @@ export class Term<R> {
   ): Promise<Outcome<T>> {
     if (!this.isOn()) return this.#options.ended()
     if (this.#waitingCount >= waitingCountMax)
-      return refuse('THROTTLED', 'Too many changes wait for their commit: try again shortly.')
+      return refuse('THROTTLED', 'Too many changes are waiting to be committed: try again shortly.')
     this.#waitingCount += 1
     const { confirm } = this.#options.log
     const made = { isRead: false }
@@ -264,7 +264,7 @@ export class Term<R> {
     const { deadlineAtMs, refuse: refuseRequest } = request
     const late = (): void => {
       refuseRequest(
-        refuse('REQUEST_TIMED_OUT', 'The commit takes too long: the change may happen yet.'),
+        refuse('REQUEST_TIMED_OUT', 'The commit timed out: the change may still be applied.'),
       )
     }
     const timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, late)

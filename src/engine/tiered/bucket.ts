@@ -101,7 +101,7 @@ export class Bucket {
     const key = `${prefix}${uuid}`
     const unfit = (what: string): ObjectStoreFault =>
       new ObjectStoreFault(
-        `${this.url} does not keep conditional writes: it ${what}. Two leaders could then write over each other's records: use a store that keeps If-Match and If-None-Match`,
+        `${this.url} does not enforce conditional writes: it ${what}. Two leaders could overwrite each other's records: use a store that supports If-Match and If-None-Match`,
         'unfit',
       )
     const first = await this.swap(key, utf8('1'))
@@ -111,10 +111,10 @@ export class Bucket {
     const isStale = second !== undefined && (await this.swap(key, utf8('4'), first)) !== undefined
     // Also the keys of earlier tries, which ended half-way.
     for (const name of await this.list(prefix)) await this.remove(`${prefix}${name}`)
-    if (isReplaced && first !== undefined) throw unfit('wrote over an object that had to be absent')
-    if (isStale) throw unfit('wrote over an object that had changed')
+    if (isReplaced && first !== undefined) throw unfit('overwrote an object that had to be absent')
+    if (isStale) throw unfit('overwrote an object that had changed')
     if (second === undefined)
-      throw new ObjectStoreFault(`${this.url} refused a conditional write whose condition held`)
+      throw new ObjectStoreFault(`${this.url} rejected a conditional write whose condition held`)
   }
 
   async #bytesOf(key: string, range: ByteRange | undefined): Promise<Uint8Array> {
@@ -124,21 +124,21 @@ export class Bucket {
         : this.#store.read(key, range, signal),
     )
     if (bytes !== undefined) return bytes
-    const why = 'a rule of the bucket or somebody else may have removed it'
+    const why = 'a bucket lifecycle rule or another client may have deleted it'
     throw new ObjectStoreFault(
-      `${this.url} lacks ${key}, which its manifest names: ${why}`,
+      `${this.url} is missing ${key}, which its manifest lists: ${why}`,
       'damaged',
     )
   }
 
   async #call<T>(what: string, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, timeoutMs, signal } = this.#options
-    if (signal.aborted) throw new ObjectStoreFault(`${what} in ${this.url} was called off`)
+    if (signal.aborted) throw new ObjectStoreFault(`${what} in ${this.url} was cancelled`)
     const abort = new AbortController()
     let giveUp = (): void => undefined
     const givenUp = new Promise<never>((_, reject) => {
       giveUp = () => {
-        const why = signal.aborted ? 'was called off' : `got no answer in ${timeoutMs} ms`
+        const why = signal.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
         reject(new ObjectStoreFault(`${what} in ${this.url} ${why}`))
         abort.abort()
       }

@@ -199,7 +199,7 @@ export class ManifestKeeper {
       this.assertLeads(leader)
       // Removed before the claim, so that it cannot stay and allow a later loss.
       await errands.run(async () => bucket.remove(prefix + beginAnewName))
-      const reason = `The records of ${topicName}-${partition} below offset ${localStart} are given up, as ${prefix}${beginAnewName} has asked.`
+      const reason = `The records of ${topicName}-${partition} below offset ${localStart} are discarded, as requested by ${prefix}${beginAnewName}.`
       ports.telemetry.log('warn', 'old-records-given-up', { topic: topicName, partition, reason })
       return
     }
@@ -207,10 +207,10 @@ export class ManifestKeeper {
     if (isExpected && !hasObjects && (this.copy()?.objects.length ?? 0) === 0) return
     const lack =
       found === undefined
-        ? `${prefix}${manifestName}, which lists the old records of ${topicName}-${partition}: start the brokers on the store that has it, or put it back`
-        : `offsets ${endOf(found)} to ${localStart - 1} of ${topicName}-${partition}, which have left the brokers: if they went to another store, copy ${prefix} from there`
+        ? `${prefix}${manifestName}, which lists the remote data of ${topicName}-${partition}: start the brokers with the store that has it, or restore it`
+        : `offsets ${endOf(found)} to ${localStart - 1} of ${topicName}-${partition}, which are no longer on the brokers: if they were uploaded to another store, copy ${prefix} from there`
     throw new ObjectStoreFault(
-      `${bucket.url} lacks ${lack}. To do without the records below offset ${localStart}, put an empty object at ${prefix}${beginAnewName}`,
+      `${bucket.url} is missing ${lack}. To discard the records below offset ${localStart}, put an empty object at ${prefix}${beginAnewName}`,
     )
   }
 

@@ -157,7 +157,7 @@ export class PartitionTier implements OldRecords {
       )
       return undefined
     } catch (cause) {
-      if (cause instanceof DeposedError) return 'it is not led here any more'
+      if (cause instanceof DeposedError) return 'it is no longer led by this broker'
       if (cause instanceof ObjectStoreFault) return cause.message
       throw cause
     } finally {
@@ -228,7 +228,7 @@ export class PartitionTier implements OldRecords {
     work: (assertInTime: () => void) => Promise<T>,
   ): Promise<T> {
     const { ports, bucket } = this.#parts
-    const late = new ObjectStoreFault(`${bucket.url} has not answered in time`)
+    const late = new ObjectStoreFault(`${bucket.url} did not respond in time`)
     const waitMs = Math.min(clientWaitMsMax, clientWaitShare * (deadlineAtMs - ports.clock.nowMs()))
     let isLate = false
     return new Promise((resolve, reject) => {

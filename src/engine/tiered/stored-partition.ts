@@ -77,7 +77,7 @@ export class StoredPartition {
     const next = await bucket.swap(prefix + manifestName, encodeManifest(manifest), version)
     if (next !== undefined) return { manifest, version: next }
     throw new ObjectStoreFault(
-      `somebody else has changed ${prefix}${manifestName} in ${bucket.url}`,
+      `another writer has changed ${prefix}${manifestName} in ${bucket.url}`,
     )
   }
 

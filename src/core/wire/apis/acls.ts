@@ -144,7 +144,7 @@ function aclOf(creation: Creation): Acl | ItemError {
     permission === undefined
   ) {
     const message =
-      'entries are about topics, groups, transactional ids or the cluster, and allow or deny one operation'
+      'an ACL must apply to a topic, group, transactional ID or the cluster, and allow or deny one operation'
     return { code: 'INVALID_REQUEST', message }
   }
   const { resourceName: name, principal, host } = creation
@@ -157,7 +157,7 @@ export const deleteAcls = kafkaApi(deleteAclsApi, {
     const asked = byItem(filters, (fields): AclFilter | ItemError => {
       const filter = filterOf(fields)
       if (filter !== 'none') return filter
-      return { code: 'INVALID_REQUEST', message: 'no entry can be as the filter says' }
+      return { code: 'INVALID_REQUEST', message: 'the ACL filter is invalid' }
     })
     return {
       operation: 'delete-acls',

@@ -82,7 +82,7 @@ export function asNamed(
 ): ItemError {
   const isOfId = error.code === 'UNKNOWN_TOPIC_ID' || error.code === 'INCONSISTENT_TOPIC_ID'
   if (!isOfId || topicId !== noTopicId) return error
-  return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `there is no topic ${name ?? ''} any more` }
+  return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `topic ${name ?? ''} no longer exists` }
 }
 
 function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
@@ -95,7 +95,7 @@ export function unknownTopic(
   { name, topicId }: Omit<NamedTopic<never>, 'partitions'>,
 ): ItemError {
   if (topicId !== noTopicId && (name === null || name === ''))
-    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the id ${topicId}` }
+    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${topicId}` }
   const message = `there is no topic ${name ?? ''}`
   const refusal = names.refusalTo?.('describe', { type: 'topic', name: name ?? '' })
   if (refusal !== undefined) names.onRefused?.(refusal)

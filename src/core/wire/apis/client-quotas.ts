@@ -98,7 +98,7 @@ function wrongIn({ components }: Filter): Refusal | undefined {
   const named = components.map(({ entityType }) => entityType)
   for (const { entityType, matchType, match } of components) {
     if (!isKnown(entityType))
-      return refuse('UNSUPPORTED_VERSION', `there are no quotas by ${entityType}`)
+      return refuse('UNSUPPORTED_VERSION', `unknown quota entity type ${entityType}`)
     if (named.indexOf(entityType) !== named.lastIndexOf(entityType))
       return refuse('INVALID_REQUEST', `the filter names ${entityType} twice`)
     const isSound = matchType === matchExact ? match !== null : match === null
@@ -108,7 +108,7 @@ function wrongIn({ components }: Filter): Refusal | undefined {
   return named.includes('ip') && named.length > 1 ? refuse('INVALID_REQUEST', ipAlone) : undefined
 }
 
-const ipAlone = 'an address has quotas by itself, not together with a user or a client id'
+const ipAlone = 'an IP quota cannot be combined with a user or a client ID'
 
 function isKnown(type: string): type is ComponentType {
   return types.some((one) => one === type)
@@ -156,10 +156,10 @@ function asKafka({ code, message }: ItemError): ItemError {
 function resourceOf(entity: Entity): ConfigResource | ItemError {
   const names = new Map(entity.map(({ entityType, entityName }) => [entityType, entityName]))
   const unknown = [...names.keys()].find((type) => !isKnown(type))
-  if (unknown !== undefined) return invalid(`there are no quotas by ${unknown}`)
+  if (unknown !== undefined) return invalid(`unknown quota entity type ${unknown}`)
   if (names.size < entity.length) return invalid('the entity names a type twice')
   const empty = entity.find(({ entityName }) => entityName === '')
-  if (empty !== undefined) return invalid(`a ${empty.entityType} has a name, or null for all`)
+  if (empty !== undefined) return invalid(`a ${empty.entityType} must have a name, or null for the default`)
   const [user, clientId, ip] = types.map((type) => names.get(type))
   if (ip !== undefined) return names.size > 1 ? invalid(ipAlone) : { type: 'ip', name: ip ?? '' }
   if (user !== undefined)

@@ -66,7 +66,7 @@ export const describeCluster = kafkaApi(describeClusterApi, {
     next: (outcome) => {
       if (request.endpointType !== 1) {
         const code = 'INVALID_REQUEST'
-        const message = 'controllers are not told: ask with endpoint type 1, for brokers'
+        const message = 'controller endpoints are not exposed: use endpoint type 1 (brokers)'
         return { response: { ...errorFields({ code, message }), clusterId: '', brokers: [] } }
       }
       if (!outcome.ok) return { response: { ...errorFields(outcome), clusterId: '', brokers: [] } }

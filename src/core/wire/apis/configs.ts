@@ -33,8 +33,8 @@ const groupType = 32
 
 /** Resources that have settings in Kafka, and none here: there is nothing to show, and nothing can be set. */
 const withoutSettings = new Map([
-  [8, 'loggers of a broker'],
-  [16, 'metrics of clients'],
+  [8, 'broker loggers'],
+  [16, 'client metrics'],
 ])
 
 /** Kafka's number for each source of a value. */
@@ -59,7 +59,7 @@ function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResour
     return { type: resourceName === '' ? 'cluster' : 'broker', name: resourceName }
   }
   const what = withoutSettings.get(resourceType) ?? `resources of type ${resourceType}`
-  const message = `${what} have no settings of their own: topics (2), brokers (4) and groups (32) have`
+  const message = `${what} are not configurable: only topics (2), brokers (4) and groups (32) are`
   return { code: 'INVALID_REQUEST', message }
 }
 
@@ -158,7 +158,7 @@ function alter(
     if ('code' in resource) return resource
     const whole = altered.inPart?.find((name) => !isList(resource.type, name))
     if (whole === undefined) return { resource, changes: altered.changes }
-    return { code: 'INVALID_CONFIG', message: `${whole} is no list: it can only be set or removed` }
+    return { code: 'INVALID_CONFIG', message: `${whole} is not a list: it can only be set or removed` }
   })
   const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterAnswer> => ({
     response: {

@@ -19,7 +19,7 @@ export const findCoordinator = kafkaApi(findCoordinatorApi, {
       return { response: { ...(first ?? nobody), coordinators } }
     }
     if (type === undefined) {
-      const message = `there are coordinators of groups (0) and of transactions (1), not of type ${keyType}`
+      const message = `the coordinator type must be 0 (group) or 1 (transaction), not ${keyType}`
       const error = errorFields({ code: 'INVALID_REQUEST', message })
       return respond(keys.map((each) => ({ key: each, ...nobody, ...error })))
     }

@@ -28,7 +28,7 @@ export const produce = kafkaApi(produceApi, {
         if (acks === undefined) {
           return {
             code: 'INVALID_REQUIRED_ACKS',
-            message: `acks is 0, 1 or -1, not ${request.acks}`,
+            message: `acks must be 0, 1 or -1, not ${request.acks}`,
           }
         }
         if (records === null) return { code: 'INVALID_RECORD', message: 'there are no records' }

@@ -16,7 +16,7 @@ export const saslAuthenticate = kafkaApi(saslAuthenticateApi, {
     response: {
       ...errorFields({
         code: 'ILLEGAL_SASL_STATE',
-        message: 'this connection asks for no login, or for no other one',
+        message: 'this connection does not use SASL, or is already authenticated',
       }),
       authBytes: new Uint8Array(0),
     },

@@ -153,9 +153,9 @@ function placesOf(
     }),
   )
   if (shareSessionEpoch === openingEpoch) {
-    if (wish === undefined) return { errorCode: 123, errorMessage: 'A ShareFetch opens a session.' }
+    if (wish === undefined) return { errorCode: 123, errorMessage: 'Only a ShareFetch request can open a share session.' }
     if (named.some(({ batches }) => batches.length > 0))
-      return { errorCode: 42, errorMessage: 'The first request of a session acknowledges nothing.' }
+      return { errorCode: 42, errorMessage: 'The first request of a share session must not contain acknowledgements.' }
   }
   const claim = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
   const read = surroundings.shareSessions.step(claim, { added: wish ? named : [], forgotten })
@@ -174,10 +174,10 @@ function placesOf(
 function entryOf(place: NamedPlace, { topics }: Surroundings): PartitionShare | ItemError {
   const partition = possiblePartition(place.partitionIndex)
   if (partition === undefined || topics.nameOf(place.topicId) === undefined)
-    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the id ${place.topicId}` }
+    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${place.topicId}` }
   const acknowledgements: Acknowledgement[] = []
   if (!place.batches.every((batch) => addWords(acknowledgements, batch))) {
-    const message = 'An acknowledgement has one type from 0 to 4, or one for each of its offsets.'
+    const message = 'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.'
     return { code: 'INVALID_REQUEST', message }
   }
   const topicId = topicIdOf(place.topicId)
@@ -207,7 +207,7 @@ function addWords(words: Acknowledgement[], batch: Batch): boolean {
 
 const tooLate = {
   errorCode: 121,
-  errorMessage: 'The member does not hold these records: their locks have ended.',
+  errorMessage: 'The member does not hold these records: their acquisition locks have expired.',
 }
 
 function answerOf(

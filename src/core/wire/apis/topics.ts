@@ -105,7 +105,7 @@ function newTopicOf(topic: AskedTopic): NewTopic | ItemError {
   }
   const inOrder = assignments.toSorted((left, right) => left.partitionIndex - right.partitionIndex)
   if (inOrder.some(({ partitionIndex }, index) => partitionIndex !== index)) {
-    const message = `${name}: partitions are assigned from 0 on, each once`
+    const message = `${name}: the assignment must list each partition once, starting at 0`
     return { code: 'INVALID_REPLICA_ASSIGNMENT', message }
   }
   const replicas = replicasOf(inOrder)

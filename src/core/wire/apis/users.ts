@@ -50,7 +50,7 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
     })
     const unsupported: ItemError = {
       code: 'UNSUPPORTED_SASL_MECHANISM',
-      message: 'users log in by SCRAM-SHA-256 and SCRAM-SHA-512',
+      message: 'the mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512',
     }
     const names = [...new Set([...deletions, ...upsertions].map(({ name }) => name))]
     return {

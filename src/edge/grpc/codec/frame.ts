@@ -156,7 +156,7 @@ export function readOutcome<A extends ApiName>(
     else if (tag === 18) outcome = readRefusal(reader.message())
     else reader.skip(tag)
   }
-  if (outcome === undefined) throw new MalformedBytesError('an answer without content')
+  if (outcome === undefined) throw new MalformedBytesError('a response without content')
   return outcome
 }
 

@@ -57,7 +57,7 @@ export function readProduceRequest(bytes: Buffer): ProduceRequest {
     else if (tag === 32) addsPartitions = reader.int() !== 0
     else reader.skip(tag)
   }
-  if (acks === undefined) throw new MalformedBytesError('acks is none of ALL, NONE and LEADER')
+  if (acks === undefined) throw new MalformedBytesError('acks must be ALL, NONE or LEADER')
   return {
     acks,
     partitions,

@@ -65,14 +65,14 @@ export class PasswordLogin implements CallerLogin {
     const { authBytes, session } = challenge.value
     const salting = client.salting(authBytes)
     if (salting === undefined)
-      return refuse('SASL_AUTHENTICATION_FAILED', `The server does not speak ${mechanism}.`)
+      return refuse('SASL_AUTHENTICATION_FAILED', `The server sent an invalid ${mechanism} message.`)
     const proof = client.finish(authBytes, await this.#saltedBy(mechanism, salting))
     const answer = await exchange({ mechanism, session, authBytes: proof })
     if (!answer.ok) return answer
     const { lifetimeMs } = answer.value
     if (client.isGenuine(answer.value.authBytes))
       return { ok: true, value: { session, lifetimeMs } }
-    const sentence = `The server does not know the user ${username}: it may not be the one that it seems to be.`
+    const sentence = `The server failed SCRAM verification for the user ${username}: it may be an impostor.`
     return refuse('SASL_AUTHENTICATION_FAILED', sentence)
   }
 

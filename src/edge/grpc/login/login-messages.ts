@@ -55,7 +55,7 @@ export function writeLoginAnswer(outcome: LoginAnswer): Buffer {
 export function readLoginAnswer(bytes: Buffer): LoginAnswer {
   const { response, refusal } = answerCodec().deserialize(bytes)
   if (response !== undefined) return { ok: true, value: response }
-  if (refusal === undefined) return refuse('UNKNOWN_SERVER_ERROR', 'an empty answer')
+  if (refusal === undefined) return refuse('UNKNOWN_SERVER_ERROR', 'an empty response')
   const { code, message } = errorIn(refusal)
   return refuse(code, message)
 }

@@ -106,7 +106,7 @@ export class ServerLogins {
         then(outcome.ok ? { ok: true, principal: outcome.value.principal } : outcome)
       },
       (cause: unknown) => {
-        then(refuse('THROTTLED', `The login could not be checked: ${String(cause)}.`))
+        then(refuse('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
       },
     )
   }
@@ -116,7 +116,7 @@ export class ServerLogins {
     const { logins, connectionOf } = this.#options
     if (logins === undefined) {
       const sentence =
-        'This listener asks for no login: leave the name and password out, or use another one.'
+        'This listener does not use SASL: omit the username and password, or use another listener.'
       return refuse('ILLEGAL_SASL_STATE', sentence)
     }
     const connection = connectionOf(peer)
@@ -127,7 +127,7 @@ export class ServerLogins {
     const session = isFirst ? newSession() : sessions.get(name)
     if (session === undefined) return sessionOver()
     if (sessions.size >= sessionCountMax && !sessions.has(name))
-      return refuse('THROTTLED', 'There are too many logins on this connection.')
+      return refuse('THROTTLED', 'There are too many authentication attempts on this connection.')
     if (session.login === undefined) {
       session.login = logins.begin(message.mechanism, peer)
       if (session.login === undefined) return this.#refuseMechanism(message.mechanism)
@@ -158,7 +158,7 @@ export class ServerLogins {
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)
-      return refuse('SASL_AUTHENTICATION_FAILED', 'Another user takes a session of its own.')
+      return refuse('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
     const { clock } = this.#options
     const loginMsMax = this.#options.loginMsMax(session.mechanism)
     session.login = undefined
@@ -170,7 +170,7 @@ export class ServerLogins {
 
   #refuseMechanism(mechanism: string): Refusal {
     const known = this.#options.logins?.mechanisms.join(', ') ?? ''
-    const sentence = `This listener takes logins by ${known}, not by ${mechanism.slice(0, 50)}.`
+    const sentence = `This listener supports the SASL mechanisms ${known}, not ${mechanism.slice(0, 50)}.`
     return refuse('UNSUPPORTED_SASL_MECHANISM', sentence)
   }
 }
@@ -197,11 +197,11 @@ function newName(): string {
 
 function notLoggedIn(): Refusal {
   const sentence =
-    'This listener asks for a login: give the client a name and a password (sasl), or sluice --user.'
+    'This listener requires authentication: give the client a username and password (sasl), or pass --user to the CLI.'
   return refuse('SASL_AUTHENTICATION_FAILED', sentence)
 }
 
 function sessionOver(): Stranger {
-  const sentence = 'The login on this connection is over: connect and log in again'
+  const sentence = 'The SASL session of this connection has expired: reconnect and authenticate again'
   return { ...refuse('SASL_AUTHENTICATION_FAILED', sentence), isOver: true }
 }

@@ -17,7 +17,7 @@ export class TokenLogin implements CallerLogin {
       token = await this.#token()
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause)
-      return refuse('SASL_AUTHENTICATION_FAILED', `No access token could be had: ${reason}.`)
+      return refuse('SASL_AUTHENTICATION_FAILED', `Cannot obtain an access token: ${reason}.`)
     }
     const authBytes = bearerMessage(token)
     const answer = await exchange({ mechanism: 'OAUTHBEARER', session, authBytes })

@@ -86,7 +86,7 @@ export const exceptions: Readonly<Record<string, FieldTranslation | Renamed>> = 
       if (atTimeMs !== undefined) return { type: 'at-time', timestampMs: atTimeMs }
       for (const type of ['earliest', 'latest', 'max-timestamp'] as const)
         if (positions[type] === position) return { type }
-      throw new MalformedBytesError('a question without a position or time')
+      throw new MalformedBytesError('a query without a position or timestamp')
     },
   ),
   'PartitionDeletion.before': field<DeletionBound, wire.PartitionDeletion>(

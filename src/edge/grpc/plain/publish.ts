@@ -30,13 +30,13 @@ export async function publish(
   request: wire.PublishRequest,
   context: RequestContext,
 ): Promise<Outcome<Written<wire.PublishResponse>>> {
-  if (request.records.length === 0) return refuse('INVALID_REQUEST', 'There is no record.')
+  if (request.records.length === 0) return refuse('INVALID_REQUEST', 'The request has no records.')
   const found = await leaders.topic(request.topic, context)
   if (!found.ok) return found
   const topic = found.value
   const { partition } = request
   if (partition !== undefined && (partition < 0 || partition >= topic.partitionCount)) {
-    const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, no ${partition}.`
+    const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${partition}.`
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', sentence)
   }
   const placed: Written<wire.PublishedRecord>[] = []

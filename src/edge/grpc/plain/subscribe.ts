@@ -68,7 +68,7 @@ export async function subscribe(
   const wanted = request.partitions.length === 0 ? all : [...new Set(request.partitions)]
   const wrong = wanted.find((index) => index < 0 || index >= topic.partitionCount)
   if (wrong !== undefined) {
-    const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, no ${wrong}.`
+    const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${wrong}.`
     return refuse('UNKNOWN_TOPIC_OR_PARTITION', sentence)
   }
   const end = new AbortController()
@@ -153,7 +153,7 @@ class SubscribedPartition {
       if (Number.isSafeInteger(fromOffset) && fromOffset >= 0) {
         return { ok: true, value: offset(fromOffset) }
       }
-      return refuse('INVALID_REQUEST', `${fromOffset} is no offset.`)
+      return refuse('INVALID_REQUEST', `${fromOffset} is not a valid offset.`)
     }
     if (fromTimeMs !== undefined) {
       return this.#offsetOf({ type: 'at-time', timestampMs: fromTimeMs })

@@ -38,7 +38,7 @@ export async function abortByOperator(
   if (!now.ok) return now
   const { transactionStart, lastSequence } = before.value
   if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
-    return refuse('INVALID_TXN_STATE', 'The producer has written more just now: it does not hang.')
+    return refuse('INVALID_TXN_STATE', 'The producer has just written more records: the transaction is not hanging.')
   if (found.value?.state === 'ongoing') {
     const { at, transactionalId } = found.value
     const call = { api: 'abort-transaction', request: { transactionalId } } as const
@@ -107,6 +107,6 @@ const noCoordinator = refuse(
 )
 
 function silence(id: NodeId): Refusal {
-  const message = `Broker ${id} gives no answer, and it may coordinate the transaction.`
+  const message = `Broker ${id} does not respond, and it may be the transaction coordinator.`
   return refuse('COORDINATOR_NOT_AVAILABLE', message)
 }

@@ -141,5 +141,5 @@ export async function answer<A extends ApiName>(
   const handler: (typeof handlerOf)[A] = handlerOf[api]
   if (handler !== undefined) return handler(parts, request, context)
   if (operationOf(api).viaBrokers === true) return forward(parts, api, request, context)
-  return refuse('INVALID_REQUEST', `brokers do not answer ${api}`)
+  return refuse('INVALID_REQUEST', `brokers do not serve ${api}`)
 }

@@ -27,7 +27,7 @@ export async function deleteRecords(
 ): Promise<Outcome<DeleteRecordsResponse>> {
   const { clock } = parts.ports
   const deadlineAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-  if (!parts.purgatory.hasRoom('look')) return refuse('THROTTLED', 'too many requests wait here')
+  if (!parts.purgatory.hasRoom('look')) return refuse('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
     request.partitions.map(async (asked) => {
       const { topicId, partition } = asked
@@ -69,13 +69,13 @@ export async function moveStart(
     const why = await old.deleteBefore(start, until.deadlineAtMs)
     if (why !== undefined) return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${why}`)
     if (hosted.state.leader() !== leader)
-      return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is not led here any more`)
+      return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is no longer led by this broker`)
   }
   const from = hosted.log.startOffset()
   if (start > from) {
     try {
       if (!(await hosted.startAt(start)))
-        return failure('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing hands or directory`)
+        return failure('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader or log directory`)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${cause.message}`)
@@ -95,20 +95,20 @@ function refusalOf(
 ): DeletionError | undefined {
   const name = nameOf(hosted)
   const code = leaderRefusal(parts, hosted)
-  if (code !== undefined) return failure(code, `${name} is not led here`)
+  if (code !== undefined) return failure(code, `${name} is not led by this broker`)
   const readOnly = parts.appender.readOnly(hosted)
   if (readOnly !== undefined) return failure(readOnly.code, readOnly.message)
   if (hosted.config()['cleanup.policy'] === 'compact')
     return failure(
       'POLICY_VIOLATION',
-      `${name} keeps the newest record of each key: its cleanup.policy is compact, without delete`,
+      `cannot delete records from ${name}: its cleanup.policy is compact, without delete`,
     )
-  if (!knowsEnd(hosted)) return failure('LEADER_NOT_AVAILABLE', `${name} does not know its end yet`)
+  if (!knowsEnd(hosted)) return failure('LEADER_NOT_AVAILABLE', `the high watermark of ${name} is not known yet`)
   const highWatermark = hosted.state.highWatermark()
   if (before !== 'high-watermark' && before > highWatermark)
     return failure(
       'OFFSET_OUT_OF_RANGE',
-      `${name} ends at ${highWatermark} for readers: nothing from there on can be deleted, ${before} was asked for`,
+      `${name} has high watermark ${highWatermark}: cannot delete records up to offset ${before}`,
     )
   return undefined
 }
@@ -122,11 +122,11 @@ async function takenInSync(
   const left = (): DeletionError | undefined => {
     const leader = hosted.state.leader()
     if (leader === undefined)
-      return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is not led here any more`)
+      return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is no longer led by this broker`)
     if (leader.lowWatermark() >= start) return undefined
     return failure(
       'REQUEST_TIMED_OUT',
-      `${nameOf(hosted)}: a replica that may lead has not deleted yet`,
+      `${nameOf(hosted)}: a replica that can become leader has not deleted the records yet`,
     )
   }
   const isOver = (): boolean => left()?.code !== 'REQUEST_TIMED_OUT'

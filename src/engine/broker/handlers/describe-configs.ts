@@ -68,7 +68,7 @@ function describe(
         ? describeNodeConfig(image, parts.viewer)
         : {
             code: 'INVALID_REQUEST',
-            message: `this is broker ${nodeId}: ask broker ${resource.name}`,
+            message: `this is broker ${nodeId}: send the request to broker ${resource.name}`,
           }
     case 'cluster':
       // Only settings that can be changed for all brokers, with the values for one that has none of its own.

@@ -23,6 +23,6 @@ function answer(
   if (hosted === undefined) return { ...asked, error: notHosted(parts, asked), producers: [] }
   const producers = hosted.producers.describe()
   if (producers !== undefined) return { ...asked, producers }
-  const message = `${hosted.topicName}-${asked.partition} is still reading its log`
+  const message = `${hosted.topicName}-${asked.partition} is still loading its producer state`
   return { ...asked, error: { code: 'LEADER_NOT_AVAILABLE', message }, producers: [] }
 }

@@ -199,14 +199,14 @@ function lookAt(
 
 /** Refuses records whose marker may lie in a damaged range, as that range itself is refused. */
 function unsureAt(parts: BrokerParts, hosted: HostedPartition, at: Offset): ItemError {
-  const what = `offset ${at} may be of an aborted transaction whose marker is damaged on disk`
+  const what = `offset ${at} may belong to an aborted transaction whose marker is corrupt on disk`
   if (!parts.storage.readFailed(hosted, new StorageFault('corrupt', what)))
     return { code: 'KAFKA_STORAGE_ERROR', message: what }
   return lostForGood(what)
 }
 
 function lostForGood(what: string): ItemError {
-  const message = `${what}, and no other replica has it in sync. What follows can be read from the end of the damaged range. On the machine of the broker, this names it: sluice log verify PATH`
+  const message = `${what}, and no other in-sync replica has it. Records after the corrupt range are readable. To find the range, run on the host of the broker: sluice log verify PATH`
   return { code: 'CORRUPT_MESSAGE', message }
 }
 
@@ -276,7 +276,7 @@ async function readOne(
     if (passed !== undefined) return passed
     if (!parts.storage.readFailed(hosted, cause))
       return { code: 'KAFKA_STORAGE_ERROR', message: cause.message }
-    return lostForGood(`offset ${entry.fetchOffset} is damaged on disk`)
+    return lostForGood(`offset ${entry.fetchOffset} is corrupt on disk`)
   }
 }
 
@@ -315,7 +315,7 @@ function refusalOf(
   if (hosted === undefined) return notHosted(parts, entry)
   const name = `${hosted.topicName}-${hosted.partition}`
   const verdict = hosted.state.checkEpoch(entry.leaderEpoch)
-  if (verdict !== 'right') return { code: verdict, message: `${name} is not led here as asked` }
+  if (verdict !== 'right') return { code: verdict, message: `${name} is not led by this broker in the requested leader epoch` }
   if (!parts.standing.isServing()) {
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${parts.identity.nodeId} is fenced` }
   }

@@ -45,7 +45,7 @@ export async function findCoordinator(
   const coordinators = keys.map((key): Found => {
     const nodeId = topic.partitions[coordinatorPartition(key, topic.partitions.length)]?.leader
     if (nodeId !== undefined) return { key, nodeId }
-    const message = `The partition of ${topic.name} that keeps ${key} has no leader now: sluice topic describe ${topic.name}`
+    const message = `The partition of ${topic.name} that stores ${key} has no leader: sluice topic describe ${topic.name}`
     return { key, error: { code: 'COORDINATOR_NOT_AVAILABLE', message } }
   })
   return { ok: true, value: { coordinators } }
@@ -113,7 +113,7 @@ export async function createCoordinatorTopic(
   const outcome = await forward(parts, 'create-topics', request, context)
   const error = outcome.ok ? outcome.value.topics[0]?.error : outcome
   if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') {
-    const message = `The topic ${name}, which keeps every ${type}, cannot be made: ${error.message}`
+    const message = `Cannot create the topic ${name}, which stores every ${type}: ${error.message}`
     return refuse('COORDINATOR_NOT_AVAILABLE', message)
   }
   const ms = context.deadlineAtMs - ports.clock.nowMs()
@@ -121,6 +121,6 @@ export async function createCoordinatorTopic(
     timeout: { clock: ports.clock, ms },
   })
   return (
-    coordinatorTopic(parts, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being made.`)
+    coordinatorTopic(parts, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
   )
 }

@@ -29,7 +29,7 @@ export async function forward<A extends ApiName>(
     if (leftMs <= 0 || context.signal?.aborted === true) {
       return refuse(
         'NOT_CONTROLLER',
-        'no active controller is known to the brokers: check that most of the controllers run, then try again',
+        'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
       )
     }
     const outcome = await tryOnce(parts, api, request, { leftMs, context })
@@ -53,6 +53,6 @@ async function tryOnce<A extends ApiName>(
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
     if (faultOutcome(cause) === 'refused' || operationOf(api).isRead === true) return 'again'
-    return refuse('UNKNOWN_OUTCOME', `the controller's answer to ${api} was lost: ${cause.message}`)
+    return refuse('UNKNOWN_OUTCOME', `the controller's response to ${api} was lost: ${cause.message}`)
   }
 }

@@ -56,7 +56,7 @@ async function answer(
   const common = { topicId, partition, leaderEpoch, highWatermark: hosted.state.highWatermark() }
   const code = refusalOf(parts, hosted, asked)
   if (code !== undefined)
-    return { ...common, error: { code, message: `${hosted.topicName}-${partition} cannot say` } }
+    return { ...common, error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` } }
   if (asked.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
   const found = await find(parts, hosted, { question: asked.question, ...how })
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }
@@ -101,7 +101,7 @@ async function find(
         : await parts.times.firstAt(log, question.timestampMs, bound)
     if (found === 'none') return {}
     if (found !== 'late') return { offset: found.offset, timestampMs: found.timestampMs }
-    const message = `${nameOf(hosted)}: batches claim times that their records do not have, too many to open in time: read by offset`
+    const message = `${nameOf(hosted)}: the timestamp lookup timed out, because too many batch timestamps do not match their records: seek by offset`
     return { code: 'REQUEST_TIMED_OUT', message }
   } catch (cause) {
     if (cause instanceof ObjectStoreFault)

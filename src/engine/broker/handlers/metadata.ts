@@ -84,7 +84,7 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     const message = `there is no topic ${name}`
     // A producer waits for a topic that may come, and not for one that cannot.
     const tooNew =
-      name === scheduledTopic ? refuseExtension(image, 'A record for later') : undefined
+      name === scheduledTopic ? refuseExtension(image, 'A scheduled record') : undefined
     const error =
       refuseName(name) ?? tooNew ?? ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
     return { name, error: { code: error.code, message: error.message }, partitions: [] }

@@ -24,7 +24,7 @@ function answer(parts: BrokerParts, asked: EpochQuestion): LeaderEpochEnd {
   const hosted = parts.partitions.find(asked)
   if (hosted === undefined) return { ...place, error: notHosted(parts, asked) }
   const code = leaderRefusal(parts, hosted, asked.leaderEpoch)
-  const message = `${hosted.topicName}-${partition} cannot say`
+  const message = `cannot look up the leader epoch in ${hosted.topicName}-${partition}`
   if (code !== undefined) return { ...place, error: { code, message } }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch
   if (leaderEpoch === undefined || epoch > leaderEpoch) return place

@@ -69,7 +69,7 @@ export async function produce(
   context: RequestContext,
 ): Promise<Outcome<ProduceResponse>> {
   if (!parts.purgatory.hasRoom('append')) {
-    return refuse('THROTTLED', 'too many requests wait at this broker; nothing was appended')
+    return refuse('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
   }
   const { acks, transactionalId, addsPartitions = false } = request
   const run: ProduceRun = { parts, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
@@ -108,7 +108,7 @@ async function placeInTransaction(
   const { entry, hosted, writing } = what
   const { parts, deadlineAtMs } = run
   if (writing === false) {
-    const message = `${nameOf(hosted)}: records of a transaction came without its transactional id`
+    const message = `${nameOf(hosted)}: transactional records were sent without a transactional ID`
     return { answer: answerOf(entry, { error: refusal('INVALID_REQUEST', message) }) }
   }
   const asked = { ...writing, deadlineAtMs, records: entry.records }
@@ -167,7 +167,7 @@ async function placeLater(
     },
   )
   if (placed === undefined) {
-    const message = `${nameOf(hosted)}: too many records wait to be packed`
+    const message = `${nameOf(hosted)}: too many records are waiting for recompression`
     return { answer: answerOf(entry, { error: refusal('REQUEST_TIMED_OUT', message) }) }
   }
   await settle(run, [placed])
@@ -236,7 +236,7 @@ function appendEntry(
 /** Why records that are appended now could not be kept as `acks` asks; undefined when they can. */
 function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemError | undefined {
   if (leader.isHandingOver())
-    return refusal('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is getting another leader`)
+    return refusal('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader`)
   if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
   const isrCount = leader.registration().isr.length
   return refusal('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
@@ -253,13 +253,13 @@ function judgeProducer(
   const claim = claimOf(records)
   if (claim === 'none') return 'new'
   if (claim === undefined) {
-    const message = `${nameOf(hosted)}: the batches of a producer do not follow on each other`
+    const message = `${nameOf(hosted)}: the batches of a producer have non-consecutive sequence numbers`
     return refusal('INVALID_RECORD', message)
   }
   // Such records need no transactional id. They would use up sequence numbers of the producer's present or
   // next transaction, whose own records would then be taken for repeats.
   if (!isTransactional(records, 0) && entrance.isOfTransactions(hosted, claim.producerId)) {
-    const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional id, and these records are outside of a transaction: send them with a producer that has none`
+    const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
     return refusal('INVALID_TXN_STATE', message)
   }
   const verdict = hosted.producers.check(claim)
@@ -316,7 +316,7 @@ function failedAnswer(append: Appended, end: AppendEnd): PartitionProduced {
     hosted.isDropped() || hosted.state.registration()?.leaderEpoch !== append.leaderEpoch
   const lost = hasMovedOn ? 'UNKNOWN_OUTCOME' : 'KAFKA_STORAGE_ERROR'
   const code = end === 'late' ? lateAppendCode(hosted.state) : lost
-  const message = `${nameOf(hosted)}: appended, but not known to be kept`
+  const message = `${nameOf(hosted)}: appended, but not confirmed as committed`
   const error = { code, message }
   return { topicId, partition, error, baseOffset: offset(0), logStartOffset: offset(0) }
 }

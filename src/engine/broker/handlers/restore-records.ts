@@ -26,14 +26,14 @@ export async function restoreRecords(
   const leader = hosted.state.leader()
   if (refusal !== undefined || leader === undefined)
     return refusal ?? refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
-  if (!purgatory.hasRoom('append')) return refuse('THROTTLED', 'too many requests wait here')
+  if (!purgatory.hasRoom('append')) return refuse('THROTTLED', 'too many requests are pending on this broker')
   if (!leader.hasEnoughInSync())
     return refuse('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)
   const { log } = hosted
   if (log.endOffset() < request.reached)
     return refuse(
       'OFFSET_OUT_OF_RANGE',
-      `${name} has lost what came after offset ${log.endOffset()}`,
+      `${name} has lost the records after offset ${log.endOffset()}`,
     )
   // A copy, since the log stamps the bytes and keeps them.
   const checked = checkCopied(concatBytes(request.records), log.endOffset())
@@ -48,7 +48,7 @@ export async function restoreRecords(
   announcer.flush()
   const isCommitted = await appender.committed(hosted, landed, context.deadlineAtMs)
   if (!isCommitted || hosted.state.leader() !== leader)
-    return refuse('UNKNOWN_OUTCOME', `${name}: appended, but not known to be kept`)
+    return refuse('UNKNOWN_OUTCOME', `${name}: appended, but not confirmed as committed`)
   const start = offset(Math.min(request.finalStart ?? 0, copiedEnd))
   const error = start > 0 ? await moveStart(parts, hosted, { start, until: context }) : undefined
   return error === undefined

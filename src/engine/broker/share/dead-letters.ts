@@ -55,7 +55,7 @@ export async function writeDeadLetters(parts: BrokerParts, writing: Writing): Pr
     failureCount = error === undefined ? 0 : failureCount + 1
     if (error === undefined) continue
     const { groupId, hosted } = share
-    const reason = `The dead letter of ${hosted.topicName}-${hosted.partition} at offset ${due.first} is not written yet: ${error.message}`
+    const reason = `The dead-letter record for ${hosted.topicName}-${hosted.partition} at offset ${due.first} is not written yet: ${error.message}`
     if (failureCount % silentCountMax === 2)
       telemetry.log('warn', 'share-dead-letter-waits', { groupId, reason })
     await sleep(clock, pauseMs, signal)
@@ -179,5 +179,5 @@ async function send(
       ? undefined
       : await peerLinks.request(leader, { api: 'produce', request }, options)
   if (outcome !== undefined) return outcome.ok ? outcome.value.partitions[0]?.error : outcome
-  return { code: 'LEADER_NOT_AVAILABLE', message: `${to.topic}-${partition} does not answer` }
+  return { code: 'LEADER_NOT_AVAILABLE', message: `${to.topic}-${partition} does not respond` }
 }

@@ -108,7 +108,7 @@ export class LedGroup {
     if (hosted === undefined) return notHosted(this.#parts, entry)
     const code = leaderRefusal(this.#parts, hosted)
     if (code !== undefined)
-      return { code, message: `${hosted.topicName}-${hosted.partition} is not led here` }
+      return { code, message: `${hosted.topicName}-${hosted.partition} is not led by this broker` }
     const share = this.#shares.get(hosted.key)
     return share?.isLed() === true ? share : undefined
   }
@@ -217,5 +217,5 @@ export class LedGroup {
 
 const notLed: ItemError = {
   code: 'NOT_LEADER_OR_FOLLOWER',
-  message: 'the partition got another leader meanwhile',
+  message: 'the partition leader has changed',
 }

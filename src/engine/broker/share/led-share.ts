@@ -205,7 +205,7 @@ export class LedShare {
     if (read?.error === undefined) return read?.records.length === 0 ? undefined : read
     if (read.error.code !== 'OFFSET_OUT_OF_RANGE' || read.logStartOffset <= from) return read
     const { groupId } = this
-    const reason = `Records of ${topic}-${partition} from offset ${from} to ${read.logStartOffset - 1} were deleted before share group ${groupId} was done with them.`
+    const reason = `Records of ${topic}-${partition} from offset ${from} to ${read.logStartOffset - 1} were deleted before share group ${groupId} had processed them.`
     this.#parts.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })
     this.state.pass({ first: from, last: offset(read.logStartOffset - 1) })
     return { records: [] }
@@ -236,7 +236,7 @@ export class LedShare {
   /** Why the changes up to a version are not saved; undefined when they are. */
   whyUnsaved(version: number): ItemError | undefined {
     if (version <= this.#savedVersion) return undefined
-    const message = `${this.hosted.topicName}-${this.hosted.partition} is not led here any more`
+    const message = `${this.hosted.topicName}-${this.hosted.partition} is no longer led by this broker`
     return this.#failure ?? { code: 'NOT_LEADER_OR_FOLLOWER', message }
   }
 
@@ -289,7 +289,7 @@ export class LedShare {
   tellGivenUp({ first, last, deliveryCount }: SetAside): void {
     const { groupId, hosted } = this
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
-    const reason = `Share group ${groupId} gave up ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, give the group errors.deadletterqueue.topic.name.`
+    const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`
     this.#parts.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
   }
 }

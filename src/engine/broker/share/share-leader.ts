@@ -72,9 +72,9 @@ export class ShareLeader {
   ): Promise<Outcome<ShareFetchResponse>> {
     const { groupId, memberId, partitions } = request
     if (groupId === '' || memberId === '')
-      return refuse('INVALID_REQUEST', 'A share fetch names its group and its member.')
+      return refuse('INVALID_REQUEST', 'A share fetch requires a group ID and a member ID.')
     if (new Set(partitions.map(partitionKey)).size < partitions.length)
-      return refuse('INVALID_REQUEST', 'A share fetch names each partition once.')
+      return refuse('INVALID_REQUEST', 'A share fetch must not list a partition twice.')
     const forgetIfUnused = (): void => {
       if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
     }
@@ -220,7 +220,7 @@ function refusalOf(
 ): ItemError | undefined {
   const code = 'INVALID_REQUEST'
   if (words.some(({ first, last }) => first > last))
-    return { code, message: 'An acknowledgement ends before it begins.' }
+    return { code, message: 'The last offset of an acknowledgement is below its first offset.' }
   if (mayRenew || words.every(({ type }) => type !== 'renew')) return undefined
   return { code, message: 'The group has share.renew.acknowledge.enable=false.' }
 }

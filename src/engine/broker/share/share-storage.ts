@@ -27,7 +27,7 @@ export async function askKeeper<A extends KeeperApi>(
   const { ports, peerLinks, background } = parts
   const { signal } = background
   const deadlineAtMs = Math.min(untilMs, ports.clock.nowMs() + patienceMs)
-  const message = `The leader of the group's partition of ${shareStateTopic} does not answer.`
+  const message = `The leader of the group's partition of ${shareStateTopic} does not respond.`
   let last = refuse('COORDINATOR_NOT_AVAILABLE', message)
   while (!signal.aborted && ports.clock.nowMs() < deadlineAtMs) {
     const call = { api, request: request() }

@@ -36,7 +36,7 @@ export class Guard {
     if (this.#failure !== undefined) return
     const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
     const why = cause instanceof Error ? cause.message : String(cause)
-    const message = `${this.#path} takes no writes: ${why}`
+    const message = `${this.#path} does not accept writes: ${why}`
     this.#failure = new StorageFault(isNoSpace ? 'no-space' : 'poisoned', message, { cause })
     for (const failed of this.#failed) failed(this.#failure)
   }

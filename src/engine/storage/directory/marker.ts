@@ -98,7 +98,7 @@ function parseMarker(bytes: Uint8Array, path: string): DirectoryMarker {
   const text = textIn(bytes) ?? ''
   const format = /^format=(\d+)$/m.exec(text)?.[1]
   if (format !== undefined && !formatsRead.includes(Number(format)))
-    throw new StorageFault('denied', `${path} is of format ${format}, ${adviceFor(Number(format))}`)
+    throw new StorageFault('denied', `${path} has format ${format}, ${adviceFor(Number(format))}`)
   const match = /^([\s\S]*\n)crc=(\d+)\n$/.exec(text)
   const body = match?.[1] ?? ''
   if (match === null || Number(match[2]) !== crc32c(utf8(body))) throw broken('its CRC is wrong')
@@ -125,8 +125,8 @@ function adviceFor(format: number): string {
   const known = `this version reads format ${formatsRead.join(', ')}`
   return format > formatWritten
     ? `${known}: start it with the version that wrote it, or a later one`
-    : `${known}: start it with the version that wrote it, or move the directory away and make a new one,` +
-        ' which the other nodes fill: sluice format --ignore-formatted'
+    : `${known}: start it with the version that wrote it, or move the directory away and format a new one,` +
+        ' which is replicated from the other nodes: sluice format --ignore-formatted'
 }
 
 function textIn(bytes: Uint8Array): string | undefined {

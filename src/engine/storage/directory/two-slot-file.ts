@@ -53,7 +53,7 @@ export class TwoSlotFile {
     const [first, second] = slots
     if (first === undefined && second === undefined && bytes.some((byte) => byte !== 0)) {
       await file.close()
-      throw new StorageFault('corrupt', `neither slot of ${path} is sound`)
+      throw new StorageFault('corrupt', `both slots of ${path} are corrupt`)
     }
     const isSecondNewer = (second?.sequence ?? -1) > (first?.sequence ?? -1)
     return isSecondNewer ? new TwoSlotFile(file, second, 1) : new TwoSlotFile(file, first, 0)

@@ -67,7 +67,7 @@ export class SegmentReads {
   }
 
   async #turnOf(fileId: number, place: Pick<RangeToRead, 'position' | 'end'>): Promise<Turn> {
-    if (this.#waitingCount >= waitingCountMax) throw new GateFullError('too many reads wait')
+    if (this.#waitingCount >= waitingCountMax) throw new GateFullError('too many reads are pending')
     this.#waitingCount += 1
     const turn = new Promise<Turn>((tell) => {
       const range = { ...place, tell }

@@ -132,7 +132,7 @@ export class LogReader {
     if (log.isDamagedAt(extent.first)) throw damagedAt(log, extent.first)
     const how = { layout: log.layout, provesBodies }
     const bytes = await this.#bytesOf(log, [extent], how)
-    if (bytes === undefined) throw new StorageFault('closed', `${nameOf(log)} was cut meanwhile`)
+    if (bytes === undefined) throw new StorageFault('closed', `${nameOf(log)} was truncated during the read`)
     return bytes
   }
 
@@ -216,7 +216,7 @@ export class LogReader {
         return !isRun(bytes.subarray(at, at + extent.length), extent, provesBodies)
       })
       if (wrong === undefined) return bytes
-      await this.#lose(log, { extent: wrong, layout, why: 'are not what was written there' })
+      await this.#lose(log, { extent: wrong, layout, why: 'do not match what was written' })
       return undefined
     } catch (cause) {
       if (layout !== log.layout) return undefined
@@ -313,7 +313,7 @@ function isLoss(cause: unknown): boolean {
 }
 
 function damagedAt(log: LogState, from: Offset): StorageFault {
-  return new StorageFault('corrupt', `offset ${from} of ${nameOf(log)} is damaged on disk`)
+  return new StorageFault('corrupt', `offset ${from} of ${nameOf(log)} is corrupt on disk`)
 }
 
 function checked(extents: readonly Extent[], next: Offset, isDamaged: boolean): CheckedRange {

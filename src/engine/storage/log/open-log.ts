@@ -96,7 +96,7 @@ export class OpenLog {
     while (state.phase === 'resting' || state.phase === 'alone') await state.changed.wait()
     this.parts.guard.assertWritable()
     if (offset > state.end)
-      throw new StorageFault('closed', `${nameOf(state)} was cut before its start moved`)
+      throw new StorageFault('closed', `${nameOf(state)} was truncated before its start offset moved`)
     const isEmptied = offset >= state.end && state.segments().length > 0
     if (isEmptied || state.producers.isAwaitedAt(offset))
       await this.#alone(async () => this.#settleAndStartAt(offset))
@@ -178,7 +178,7 @@ export class OpenLog {
 
   /** A failed directory cuts off all that is not durable. Its own fault tells the caller whether the disk was only full. */
   #isCut(): StorageFault {
-    const message = `${nameOf(this.state)} was cut before the append`
+    const message = `${nameOf(this.state)} was truncated before the append`
     return this.parts.guard.failure() ?? new StorageFault('closed', message)
   }
 

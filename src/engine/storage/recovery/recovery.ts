@@ -262,9 +262,9 @@ function tellDamage({ parts, image, rings, hasFailed }: OpeningDirectory, logCou
   const why = image.isHoled
     ? 'rows of the segment table are missing'
     : damaged.length > 0
-      ? `answered groups of the journal (${damaged.join(', ')}) are missing`
+      ? `acknowledged groups of the journal (${damaged.join(', ')}) are missing`
       : hasFailed
-        ? 'a write failed before the node ended'
+        ? 'a write failed before the node stopped'
         : undefined
   if (why === undefined) return
   parts.telemetry.log('error', 'log-directory-damaged', { path: parts.path, why, logCount })

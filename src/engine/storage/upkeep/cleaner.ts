@@ -135,7 +135,7 @@ class Cleaning {
     if (first === undefined || last === undefined) return 0
     const segmentId = await mark.takeId('file')
     const present = new Set(this.#log.table.segments)
-    if (!segments.every((each) => present.has(each))) throw this.#isOver('was cut meanwhile')
+    if (!segments.every((each) => present.has(each))) throw this.#isOver('was truncated during compaction')
     const copies = mover.copy(this.#log)
     try {
       const group = { base: first.base, next: last.next, upTo, segmentId }
@@ -146,7 +146,7 @@ class Cleaning {
         hasChanged || segments.length > 1
           ? await copies.replace(from, { joined, cleanedTo })
           : await mover.copy(this.#log).replace([], { cleanedTo })
-      if (!isTaken) throw this.#isOver('was cut meanwhile')
+      if (!isTaken) throw this.#isOver('was truncated during compaction')
       return bytes
     } finally {
       await copies.giveUp()
