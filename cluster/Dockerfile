@@ -1,15 +1,15 @@
-# The `sluice` command in an image; without arguments it runs a node that is a whole cluster.
+# Image of the `sluice` command. Without arguments it runs a single-node cluster.
 #
 #   docker build -f cluster/Dockerfile -t sluice .
 #   docker run -p 127.0.0.1:7092:7092 -p 127.0.0.1:7080:7080 -v sluice:/data sluice
 #
-# Any Linux with Node 24 and a shell can be the base. Where no registry can be reached,
-# scripts/build-image does it with a base made from the files of this machine.
+# Any Linux with Node 24 and a shell can be the base. If no registry is reachable,
+# scripts/build-image builds a base image from the files of this host.
 ARG BASE=node:24-slim
 ARG PAGES=pages
 
-# The pages of the console are built by tools that the image itself does without.
-# scripts/build-image names an image that has them ready.
+# The console is built with tools that the final image does not need.
+# scripts/build-image passes an image with the prebuilt console.
 FROM ${BASE} AS pages
 WORKDIR /sluice
 COPY package.json package-lock.json tsconfig.json .npmrc ./
@@ -23,7 +23,7 @@ FROM ${BASE}
 
 WORKDIR /sluice
 COPY package.json package-lock.json .npmrc ./
-# The base that scripts/build-image makes has the packages already.
+# The base image from scripts/build-image already contains the packages.
 RUN [ -d node_modules ] || { npm ci --omit=dev --ignore-scripts && npm cache clean --force; }
 COPY proto proto
 COPY src src
@@ -34,7 +34,7 @@ COPY --from=built /sluice/dist/console dist/console
 # Group 0 may write there, since some platforms run images as any user of that group.
 RUN node -e "for (const path of ['/data', '/sluice/.compiled']) { fs.mkdirSync(path); fs.chownSync(path, 1000, 0); fs.chmodSync(path, 0o775) }"
 USER 1000:1000
-# Filled here, Node's compile cache spares each start time and 25 MB of memory.
+# Warming Node's compile cache here shortens each start and saves 25 MB of memory.
 ENV NODE_COMPILE_CACHE=/sluice/.compiled UV_THREADPOOL_SIZE=16 NODE_ENV=production
 RUN node scripts/entry/compile.js
 

@@ -1,11 +1,11 @@
-# Three brokers and three controllers in containers of their own.
+# Three brokers and three controllers in separate containers.
 #
 #   docker build -f cluster/Dockerfile -t sluice .
 #   docker compose -f cluster/compose.split-roles.yaml up
 #
-# From this machine the cluster is at 127.0.0.1:7092, from containers in the network `sluice` at broker-1:7092:
+# From the host the cluster is at 127.0.0.1:7092, from containers in the network `sluice` at broker-1:7092:
 #   docker run --rm --network sluice sluice --bootstrap broker-1:7092 topic list
-# Each node keeps its data in a volume and formats it at its first start alone. `docker compose … down --volumes` removes all.
+# Each node keeps its data in a volume and formats it only at its first start. `docker compose … down --volumes` removes all data.
 
 x-quorum: &quorum
   SLUICE_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: controller-4:7093,controller-5:7093,controller-6:7093
@@ -17,7 +17,7 @@ x-node: &node
     - --config=cluster/container/node.properties
     - --format-if-new
     - --cluster-id=iRnGMiTiOlntoBEgJirj0Q
-    # id@host:port:directory. Ids of your own: docker run --rm sluice random-uuid
+    # id@host:port:directory. Generate your own IDs: docker run --rm sluice random-uuid
     - --initial-controllers=4@controller-4:7093:kV0sEPYkzjvjOJXYgjYQtg,5@controller-5:7093:hv-Cg6Fi2AE1ynf3cDbCwA,6@controller-6:7093:P3JSHLMc9keX9tZs3fL5XQ
   networks: [sluice]
   restart: unless-stopped

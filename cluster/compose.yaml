@@ -1,11 +1,11 @@
-# Three nodes, each broker and controller.
+# Three nodes, each both broker and controller.
 #
 #   docker build -f cluster/Dockerfile -t sluice .
 #   docker compose -f cluster/compose.yaml up
 #
-# From this machine the cluster is at 127.0.0.1:7092, from containers in the network `sluice` at node-1:7092:
+# From the host the cluster is at 127.0.0.1:7092, from containers in the network `sluice` at node-1:7092:
 #   docker run --rm --network sluice sluice --bootstrap node-1:7092 topic list
-# Each node keeps its data in a volume and formats it at its first start alone. `docker compose … down --volumes` removes all.
+# Each node keeps its data in a volume and formats it only at its first start. `docker compose … down --volumes` removes all data.
 
 x-quorum: &quorum
   SLUICE_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: node-1:7093,node-2:7093,node-3:7093
@@ -17,7 +17,7 @@ x-node: &node
     - --config=cluster/container/node.properties
     - --format-if-new
     - --cluster-id=iRnGMiTiOlntoBEgJirj0Q
-    # id@host:port:directory. Ids of your own: docker run --rm sluice random-uuid
+    # id@host:port:directory. Generate your own IDs: docker run --rm sluice random-uuid
     - --initial-controllers=1@node-1:7093:kV0sEPYkzjvjOJXYgjYQtg,2@node-2:7093:hv-Cg6Fi2AE1ynf3cDbCwA,3@node-3:7093:P3JSHLMc9keX9tZs3fL5XQ
   networks: [sluice]
   restart: unless-stopped

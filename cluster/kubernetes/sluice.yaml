@@ -1,10 +1,10 @@
-# Three nodes, each broker and controller, on three machines.
+# Three nodes, each both broker and controller, on three hosts.
 #
 #   kubectl apply -f cluster/kubernetes/sluice.yaml
 #   kubectl run shell --rm -it --restart=Never --image=sluice -- --bootstrap sluice:7092 topic list
 #
-# Before the first start: your image, your storage class, and ids of your own in the ConfigMap (sluice random-uuid). Nodes have the ids
-# of their pods, 0 to 2 (Kubernetes 1.28 or later labels pods with them). Never delete the volume of a controller:
+# Before the first start, set your image, your storage class, and your own IDs in the ConfigMap (sluice random-uuid). Node IDs are the
+# pod ordinals, 0 to 2 (Kubernetes 1.28 or later labels pods with them). Never delete the volume of a controller:
 # see docs/operations/docker-kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
@@ -20,7 +20,7 @@ metadata:
   name: sluice
 spec:
   clusterIP: None
-  # Nodes need each other's names to become ready.
+  # Nodes must resolve each other's DNS names to become ready.
   publishNotReadyAddresses: true
   selector:
     app: sluice
@@ -110,11 +110,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # With the namespace, so that clients in others find the nodes too.
+            # With the namespace, so that clients in other namespaces can resolve the nodes.
             - name: SLUICE_ADVERTISED_LISTENERS
               value: CLIENT://$(POD).sluice.$(NAMESPACE):7092,CONTROLLER://$(POD).sluice:7093
-            # Brokers in each pod: half of its cores. Raise `resources` by the same factor. The further ones listen on 7192, 7292, … of
-            # the pod's own address, which the headless Service gives out whatever ports it lists. A NetworkPolicy or a mesh needs them.
+            # Broker processes per pod: half of its cores. Raise `resources` by the same factor. Additional ones listen on 7192, 7292, … of
+            # the pod's own address, which the headless Service resolves regardless of the ports it lists. A NetworkPolicy or service mesh must allow them.
             - name: SLUICE_BROKER_PROCESSES
               value: '1'
             - name: SLUICE_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS

@@ -259,7 +259,7 @@ test('while a coordinator is away, each command that shows what it keeps fails, 
   await mapBounded(5, ofCoordinators, async ({ line, topic }) =>
     expectSaid(
       `${line} --timeout 400ms`,
-      new RegExp(`^status [13]\\n[^]*no leader now: sluice topic describe ${topic}\\n$`),
+      new RegExp(`^status [13]\\n[^]*no leader: sluice topic describe ${topic}\\n$`),
     ),
   )
   await expectSaid('doctor --timeout 1s', /^BAD +Could not list open transactions/m)

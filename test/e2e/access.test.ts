@@ -335,7 +335,7 @@ test('who does not log in, or with a wrong password, is told so at once', async 
   expect(await codeOf(nobody.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
   const told = await sluice(['topic', 'list', '--bootstrap', running.bootstrap])
   expect(told.status).toBe(1)
-  expect(told.stderr).toContain('asks for a login')
+  expect(told.stderr).toContain('listener requires authentication')
 })
 
 test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(

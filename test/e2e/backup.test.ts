@@ -101,7 +101,7 @@ test('Kafka’s client reads committed records from the store, and from the topi
   expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
     status: 1,
     stderr: expect.stringContaining(
-      'Topic again exists, and a restore writes over nothing',
+      'Topic again exists, and a restore never overwrites a topic',
     ) as unknown,
   })
 })
@@ -261,12 +261,20 @@ test('a new cluster gets the schemas with the topic, and a registry with other i
 
 test.each([
   [['list'], 2, /Say where the store is/],
-  [['list', '--store', 'records/main'], 2, /An object store is s3:\/\/BUCKET.*not 'records\/main'/],
-  [['list', '--store', 's3://key:marked/secret@records'], 2, /^(?!.*marked).*takes no keys/],
+  [
+    ['list', '--store', 'records/main'],
+    2,
+    /The object store URL must be s3:\/\/BUCKET.*not 'records\/main'/,
+  ],
+  [
+    ['list', '--store', 's3://key:marked/secret@records'],
+    2,
+    /^(?!.*marked).*must not contain credentials/,
+  ],
   [
     ['list', '--store', 's3://records', '--endpoint', '127.0.0.1:1'],
     2,
-    /endpoint of an object store is https:/,
+    /object store endpoint must be https:/,
   ],
   [['restore', '--store', 'URL'], 2, /Name the topics to restore, or say --all/],
   [['restore', '--all', '--as', 'x', '--store', 'URL'], 2, /--as needs exactly one topic/],

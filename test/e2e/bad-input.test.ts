@@ -196,7 +196,7 @@ test('a directory of a newer version is refused', async () => {
   expect((await sluice([...format, ...args])).status).toBe(0)
   const marker = join(scratch, 'newer', 'data', 'sluice.properties')
   writeFileSync(marker, readFileSync(marker, 'utf8').replace(/^format=\d+/, 'format=99'))
-  await startRefused(args, /newer\/data\/sluice\.properties is of format 99, this version reads/)
+  await startRefused(args, /newer\/data\/sluice\.properties has format 99, this version reads/)
 })
 
 test('a file in the place of a directory is named', async () => {

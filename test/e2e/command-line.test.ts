@@ -109,7 +109,7 @@ test('records are deleted from the start of a partition, and what is left is con
   })
   const beyond = await cut('--partition', '0', '--before', '11')
   expect(beyond).toMatchObject({ status: 1, stdout: '' })
-  expect(beyond.stderr).toMatch(/ends at 10.*11 was asked for/)
+  expect(beyond.stderr).toMatch(/high watermark 10: .* up to offset 11/)
   const partly = await cut('--before', '6') // the other partition is empty
   expect(partly.stderr).toMatch(/cut-1 ends at 0 .* 6 was asked for: nothing was deleted/)
   expect((await on('consume', 'cut')).stdout.trimEnd().split('\n')).toEqual(left)
@@ -319,7 +319,7 @@ test('a log directory is dumped beside its running node', async () => {
   const lost = await sluice(['log', 'dump', data, ...words, '--metadata', elsewhere])
   expect(lost).toMatchObject({
     status: 1,
-    stderr: expect.stringMatching(/say with --metadata where/) as unknown,
+    stderr: expect.stringMatching(/pass its directory .* with --metadata/) as unknown,
   })
   symlinkSync(join(running.dir, 'node-1', 'metadata'), elsewhere)
   const found = await sluice(['log', 'dump', data, ...words, '--metadata', elsewhere])

@@ -77,7 +77,7 @@ test('records that were cut off or exchanged are told by name, and nobody gets t
   truncateSync(file, placeOf('cut').position + 10_000)
   const found = (await sluice(['log', 'verify', directory])).stdout
   for (const topic of ['one', 'two'])
-    expect(found).toMatch(new RegExp(`${topic}-0 offsets .* its batch headers are others`))
+    expect(found).toMatch(new RegExp(`${topic}-0 offsets .* its batch headers do not match`))
   expect(found).toMatch(/cut-0 offsets .* ends after/)
   expect(found).toMatch(/\n4 logs, .* 3 wrong\n$/)
 
@@ -86,7 +86,7 @@ test('records that were cut off or exchanged are told by name, and nobody gets t
   for (const topic of ['one', 'two', 'cut']) {
     const refused = await on(['consume', topic])
     expect(refused).toMatchObject({ status: 1, stdout: '' })
-    expect(refused.stderr).toContain(`sluice: Reading ${topic}-0: offset 0 is damaged on disk`)
+    expect(refused.stderr).toContain(`sluice: Reading ${topic}-0: offset 0 is corrupt on disk`)
   }
   expect((await on(['produce', 'cut'], 'after\n')).status).toBe(0)
   expect((await on(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')

@@ -42,9 +42,7 @@ test.runIf(isMounted)(
     const acked = Number(/^(\d+) acknowledged/m.exec(refused.stderr)?.[1])
 
     const status = await sluice(['cluster', 'status', '--dir', dir])
-    expect(status.stderr).toMatch(
-      /^Node 1 takes no records: the disk of .*log\.dir\.reserve\.bytes/,
-    )
+    expect(status.stderr).toMatch(/^Node 1 rejects writes: the disk of .*log\.dir\.reserve\.bytes/)
 
     const read = await on(['consume', 'kept'])
     expect(read.status).toBe(0)

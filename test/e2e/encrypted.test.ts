@@ -121,12 +121,14 @@ test('the HTTP port knows its callers by their certificates, and answers nobody 
 
 test('who cannot be trusted, or does not trust the cluster, is told why', async () => {
   expect(await trouble(undefined)).toContain('This port is encrypted: connect with TLS')
-  expect(await trouble({ ca: authority.text })).toContain('wants to see a certificate')
+  expect(await trouble({ ca: authority.text })).toContain('requires a client certificate')
   const stranger = new Authority('somebody else')
-  expect(await trouble({ ...own, ca: stranger.text })).toContain('authority that is not trusted')
+  expect(await trouble({ ...own, ca: stranger.text })).toContain('signed by an untrusted CA')
   const mallory = text(stranger.issue('mallory', { subject: '/CN=alice' }))
-  expect(await trouble({ ...own, cert: mallory })).toContain('may not trust the certificate')
+  expect(await trouble({ ...own, cert: mallory })).toContain('may not trust the client certificate')
   stranger[Symbol.dispose]()
-  expect(await trouble({ ...own, serverName: 'elsewhere' })).toContain('other hosts than elsewhere')
+  expect(await trouble({ ...own, serverName: 'elsewhere' })).toContain(
+    'does not match the host name elsewhere',
+  )
   expect(await trouble(own)).toBe('none')
 })

@@ -129,7 +129,7 @@ test('a directory is added; one not formatted, gone or copied is refused by name
   writeFileSync(config, readFileSync(config, 'utf8').replace(both, `${both},${third}`))
   const plain = await sluice(['format', '--config', config, '--standalone'])
   expect(plain.status).toBe(1)
-  expect(plain.stderr).toMatch(/is formatted already; nothing was changed/)
+  expect(plain.stderr).toMatch(/is already formatted; nothing was changed/)
   const { stderr } = await sluice(['start', '--config', config])
   const [, named = ''] = /: sluice (format .*)\n$/.exec(stderr) ?? []
   const added = await sluice([...named.split(' '), '--json'])

@@ -37,7 +37,7 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   const { clusterId, voters } = await quorum()
   const lost = voters.find(({ id }) => id === 3)?.directoryId
   const unnamed = await sluice(['format', ...config, '--no-initial-controllers'])
-  expect(unnamed.stderr).toContain('this shows: sluice quorum status')
+  expect(unnamed.stderr).toContain('was applied, run: sluice quorum status')
   const joining = ['--cluster-id', clusterId, '--no-initial-controllers']
   expect(await sluice(['format', ...config, ...joining])).toMatchObject({ status: 0 })
   expect(await running.cluster.start(3)).toBe(true)

@@ -125,18 +125,21 @@ test('a source that cannot be reached as it is described is refused with what to
   const wrong = [
     [
       { 'sasl.jaas.config': 'M required username="admin" password="MARKED not";' },
-      /refuses the login of admin by SCRAM-SHA-512/,
+      /rejected the credentials of admin \(SCRAM-SHA-512\)/,
     ],
     [
       { 'sasl.jaas.config': 'M required username="admin" password="MARKED' },
       /sasl.jaas.config is malformed/,
     ],
-    [byToken('MARKED not'), /token endpoint of the source refuses the client admin \(status 401\)/],
+    [
+      byToken('MARKED not'),
+      /token endpoint of the source rejected the client admin \(status 401\)/,
+    ],
     [{ 'sasl.mechanism': 'GSSAPI' }, /cannot log in by GSSAPI/],
     [{ 'security.protocol': 'PLAINTEXT' }, /if it expects TLS, set security.protocol/],
-    [{ 'security.protocol': 'SSL' }, /if it expects a login, set security.protocol/],
-    [{ 'ssl.keystore.location': '' }, /wants to see a certificate of its callers/],
-    [{ 'ssl.truststore.location': '' }, /authority that is not trusted here/],
+    [{ 'security.protocol': 'SSL' }, /if it requires authentication, set security.protocol/],
+    [{ 'ssl.keystore.location': '' }, /requires a client certificate/],
+    [{ 'ssl.truststore.location': '' }, /signed by an untrusted CA/],
   ] as const
   for (const [changes, why] of wrong) {
     const { status, stderr } = await run('mirror', 'start', ...from(changes), '--topics', 'orders')
@@ -180,7 +183,7 @@ test('a topic moves in with its group, under every kind of login, and moves back
   await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
   // The issuer refuses the login of the running mirror, and repeats its password.
   isWithdrawn = true
-  expect((await run('mirror', 'status')).stderr).toContain('refuses the client admin')
+  expect((await run('mirror', 'status')).stderr).toContain('rejected the client admin')
   await expect.poll(() => JSON.stringify(logged), { timeout: 60_000 }).toContain('"mirror-waits"')
   isWithdrawn = false
   await there.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })

@@ -117,7 +117,7 @@ test('a transaction whose producer hangs is found, aborted, and explained', asyn
   const misspelt = await on('transaction', 'abort', 'transfer')
   expect(misspelt).toMatchObject({
     status: 1,
-    stderr: 'sluice: No producer began with the transactional id “transfer”.\n',
+    stderr: 'sluice: No producer has initialized the transactional ID “transfer”.\n',
   })
   expect((await on('transaction', 'abort', 'transfers')).stdout).toContain('is aborted')
   const again = await on('transaction', 'abort', 'transfers')

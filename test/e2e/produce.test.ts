@@ -169,7 +169,7 @@ test('nodes that would share a log directory are refused, and nothing is made', 
   const [dir, shared] = [join(scratch, 'three'), join(scratch, 'shared')]
   const refused = await sluice(['cluster', 'up', '--dir', dir, '--set', `log.dirs=${shared}`])
   expect(refused.status).toBe(2)
-  expect(refused.stderr).toMatch(/shared in log\.dirs, and a directory takes one node: leave/)
+  expect(refused.stderr).toMatch(/shared in log\.dirs, but nodes cannot share a directory: omit/)
   expect([dir, shared].filter((path) => existsSync(path))).toEqual([])
 })
 

@@ -87,7 +87,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
         stderr: expect.stringContaining('check AWS_SECRET_ACCESS_KEY') as unknown,
       })
       expect(wrong.stderr).not.toContain('marked-secret')
-      expect((await list('s3://absent', {})).stderr).toContain('make the bucket first')
+      expect((await list('s3://absent', {})).stderr).toContain('create the bucket first')
       const folder = await mkdtemp(join(tmpdir(), 'sluice-profile-'))
       try {
         const file = join(folder, 'credentials')
@@ -111,7 +111,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       server.faults = () => 'unconditional'
       await expect(
         startTemporaryCluster({ nodeCount: 1, set: settingsFor(freshUrl()) }),
-      ).rejects.toThrow(/does not keep conditional writes/)
+      ).rejects.toThrow(/does not enforce conditional writes/)
     })
 
     test('records go to a store that fails, are read from it, and come back in another cluster', async () => {

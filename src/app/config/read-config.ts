@@ -51,11 +51,14 @@ export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
     { source: 'flag', where: '--set', values: Object.fromEntries((input.set ?? []).map(pairOf)) },
     environment,
   ]
-  const remarks = strangers.map((name) => `The environment variable ${name} is not a known setting.`)
+  const remarks = strangers.map(
+    (name) => `The environment variable ${name} is not a known setting.`,
+  )
   if (input.file !== undefined) {
     const { layer, remarks: onFile } = await fileLayer(input.file)
     remarks.push(...onFile)
-    if (Object.keys(layer.values).length === 0) remarks.push(`The file ${input.file} contains no settings.`)
+    if (Object.keys(layer.values).length === 0)
+      remarks.push(`The file ${input.file} contains no settings.`)
     layers.push(layer)
   }
   const parsed = parseSettings(layers)
@@ -96,7 +99,9 @@ async function bytesOf(path: string): Promise<Uint8Array> {
     const message = `The file ${path} cannot be read: ${reason}.`
     throw new StartFailure('INVALID_CONFIG', message, { cause })
   }
-  throw invalid(`The file ${path} exceeds the size limit for a configuration file (${fileBytesMax} bytes).`)
+  throw invalid(
+    `The file ${path} exceeds the size limit for a configuration file (${fileBytesMax} bytes).`,
+  )
 }
 
 async function readYaml(text: string, path: string): Promise<Readonly<Record<string, string>>> {

@@ -30,7 +30,9 @@ async function replayLog(
   snapshot: MetadataImage | undefined,
 ): Promise<MetadataImage> {
   if (snapshot === undefined && log.startOffset() > 0) {
-    throw new Error('the snapshots of the metadata log are corrupt, and its first records are deleted')
+    throw new Error(
+      'the snapshots of the metadata log are corrupt, and its first records are deleted',
+    )
   }
   const publisher = new MetadataPublisher()
   if (snapshot !== undefined) publisher.publishAnew(snapshot)

@@ -138,7 +138,8 @@ async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
       return cutLogs.map(({ topicId, partition }) => ({
         what: 'log' as const,
         name: `${topicId}-${partition}`,
-        problem: 'its rows in the segment table are missing or corrupt: a node would truncate the log there',
+        problem:
+          'its rows in the segment table are missing or corrupt: a node would truncate the log there',
       }))
     const problem =
       'rows are missing, and maybe whole logs: segment files may hold acknowledged records that no row names. ' +

@@ -52,7 +52,8 @@ export async function writeKafkaSegment(options: WriteKafkaSegment): Promise<Wri
       const log = directory
         .logs()
         .find((one) => one.topicId === topicId && one.partition === partition)
-      if (log === undefined) throw new Error(`${options.path}: the log was deleted during the export`)
+      if (log === undefined)
+        throw new Error(`${options.path}: the log was deleted during the export`)
       return write(log, options.target)
     },
   )
@@ -68,8 +69,11 @@ async function findLog({ path, topic, partition, metadata }: WriteKafkaSegment):
   const chosen = { topic, partition: partition ?? (topic === undefined ? undefined : 0) }
   const [found, ...more] = await chooseLogs(metadata ?? metadataBeside(path), rows, chosen)
   if (more.length > 0)
-    throw new Error(`${path} contains ${more.length + 1} logs: select one with --topic and --partition`)
-  if (found === undefined) throw new Error(`${path} contains no such log: see sluice log dump ${path}`)
+    throw new Error(
+      `${path} contains ${more.length + 1} logs: select one with --topic and --partition`,
+    )
+  if (found === undefined)
+    throw new Error(`${path} contains no such log: see sluice log dump ${path}`)
   const extents = rows.filter(({ row }) => row === 'extent')
   const ours = extents.filter(({ logId }) => logId === found['logId'])
   const needed = new Set(ours.map(({ fileId }) => fileId))
@@ -100,7 +104,9 @@ async function write(log: PartitionLog, target: string): Promise<WrittenSegment>
   const output = await open(file, 'wx', mode).catch((cause: unknown) => {
     const code = systemCodeOf(cause)
     const why = { EEXIST: 'it already exists', ENOENT: 'its directory does not exist' }[code]
-    throw new Error(`Cannot create ${file}: ${why ?? String(cause)}; specify another file`, { cause })
+    throw new Error(`Cannot create ${file}: ${why ?? String(cause)}; specify another file`, {
+      cause,
+    })
   })
   try {
     return { file, startOffset, ...(await copyBatches(log, output)) }

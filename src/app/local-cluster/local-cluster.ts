@@ -184,7 +184,8 @@ export class LocalCluster {
 
   #checkShape(known: LocalClusterState, { nodeCount, isSplit }: ClusterToStart): void {
     const count = known.nodes.filter(({ roles }) => roles.includes('broker')).length
-    const change = 'the layout of an existing cluster cannot be changed: use another --dir, or wipe it first'
+    const change =
+      'the layout of an existing cluster cannot be changed: use another --dir, or wipe it first'
     if (nodeCount !== undefined && nodeCount !== count)
       throw new LocalClusterError(
         'USAGE',

@@ -117,7 +117,9 @@ export async function waitForEnd(identity: ProcessIdentity, limitMs: number): Pr
 function reasonIn(log: string): string {
   const lines = log.trimEnd().split('\n')
   const sentence = lines.findLast((line) => line.startsWith('sluice: '))
-  return sentence?.slice('sluice: '.length) ?? `The node exited during startup: ${lines.at(-1) ?? ''}`
+  return (
+    sentence?.slice('sluice: '.length) ?? `The node exited during startup: ${lines.at(-1) ?? ''}`
+  )
 }
 
 function readFrom(path: string, start: number): string {

@@ -119,7 +119,10 @@ export class CallerStream<A extends ApiName> {
   #overloaded(): TransportFault {
     const { host, port } = this.#options.target
     const held = `${this.#waiting.size} requests and ${this.#unsentBytes} unsent bytes`
-    return new TransportFault('overloaded', `${host}:${port} is not keeping up: ${held} are pending.`)
+    return new TransportFault(
+      'overloaded',
+      `${host}:${port} is not keeping up: ${held} are pending.`,
+    )
   }
 
   #write(frame: WireMessage): void {

@@ -230,7 +230,10 @@ export class Connection {
     { timeoutMs, signal }: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (this.#calls.size >= callerRequestCountMax) {
-      throw new TransportFault('overloaded', `${this.#calls.size} calls are already waiting for a response.`)
+      throw new TransportFault(
+        'overloaded',
+        `${this.#calls.size} calls are already waiting for a response.`,
+      )
     }
     const message = mapping.requestMessage(request)
     const path = `/${mapping.service}/${mapping.method}`

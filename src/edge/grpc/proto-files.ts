@@ -16,7 +16,8 @@ function findFolder(): string {
   let at = dirname(fileURLToPath(import.meta.url))
   while (!existsSync(join(at, 'proto', 'sluice', 'v1', 'log.proto'))) {
     const above = dirname(at)
-    if (above === at) throw new Error('The proto directory of the package is missing: reinstall the package.')
+    if (above === at)
+      throw new Error('The proto directory of the package is missing: reinstall the package.')
     at = above
   }
   return join(at, 'proto')

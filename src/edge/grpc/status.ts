@@ -50,10 +50,7 @@ function faultOfStatus(
     return new TransportFault('unresolved', `Cannot resolve the host name ${target.host}.`)
   }
   if (details.includes('No connection established')) {
-    return new TransportFault(
-      'refused',
-      `Cannot connect to ${at}: ${reason(details)}.`,
-    )
+    return new TransportFault('refused', `Cannot connect to ${at}: ${reason(details)}.`)
   }
   return new TransportFault('disconnected', `The connection to ${at} was lost: ${details}.`)
 }

@@ -45,7 +45,10 @@ export function unaryHandler<A extends ApiName>(
     const share = service.shareOf(peer)
     if (!share.hasRoomFor(frameBytes)) {
       answer(
-        refuse('THROTTLED', 'Too many requests are in flight on this connection: wait for some to complete.'),
+        refuse(
+          'THROTTLED',
+          'Too many requests are in flight on this connection: wait for some to complete.',
+        ),
       )
       return
     }

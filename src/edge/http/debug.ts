@@ -36,7 +36,11 @@ async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Pro
   await reach.requireOperator()
   const seconds = query.get('seconds') ?? '10'
   if (!/^\d{1,3}$/.test(seconds) || Number(seconds) < 1 || Number(seconds) > secondsMax)
-    throw new HttpRefusal(400, 'INVALID_ARGUMENT', `seconds must be an integer from 1 to ${secondsMax}.`)
+    throw new HttpRefusal(
+      400,
+      'INVALID_ARGUMENT',
+      `seconds must be an integer from 1 to ${secondsMax}.`,
+    )
   occupyUntil(signal)
   const session = new Session()
   session.connect()

@@ -44,10 +44,12 @@ const packageName = '@aws-sdk/client-s3'
 
 /** By the name of an error: what to do about it. */
 const advice: Readonly<Record<string, string>> = {
-  CredentialsProviderError: 'give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+  CredentialsProviderError:
+    'give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
   InvalidAccessKeyId: 'check AWS_ACCESS_KEY_ID',
   SignatureDoesNotMatch: 'check AWS_SECRET_ACCESS_KEY',
-  AccessDenied: 'the credentials need s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket',
+  AccessDenied:
+    'the credentials need s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket',
   NoSuchBucket: 'create the bucket first',
   InvalidObjectState: 'a bucket lifecycle rule has archived the object, so restore it',
   PermanentRedirect: 'the bucket is in another region',
@@ -171,7 +173,8 @@ export class S3Store implements ObjectStore {
       const objectBytes = Number(answer.ContentRange?.split('/')[1])
       if (range !== undefined && objectBytes < range.position + range.length)
         throw this.#shorter(`reading ${key}`)
-      if (count !== (length ?? count)) throw new Error(`the response does not have the expected ${length ?? 0} bytes`)
+      if (count !== (length ?? count))
+        throw new Error(`the response does not have the expected ${length ?? 0} bytes`)
       return { bytes: Buffer.concat(chunks), version: tagOf(answer) }
     })
   }
@@ -203,7 +206,10 @@ export class S3Store implements ObjectStore {
       if (expected.includes(name)) return undefined
       if (name === 'InvalidRange') throw this.#shorter(what)
       if (name === 'NotImplemented')
-        throw new ObjectStoreFault(`${this.url} does not implement a feature that ${what} needs: ${message}`, 'unfit')
+        throw new ObjectStoreFault(
+          `${this.url} does not implement a feature that ${what} needs: ${message}`,
+          'unfit',
+        )
       const said = message.replace(/\.$/, '')
       const why = name === 'Error' ? said : `${name}, ${said}`
       const next = Object.hasOwn(advice, name) ? `: ${advice[name]}` : ''

@@ -74,7 +74,9 @@ function issue(
   extensions: readonly Uint8Array[],
 ): Issued {
   if (name === '' || name.length > nameLengthMax)
-    throw new CertificateProblem(`The common name of a certificate must have 1 to ${nameLengthMax} characters.`)
+    throw new CertificateProblem(
+      `The common name of a certificate must have 1 to ${nameLengthMax} characters.`,
+    )
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const subject = sequence(element(0x31, sequence(objectId('2.5.4.3'), element(0x0c, utf8(name)))))
   const by = signer ?? { name: subject, key: privateKey }
@@ -119,7 +121,9 @@ function signerOf(
       'The certificate is not a CA certificate, or the key does not match it.',
     )
   if (certificate.validToDate.getTime() <= nowMs)
-    throw new CertificateProblem(`The CA certificate expired on ${certificate.validToDate.toISOString()}.`)
+    throw new CertificateProblem(
+      `The CA certificate expired on ${certificate.validToDate.toISOString()}.`,
+    )
   const name = subjectElement(certificate.raw).whole
   return { signer: { name, key }, keyId: keyIdOf(certificate.publicKey) }
 }
@@ -127,9 +131,7 @@ function signerOf(
 function algorithmOf({ asymmetricKeyType: type }: KeyObject): Uint8Array {
   if (type === 'ec') return sequence(objectId('1.2.840.10045.4.3.2'))
   if (type === 'rsa') return sequence(objectId('1.2.840.113549.1.1.11'), element(0x05))
-  throw new CertificateProblem(
-    `The CA key is ${type ?? ''}, but must be EC or RSA.`,
-  )
+  throw new CertificateProblem(`The CA key is ${type ?? ''}, but must be EC or RSA.`)
 }
 
 /** The hash of the key's bits, by which OpenSSL names keys too (RFC 5280, 4.2.1.2). */

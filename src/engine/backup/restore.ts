@@ -291,7 +291,8 @@ class Restore {
       // A caller that is no member may commit only while the group has none.
       else if (error.code === 'UNKNOWN_MEMBER_ID')
         groupsLeftOut.push({ group, reason: 'it has members' })
-      else throw new SluiceError(error.code, `committed offsets of group ${group}: ${error.message}`)
+      else
+        throw new SluiceError(error.code, `committed offsets of group ${group}: ${error.message}`)
     }
     return { groups, groupsLeftOut }
   }

@@ -48,7 +48,10 @@ export async function enlist(
     const topicId = topicIds.get(transactionsTopic)
     const partitions = topicId === undefined ? [] : (topics.get(topicId)?.partitions ?? [])
     if (partitions.length === 0)
-      return refuse('INVALID_PRODUCER_ID_MAPPING', `no producer has initialized the transactional ID ${name}`)
+      return refuse(
+        'INVALID_PRODUCER_ID_MAPPING',
+        `no producer has initialized the transactional ID ${name}`,
+      )
     const leader =
       partitions[coordinatorPartition(request.transactionalId, partitions.length)]?.leader
     const call = { api: 'add-partitions-to-transaction', request } as const

@@ -47,7 +47,10 @@ export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
   const refusal = (): Refusal | undefined => {
     if (!isLed()) return notController(quorum)
     if (quorum.hasRoom()) return undefined
-    return refuse('THROTTLED', 'Too many changes are waiting for the metadata quorum: try again shortly.')
+    return refuse(
+      'THROTTLED',
+      'Too many changes are waiting for the metadata quorum: try again shortly.',
+    )
   }
   return {
     epoch,

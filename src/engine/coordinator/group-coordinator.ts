@@ -132,7 +132,10 @@ export class GroupCoordinator {
       })
       const { groupId, member, transaction } = request
       if (outcome.ok && member === undefined && transaction === undefined)
-        this.#history.note(groupId, `offsets were set by ${context.clientId}, which is not a member`)
+        this.#history.note(
+          groupId,
+          `offsets were set by ${context.clientId}, which is not a member`,
+        )
       return outcome
     },
     'fetch-offsets': async (request, context) =>
@@ -328,7 +331,10 @@ export class GroupCoordinator {
 
   async #deskFor(partition: PartitionIndex | undefined): Promise<Outcome<GroupDesk>> {
     if (partition === undefined) {
-      return refuse('NOT_COORDINATOR', `This broker does not know ${offsetsTopic} yet: try again shortly.`)
+      return refuse(
+        'NOT_COORDINATOR',
+        `This broker does not know ${offsetsTopic} yet: try again shortly.`,
+      )
     }
     const seat = this.#options.coordinator.seat(partition)
     return seat.ok ? this.#deskOf(seat.value) : seat

@@ -25,7 +25,10 @@ export class Parking<T> {
     const ticket = this.#ticketCount++
     return new Promise((resolve) => {
       const late = (): void => {
-        this.call(ticket, refuse('REQUEST_TIMED_OUT', 'Timed out waiting for the other members of the group.'))
+        this.call(
+          ticket,
+          refuse('REQUEST_TIMED_OUT', 'Timed out waiting for the other members of the group.'),
+        )
       }
       const timer = this.#wheel.at(deadlineAtMs, late)
       signal?.addEventListener('abort', late, { once: true })

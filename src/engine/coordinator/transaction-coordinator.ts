@@ -248,7 +248,10 @@ export class TransactionCoordinator {
     if (!outcome.ok) return outcome
     if (outcome.value !== 'aborting') return { ok: true, value: outcome.value }
     const who = `${context.clientId} at ${context.peer}`
-    this.#aborted(transactionalId, `a new producer initialized this transactional ID (${who}) while it was open`)
+    this.#aborted(
+      transactionalId,
+      `a new producer initialized this transactional ID (${who}) while it was open`,
+    )
     const message = `The open transaction of “${transactionalId}” is being aborted: try again shortly.`
     return refuse('CONCURRENT_TRANSACTIONS', message)
   }

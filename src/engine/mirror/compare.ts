@@ -58,7 +58,9 @@ export async function compareCopies(
 /** Says what the source answered for a partition. */
 export function refusedSentence(errorCode: number): string {
   const name = errorName(errorCode)
-  const advice = name.endsWith('AUTHORIZATION_FAILED') ? ': the mirror needs the Read permission' : ''
+  const advice = name.endsWith('AUTHORIZATION_FAILED')
+    ? ': the mirror needs the Read permission'
+    : ''
   return `the source returned ${name}${advice}`
 }
 

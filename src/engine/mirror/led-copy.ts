@@ -157,7 +157,8 @@ export async function storeNotes(parts: MirrorParts, notes: readonly Note[]): Pr
   if (outcome.ok) await parts.applied.until(isOver, wait)
   for (const note of notes) {
     const { led, copy } = note
-    if (!isStored(note)) led.rest(outcome.ok ? 'the controller did not record the change' : outcome.message)
+    if (!isStored(note))
+      led.rest(outcome.ok ? 'the controller did not record the change' : outcome.message)
     else if (copy.halt !== undefined && copy.cut === undefined)
       telemetry.log('error', 'mirror-stopped', { ...led.where(), reason: copy.halt.message })
   }

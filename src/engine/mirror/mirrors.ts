@@ -182,7 +182,10 @@ export class Mirrors {
     )
     const away = opened
       .filter((one) => one instanceof TransportFault)
-      .map(({ message }) => `The source advertises a broker that is unreachable from this cluster: ${message}.`)
+      .map(
+        ({ message }) =>
+          `The source advertises a broker that is unreachable from this cluster: ${message}.`,
+      )
     if (away.length === opened.length)
       return refuse('INVALID_CONFIG', `${away[0] ?? ''} Check advertised.listeners at the source.`)
     const surveyed = await survey(layout, chosen, settings.copiesAcls)

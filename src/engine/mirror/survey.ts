@@ -223,7 +223,10 @@ export async function askGroups(
   const request = { statesFilter: [], typesFilter: [] }
   const { errorCode, groups } = await link.ask(listGroupsApi, request, { min: 0, max: 5 })
   if (errorCode === 0) return groups
-  throw new TransportFault('rejected', `a broker failed to list its groups: ${errorName(errorCode)}`)
+  throw new TransportFault(
+    'rejected',
+    `a broker failed to list its groups: ${errorName(errorCode)}`,
+  )
 }
 
 /** Committed offsets by group. A group whose offsets the broker does not return has the name of the error instead. */

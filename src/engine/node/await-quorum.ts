@@ -39,6 +39,7 @@ export function quorumSentence(quorum: Told): string {
   if (recorded !== undefined)
     return `The quorum has no leader yet. The metadata log records this controller at ${recorded}, but it listens elsewhere, so the other voters cannot reach it. Restore that address (listeners, advertised.listeners, or DNS). To change the address of a voter while the others are running, see: sluice quorum remove-voter --help`
   const silent = quorum.silent()
-  if (silent.length === 0) return 'The quorum has no leader yet: a majority of its voters must be running.'
+  if (silent.length === 0)
+    return 'The quorum has no leader yet: a majority of its voters must be running.'
   return `No response from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`
 }

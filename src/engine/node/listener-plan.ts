@@ -49,7 +49,8 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
     return { endpoint, role, protocol, ...(told !== undefined && { advertised: told }) }
   })
   const names = new Set(planned.map(({ endpoint }) => endpoint.listener))
-  if (names.size !== planned.length) throw invalid('listeners contains the same listener name twice')
+  if (names.size !== planned.length)
+    throw invalid('listeners contains the same listener name twice')
   const wrong = wrongProtocolMap(settings, [...names])
   if (wrong !== undefined) throw invalid(wrong)
   const opened = planned.filter(({ role }) => roles.includes(role))
@@ -64,7 +65,9 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   for (const { endpoint, advertised: told } of opened) {
     if (told !== undefined || !wildcards.includes(endpoint.host)) continue
     const name = endpoint.listener
-    throw invalid(`listener ${name} binds to all interfaces: set its address in advertised.listeners`)
+    throw invalid(
+      `listener ${name} binds to all interfaces: set its address in advertised.listeners`,
+    )
   }
   return opened
 }

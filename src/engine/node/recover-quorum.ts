@@ -262,7 +262,8 @@ function controllerEndpoint(settings: Settings): Endpoint {
   const { advertised, endpoint } = first ?? {}
   const known = advertised ?? endpoint
   if (known === undefined || known.port === 0) {
-    const message = 'The controller listener needs a fixed port, because it is advertised to other nodes.'
+    const message =
+      'The controller listener needs a fixed port, because it is advertised to other nodes.'
     throw new StartFailure('INVALID_CONFIG', message)
   }
   return known

@@ -235,7 +235,10 @@ export class Appender {
       return refuse('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
     }
     if (!this.#parts.purgatory.hasRoom('append'))
-      return refuse('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
+      return refuse(
+        'THROTTLED',
+        'too many requests are pending on this broker; nothing was appended',
+      )
     return this.refusal(hosted)
   }
 

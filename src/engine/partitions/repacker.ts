@@ -241,7 +241,10 @@ export class Repacker {
         return refuseClaim('MESSAGE_TOO_LARGE', `${bound}: send smaller batches`)
       }
       if (cause.code === 'no-codec')
-        return refuseClaim('UNSUPPORTED_COMPRESSION_TYPE', `cannot be decompressed: ${cause.message}`)
+        return refuseClaim(
+          'UNSUPPORTED_COMPRESSION_TYPE',
+          `cannot be decompressed: ${cause.message}`,
+        )
       const wrong = `cannot be decompressed: ${cause.message}`
       return refuseClaim('CORRUPT_MESSAGE', `${wrong}; compress it again`)
     }

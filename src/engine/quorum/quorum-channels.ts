@@ -91,7 +91,8 @@ const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
     'That node is not the voter that the metadata log records at its address: it has another node.id, or was reformatted. To replace the voter, see: sluice quorum remove-voter --help',
   KAFKA_STORAGE_ERROR: 'That node cannot write its metadata log: see its log for the reason.',
   SNAPSHOT_NOT_FOUND: 'The leader does not have the snapshot that it announced, or cannot read it.',
-  INVALID_REQUEST: 'That node knows another leader for this epoch, or has the same node ID as this node.',
+  INVALID_REQUEST:
+    'That node knows another leader for this epoch, or has the same node ID as this node.',
 }
 
 const nobody: Reception = { type: 'none', isRefused: false }
@@ -224,7 +225,10 @@ export class QuorumChannels {
     if (refusal === undefined) watch.passed(subject)
     else if (!ofElections.includes(refusal.code))
       watch.refused(
-        { code: refusal.code, message: `${nameOf(address)} rejected the request: ${refusal.message}` },
+        {
+          code: refusal.code,
+          message: `${nameOf(address)} rejected the request: ${refusal.message}`,
+        },
         subject,
       )
   }
@@ -276,10 +280,7 @@ function refusalIn(reception: Reception): Reason | undefined {
 function unanswered({ code, message }: Refusal): Reception {
   if (code !== 'CLUSTER_AUTHORIZATION_FAILED')
     return { type: 'none', isRefused: false, refusal: { code, message } }
-  throw new TransportFault(
-    'untrusted',
-    `Add the principal of each node to super.users. ${message}`,
-  )
+  throw new TransportFault('untrusted', `Add the principal of each node to super.users. ${message}`)
 }
 
 function answer(response: RaftResponse): Reception {

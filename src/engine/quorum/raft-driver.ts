@@ -490,7 +490,7 @@ export class Quorum {
     const { leader, highWatermark, logStartOffset, snapshot } = raft.status()
     if (described === undefined) {
       const known =
-        leader.leaderId === undefined ? 'no leader is known' : `the leader is node ${leader.leaderId}`
+        leader.leaderId === undefined ? 'no leader is known' : `node ${leader.leaderId} does`
       return refuse('NOT_CONTROLLER', `This node does not lead the quorum; ${known}.`)
     }
     const leaderId = this.#options.identity.nodeId

@@ -151,7 +151,7 @@ test('a directory of another node, or of a newer or older version, is refused by
   const ours = Number(/^format=(\d+)\n/.exec(text)?.[1])
   for (const format of [ours + 1, ours - 1]) {
     writeFileSync(marker, text.replace(`format=${ours}`, `format=${format}`))
-    const refusal = `${marker} is of format ${format}, this version reads format ${ours}`
+    const refusal = `${marker} has format ${format}, this version reads format ${ours}`
     await expect(open()).rejects.toThrow(refusal)
     await expect(verify()).rejects.toThrow(refusal)
   }
@@ -188,7 +188,7 @@ test('a read-only directory is refused by name, and opens when it may be written
 
 test('a directory without its table is refused with what to do next', async () => {
   rmSync(join(path, 'table', 'CURRENT'))
-  const refusal = /CURRENT is missing. Put it back, or move the whole/
+  const refusal = /CURRENT is missing. Restore it, or move the whole/
   await expect(verify()).rejects.toThrow(refusal)
   // Broken, and no mistake of the operator: beside others that open it is left out, and the node starts.
   await expect(open()).rejects.toMatchObject({

@@ -112,7 +112,7 @@ async function findings(path: string): Promise<string> {
   return verified.findings.map(({ what, problem }) => `${what}: ${problem}`).join()
 }
 
-const missing = 'journal: answered groups are missing'
+const missing = 'journal: acknowledged groups are missing'
 const nobodyVouches = ['a corrupt', 'b corrupt']
 
 test('the journal of a killed node is whole, and all of it comes back', async () => {

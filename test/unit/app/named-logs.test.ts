@@ -23,7 +23,9 @@ afterEach(() => {
 
 test('a path that is no log directory is refused with what to name instead', async () => {
   const verify = async (path: string): Promise<unknown> => verifyLogDirectory(path, () => undefined)
-  await expect(verify(scratch)).rejects.toThrow('is no log directory: name a directory of log.dirs')
+  await expect(verify(scratch)).rejects.toThrow(
+    'is not a log directory: specify a directory of log.dirs',
+  )
   await expect(verify(join(scratch, 'nope'))).rejects.toThrow('does not exist')
 })
 
@@ -42,5 +44,5 @@ test('of a directory with one log no other partition is written', async () => {
 
   rmSync(join(path, 'journal'), { recursive: true })
   const again = writeKafkaSegment({ path, target: join(scratch, 'again.log') })
-  await expect(again).rejects.toThrow('lacks a part: there is no journal')
+  await expect(again).rejects.toThrow('a file is missing: there is no journal')
 })

@@ -159,7 +159,8 @@ function resourceOf(entity: Entity): ConfigResource | ItemError {
   if (unknown !== undefined) return invalid(`unknown quota entity type ${unknown}`)
   if (names.size < entity.length) return invalid('the entity names a type twice')
   const empty = entity.find(({ entityName }) => entityName === '')
-  if (empty !== undefined) return invalid(`a ${empty.entityType} must have a name, or null for the default`)
+  if (empty !== undefined)
+    return invalid(`a ${empty.entityType} must have a name, or null for the default`)
   const [user, clientId, ip] = types.map((type) => names.get(type))
   if (ip !== undefined) return names.size > 1 ? invalid(ipAlone) : { type: 'ip', name: ip ?? '' }
   if (user !== undefined)

@@ -158,7 +158,10 @@ function alter(
     if ('code' in resource) return resource
     const whole = altered.inPart?.find((name) => !isList(resource.type, name))
     if (whole === undefined) return { resource, changes: altered.changes }
-    return { code: 'INVALID_CONFIG', message: `${whole} is not a list: it can only be set or removed` }
+    return {
+      code: 'INVALID_CONFIG',
+      message: `${whole} is not a list: it can only be set or removed`,
+    }
   })
   const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterAnswer> => ({
     response: {

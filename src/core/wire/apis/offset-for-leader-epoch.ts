@@ -15,7 +15,8 @@ export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
       topics,
       named.map((topic) => ({ ...topic, name: topic.topic, topicId: noTopicId })),
       (topicId, partition, { leaderEpoch, currentLeaderEpoch }): AskedEpoch | ItemError => {
-        if (leaderEpoch < 0) return { code: 'INVALID_REQUEST', message: 'the request has no leader epoch' }
+        if (leaderEpoch < 0)
+          return { code: 'INVALID_REQUEST', message: 'the request has no leader epoch' }
         const known = currentLeaderEpoch >= 0 && { leaderEpoch: epoch(currentLeaderEpoch) }
         return { topicId, partition, epoch: epoch(leaderEpoch), ...known }
       },

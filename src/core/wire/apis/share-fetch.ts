@@ -153,9 +153,13 @@ function placesOf(
     }),
   )
   if (shareSessionEpoch === openingEpoch) {
-    if (wish === undefined) return { errorCode: 123, errorMessage: 'Only a ShareFetch request can open a share session.' }
+    if (wish === undefined)
+      return { errorCode: 123, errorMessage: 'Only a ShareFetch request can open a share session.' }
     if (named.some(({ batches }) => batches.length > 0))
-      return { errorCode: 42, errorMessage: 'The first request of a share session must not contain acknowledgements.' }
+      return {
+        errorCode: 42,
+        errorMessage: 'The first request of a share session must not contain acknowledgements.',
+      }
   }
   const claim = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
   const read = surroundings.shareSessions.step(claim, { added: wish ? named : [], forgotten })
@@ -177,7 +181,8 @@ function entryOf(place: NamedPlace, { topics }: Surroundings): PartitionShare | 
     return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${place.topicId}` }
   const acknowledgements: Acknowledgement[] = []
   if (!place.batches.every((batch) => addWords(acknowledgements, batch))) {
-    const message = 'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.'
+    const message =
+      'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.'
     return { code: 'INVALID_REQUEST', message }
   }
   const topicId = topicIdOf(place.topicId)

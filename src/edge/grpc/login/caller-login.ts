@@ -65,7 +65,10 @@ export class PasswordLogin implements CallerLogin {
     const { authBytes, session } = challenge.value
     const salting = client.salting(authBytes)
     if (salting === undefined)
-      return refuse('SASL_AUTHENTICATION_FAILED', `The server sent an invalid ${mechanism} message.`)
+      return refuse(
+        'SASL_AUTHENTICATION_FAILED',
+        `The server sent an invalid ${mechanism} message.`,
+      )
     const proof = client.finish(authBytes, await this.#saltedBy(mechanism, salting))
     const answer = await exchange({ mechanism, session, authBytes: proof })
     if (!answer.ok) return answer

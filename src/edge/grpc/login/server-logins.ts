@@ -202,6 +202,7 @@ function notLoggedIn(): Refusal {
 }
 
 function sessionOver(): Stranger {
-  const sentence = 'The SASL session of this connection has expired: reconnect and authenticate again'
+  const sentence =
+    'The SASL session of this connection has expired: reconnect and authenticate again'
   return { ...refuse('SASL_AUTHENTICATION_FAILED', sentence), isOver: true }
 }

@@ -185,7 +185,8 @@ class CallSink {
   /** Ends the call when its caller's login has counted for as long as it may. */
   endAfter(loginMsMax: number): void {
     this.#loginTimer = this.#clock.after(loginMsMax, () => {
-      const sentence = 'The authentication of this call has expired: subscribe again from the next offset.'
+      const sentence =
+        'The authentication of this call has expired: subscribe again from the next offset.'
       this.#over = refuse('SASL_AUTHENTICATION_FAILED', sentence)
       this.drain()
     })

@@ -38,7 +38,10 @@ export async function abortByOperator(
   if (!now.ok) return now
   const { transactionStart, lastSequence } = before.value
   if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
-    return refuse('INVALID_TXN_STATE', 'The producer has just written more records: the transaction is not hanging.')
+    return refuse(
+      'INVALID_TXN_STATE',
+      'The producer has just written more records: the transaction is not hanging.',
+    )
   if (found.value?.state === 'ongoing') {
     const { at, transactionalId } = found.value
     const call = { api: 'abort-transaction', request: { transactionalId } } as const

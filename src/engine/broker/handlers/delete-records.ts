@@ -27,7 +27,8 @@ export async function deleteRecords(
 ): Promise<Outcome<DeleteRecordsResponse>> {
   const { clock } = parts.ports
   const deadlineAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-  if (!parts.purgatory.hasRoom('look')) return refuse('THROTTLED', 'too many requests are pending on this broker')
+  if (!parts.purgatory.hasRoom('look'))
+    return refuse('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
     request.partitions.map(async (asked) => {
       const { topicId, partition } = asked
@@ -75,7 +76,10 @@ export async function moveStart(
   if (start > from) {
     try {
       if (!(await hosted.startAt(start)))
-        return failure('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader or log directory`)
+        return failure(
+          'NOT_LEADER_OR_FOLLOWER',
+          `${nameOf(hosted)} is changing its leader or log directory`,
+        )
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${cause.message}`)
@@ -103,7 +107,8 @@ function refusalOf(
       'POLICY_VIOLATION',
       `cannot delete records from ${name}: its cleanup.policy is compact, without delete`,
     )
-  if (!knowsEnd(hosted)) return failure('LEADER_NOT_AVAILABLE', `the high watermark of ${name} is not known yet`)
+  if (!knowsEnd(hosted))
+    return failure('LEADER_NOT_AVAILABLE', `the high watermark of ${name} is not known yet`)
   const highWatermark = hosted.state.highWatermark()
   if (before !== 'high-watermark' && before > highWatermark)
     return failure(

@@ -315,7 +315,11 @@ function refusalOf(
   if (hosted === undefined) return notHosted(parts, entry)
   const name = `${hosted.topicName}-${hosted.partition}`
   const verdict = hosted.state.checkEpoch(entry.leaderEpoch)
-  if (verdict !== 'right') return { code: verdict, message: `${name} is not led by this broker in the requested leader epoch` }
+  if (verdict !== 'right')
+    return {
+      code: verdict,
+      message: `${name} is not led by this broker in the requested leader epoch`,
+    }
   if (!parts.standing.isServing()) {
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${parts.identity.nodeId} is fenced` }
   }

@@ -121,6 +121,7 @@ export async function createCoordinatorTopic(
     timeout: { clock: ports.clock, ms },
   })
   return (
-    coordinatorTopic(parts, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
+    coordinatorTopic(parts, type) ??
+    refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
   )
 }

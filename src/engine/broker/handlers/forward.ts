@@ -53,6 +53,9 @@ async function tryOnce<A extends ApiName>(
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
     if (faultOutcome(cause) === 'refused' || operationOf(api).isRead === true) return 'again'
-    return refuse('UNKNOWN_OUTCOME', `the controller's response to ${api} was lost: ${cause.message}`)
+    return refuse(
+      'UNKNOWN_OUTCOME',
+      `the controller's response to ${api} was lost: ${cause.message}`,
+    )
   }
 }

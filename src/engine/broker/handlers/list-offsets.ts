@@ -56,7 +56,10 @@ async function answer(
   const common = { topicId, partition, leaderEpoch, highWatermark: hosted.state.highWatermark() }
   const code = refusalOf(parts, hosted, asked)
   if (code !== undefined)
-    return { ...common, error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` } }
+    return {
+      ...common,
+      error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` },
+    }
   if (asked.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
   const found = await find(parts, hosted, { question: asked.question, ...how })
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }

@@ -23,7 +23,10 @@ export async function replicaFetch(
   // the image has it.
   const known = parts.metadata.current().brokers.get(replicaId)
   if (known !== undefined && brokerEpoch < known.epoch) {
-    return refuse('STALE_BROKER_EPOCH', `broker ${replicaId} has registered again with a newer epoch`)
+    return refuse(
+      'STALE_BROKER_EPOCH',
+      `broker ${replicaId} has registered again with a newer epoch`,
+    )
   }
   return parts.sessions.fetch(request, context)
 }

@@ -26,7 +26,8 @@ export async function restoreRecords(
   const leader = hosted.state.leader()
   if (refusal !== undefined || leader === undefined)
     return refusal ?? refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
-  if (!purgatory.hasRoom('append')) return refuse('THROTTLED', 'too many requests are pending on this broker')
+  if (!purgatory.hasRoom('append'))
+    return refuse('THROTTLED', 'too many requests are pending on this broker')
   if (!leader.hasEnoughInSync())
     return refuse('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)
   const { log } = hosted

@@ -81,7 +81,10 @@ async function openMark(
   const file = await TwoSlotFile.open(files, path, mode)
   if (file.load() !== undefined) return file
   await file.close()
-  throw new StorageFault('corrupt', `${path} is empty: it is unknown which writes were acknowledged`)
+  throw new StorageFault(
+    'corrupt',
+    `${path} is empty: it is unknown which writes were acknowledged`,
+  )
 }
 
 /** Keeps the mark of an open directory. */

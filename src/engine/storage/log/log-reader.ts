@@ -132,7 +132,8 @@ export class LogReader {
     if (log.isDamagedAt(extent.first)) throw damagedAt(log, extent.first)
     const how = { layout: log.layout, provesBodies }
     const bytes = await this.#bytesOf(log, [extent], how)
-    if (bytes === undefined) throw new StorageFault('closed', `${nameOf(log)} was truncated during the read`)
+    if (bytes === undefined)
+      throw new StorageFault('closed', `${nameOf(log)} was truncated during the read`)
     return bytes
   }
 

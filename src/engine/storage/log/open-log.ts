@@ -96,7 +96,10 @@ export class OpenLog {
     while (state.phase === 'resting' || state.phase === 'alone') await state.changed.wait()
     this.parts.guard.assertWritable()
     if (offset > state.end)
-      throw new StorageFault('closed', `${nameOf(state)} was truncated before its start offset moved`)
+      throw new StorageFault(
+        'closed',
+        `${nameOf(state)} was truncated before its start offset moved`,
+      )
     const isEmptied = offset >= state.end && state.segments().length > 0
     if (isEmptied || state.producers.isAwaitedAt(offset))
       await this.#alone(async () => this.#settleAndStartAt(offset))

@@ -135,7 +135,8 @@ class Cleaning {
     if (first === undefined || last === undefined) return 0
     const segmentId = await mark.takeId('file')
     const present = new Set(this.#log.table.segments)
-    if (!segments.every((each) => present.has(each))) throw this.#isOver('was truncated during compaction')
+    if (!segments.every((each) => present.has(each)))
+      throw this.#isOver('was truncated during compaction')
     const copies = mover.copy(this.#log)
     try {
       const group = { base: first.base, next: last.next, upTo, segmentId }

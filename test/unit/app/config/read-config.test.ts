@@ -40,7 +40,9 @@ test('an advertised address that leads clients nowhere is remarked on', async ()
   const listeners = 'CLIENT://0.0.0.0:7092,CONTROLLER://0.0.0.0:7093'
   const { remarks } = await read(`listeners=${listeners}\nadvertised.listeners=${advertised}\n`)
   expect(remarks).toEqual([
-    expect.stringMatching(/sends clients to CLIENT:\/\/0\.0\.0\.0:7092, which is no address/),
+    expect.stringMatching(
+      /advertised\.listeners contains CLIENT:\/\/0\.0\.0\.0:7092, which is not a routable address/,
+    ),
     expect.stringMatching(/an address for OTHER, which is not among listeners/),
   ])
 })
@@ -59,17 +61,17 @@ test('YAML keeps values as they are written', async () => {
 
 test('a file that cannot be meant is refused in one sentence', async () => {
   await expect(read('a: &a {b: *a}', 'loop.yaml')).rejects.toThrow('nested in itself')
-  await expect(read('node.id=7', 'not.yaml')).rejects.toThrow('no YAML of the form key: value')
+  await expect(read('node.id=7', 'not.yaml')).rejects.toThrow('not a YAML mapping')
   const twice = 'node.id: 1\nbroker: { rack: a }\nnode.id: 2\n'
-  await expect(read(twice, 'twice.yaml')).rejects.toThrow('the key node.id is there twice')
-  await expect(read('log.dirs: [{a: b}]', 'x.yaml')).rejects.toThrow('takes a list of texts')
-  await expect(read(`x=${'a'.repeat(300_000)}`)).rejects.toThrow('larger than a configuration')
+  await expect(read(twice, 'twice.yaml')).rejects.toThrow('duplicate key node.id')
+  await expect(read('log.dirs: [{a: b}]', 'x.yaml')).rejects.toThrow('must be a list of strings')
+  await expect(read(`x=${'a'.repeat(300_000)}`)).rejects.toThrow('exceeds the size limit')
   await expect(read('Node.Id=7')).rejects.toThrow('did you mean node.id?')
 })
 
 test('a file that sets nothing is told', async () => {
   expect((await read('')).remarks).toEqual([
-    `The file ${join(scratch, 'node.properties')} sets nothing.`,
+    `The file ${join(scratch, 'node.properties')} contains no settings.`,
   ])
   expect((await read('# node.id=1\n', 'a.yaml')).remarks).toHaveLength(1)
 })

@@ -61,7 +61,7 @@ test('a directory without a cluster loses nothing', async () => {
 
 test('a cluster moves only into an empty directory', async () => {
   const dir = await dirWith({ cluster: false, file: true })
-  await expect(new LocalCluster(dir).up(shape)).rejects.toThrow(`${dir} holds something else`)
+  await expect(new LocalCluster(dir).up(shape)).rejects.toThrow(`${dir} is not empty`)
   expect(readdirSync(dir)).toEqual(['node-1', 'thesis.txt'])
   await expect(requireClusterOrEmpty(join(dir, 'thesis.txt'))).rejects.toThrow('not a directory')
   await requireClusterOrEmpty(join(dir, 'not-yet'))

@@ -30,7 +30,7 @@ test('a node that is no broker has no further ones', async () => {
 test.each([
   ['listeners=CLIENT://127.0.0.1:65400', /the port 65600/],
   ['node.id=2147483000', /choose a smaller node.id/],
-  ['broker.machine=1', /first node of a machine/],
+  ['broker.machine=1', /first node of a host/],
 ])('%s is refused beside broker.processes', async (setting, why) => {
   await expect(plan(setting)).rejects.toThrow(why)
 })

@@ -124,10 +124,10 @@ test('a caller learns in a sentence why it gets no encrypted connection', async 
   await using opened = await open()
   const place = `127.0.0.1:${opened.port}`
   expect(await produce(opened.port, caller(undefined, stranger.file))).toContain(
-    `The certificate of ${place} comes from an authority that is not trusted here`,
+    `The certificate of ${place} is signed by an untrusted CA`,
   )
   expect(await produce(opened.port)).toBe(
-    `${place} refuses the connection: This port is encrypted: connect with TLS.`,
+    `${place} rejected the connection: This port is encrypted: connect with TLS.`,
   )
   const expired = authority.issue('expired', { subject: '/CN=old', days: -1 })
   await using old = await open('none', expired)
@@ -136,7 +136,7 @@ test('a caller learns in a sentence why it gets no encrypted connection', async 
   )
   const elsewhere = authority.issue('elsewhere', { subject: '/CN=node', hosts: 'DNS:example.org' })
   await using other = await open('none', elsewhere)
-  expect(await produce(other.port, caller())).toContain('is for other hosts than 127.0.0.1')
+  expect(await produce(other.port, caller())).toContain('does not match the host name 127.0.0.1')
   const lenient = { ...caller(), checksHost: false }
   expect(await produce(other.port, lenient)).toBe('taken')
   expect(await produce(other.port, { ...caller(), serverName: 'example.org' })).toBe('taken')
@@ -148,10 +148,14 @@ test('a caller learns in a sentence why it gets no encrypted connection', async 
 test('a listener that requires certificates takes only those of its authorities', async () => {
   await using opened = await open('required')
   expect(await produce(opened.port, caller(alice))).toBe('taken')
-  expect(await produce(opened.port, caller())).toContain('wants to see a certificate')
-  expect(await produce(opened.port, caller(mallory))).toContain('it may not trust the certificate')
+  expect(await produce(opened.port, caller())).toContain('requires a client certificate')
+  expect(await produce(opened.port, caller(mallory))).toContain(
+    'it may not trust the client certificate',
+  )
   await using requested = await open('requested')
-  expect(await produce(requested.port, caller(mallory))).toContain('may not trust the certificate')
+  expect(await produce(requested.port, caller(mallory))).toContain(
+    'may not trust the client certificate',
+  )
   expect(requested.refusals).toEqual([expect.stringContaining('its certificate is not trusted')])
 })
 
@@ -163,7 +167,7 @@ test('a client that does not encrypt loses its connection at once, and the log s
   socket.resume()
   await once(socket, 'close')
   expect(socket.bytesRead).toBe(0)
-  expect(opened.refusals).toEqual(['it does not encrypt, and the listener does'])
+  expect(opened.refusals).toEqual(['it sent plaintext to a TLS listener'])
 })
 
 test('new connections have the certificate that has replaced the old one on disk', async () => {

@@ -123,13 +123,13 @@ test('a stream that begins without a Hello, or repeats an id, is told so and end
     ),
   )
   const early = await call(session, [request])
-  expect(early.text).toContain('The first frame of a stream holds a Hello.')
+  expect(early.text).toContain('The first frame of a stream must be a Hello.')
   const twice = await call(session, [
     framed(bytesOf(helloFrame('log', clientHello))),
     request,
     request,
   ])
-  expect(twice.text).toContain('Correlation id 1 is not free.')
+  expect(twice.text).toContain('Correlation ID 1 is already in use.')
   session.destroy()
   await listener.close({ graceMs: 0 })
 })

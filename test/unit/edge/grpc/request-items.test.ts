@@ -175,7 +175,7 @@ test('a Hello with too many features is rejected', async () => {
   const response = await grpcCall(listener.endpoint.port, '/sluice.v1.Log/Produce', [
     protobufField(3, hello),
   ])
-  expect(response).toContain('The first frame of a stream holds a Hello')
+  expect(response).toContain('The first frame of a stream must be a Hello')
 })
 
 test('a compressed request is served, and has the same item limit', async () => {

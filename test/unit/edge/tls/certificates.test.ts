@@ -45,7 +45,7 @@ test('PEM and PKCS12 are taken, also with a password, and authorities from both'
   const whole = readFileSync(p12)
   for (const size of [1, 2, 3, 4, 100, whole.length - 1]) {
     const path = write('cut.p12', whole.subarray(0, size))
-    const words = `${path} is cut short: it ends after ${size} bytes, in the middle of its PKCS12. Copy or export it again.`
+    const words = `${path} is a truncated PKCS12 file: it ends after ${size} bytes. Copy or export it again.`
     expect(resultOf(path, { password: 'secret' })).toContain(words)
     expect(resultOf(node, { trusted: { path, password: 'secret' } })).toContain(words)
   }
@@ -83,7 +83,7 @@ test('files that cannot work are refused with what to do', () => {
   const other = join(authority.dir, 'other.key')
   authority.issue('other', { subject: '/CN=other' })
   const mixed = write('mixed.pem', authority.text + readFileSync(other, 'utf8'))
-  expect(resultOf(mixed)).toContain('does not belong to the first certificate')
+  expect(resultOf(mixed)).toContain('does not match the first certificate')
 })
 
 test('a node that runs long warns of the end of its certificate each day, and follows a link that is turned', () => {

@@ -50,15 +50,15 @@ test('an authority that OpenSSL made signs too', () => {
     readFileSync(join(folder.dir, name), 'utf8'),
   )
   expect(verify({ certificate, key }, [])).toContain('OK')
-  expect(() => verify({ certificate, key: ours.key }, [])).toThrow('the key is of another one')
+  expect(() => verify({ certificate, key: ours.key }, [])).toThrow('the key does not match it')
 })
 
 test('what cannot become a good certificate is refused', () => {
   for (const host of ['', '10.0.0.1:7092', 'a,b', '10.0.1', 'https://a', 'a/b', 'fe80::1%eth0'])
-    expect(() => verify(ours, [host]), host).toThrow('is no host')
+    expect(() => verify(ours, [host]), host).toThrow('is not a valid host')
   const leaf = makeCertificate(ours, { ...wanted, hosts: [] })
-  expect(() => verify(leaf, [])).toThrow('of no authority')
-  expect(() => verify({ ...ours, key: 'x' }, [])).toThrow('both as PEM')
-  expect(() => verify(makeAuthority({ ...wanted, validMs: -1000 }), [])).toThrow('ended on')
+  expect(() => verify(leaf, [])).toThrow('not a CA certificate')
+  expect(() => verify({ ...ours, key: 'x' }, [])).toThrow('both in PEM format')
+  expect(() => verify(makeAuthority({ ...wanted, validMs: -1000 }), [])).toThrow('expired on')
   expect(() => makeAuthority({ ...wanted, name: 'x'.repeat(65) })).toThrow('1 to 64')
 })

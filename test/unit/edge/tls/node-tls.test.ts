@@ -58,8 +58,10 @@ test('versions and ciphers of TLS are those of the settings', () => {
   expect(() => allowedBy({ 'ssl.cipher.suites': `${suites},x` })).toThrow('names x, which')
   const older = { 'ssl.cipher.suites': 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' }
   expect(allowedBy(older)).toMatchObject({ maxVersion: 'TLSv1.2' })
-  expect(() => allowedBy({ ...older, 'ssl.enabled.protocols': 'TLSv1.3' })).toThrow('no suite of')
-  expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow('one is malformed')
+  expect(() => allowedBy({ ...older, 'ssl.enabled.protocols': 'TLSv1.3' })).toThrow(
+    'no cipher suite for',
+  )
+  expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow('a rule is malformed')
 })
 
 /** Each setting that says who gets in, with a value, and the place at which a connection meets it. */

@@ -327,7 +327,7 @@ test('a damaged manifest costs its partition, and damaged positions their groups
       objects.set(key.replace(/[^/]+$/, 'Thumbs.db'), utf8(''))
     }
     await expect(restore(stage)).rejects.toThrow(
-      /^the positions of some groups: .*\nall records of partition 1: .*not JSON$/,
+      /^the committed offsets of some groups: .*\nall records of partition 1: .*not JSON$/,
     )
     expect(await restore(stage, { onSkipped: () => undefined })).toMatchObject({
       groups: [],

@@ -74,7 +74,7 @@ test('it takes no record of acks=1 once it has asked for another leader', async 
     const leading = present(stage.replica(leader, 't')?.state.leader(), 'a leader')
     while (!leading.isHandingOver()) await stage.sleep(0.1)
     const { error } = await stage.produce(leader, id, { acks: 1 })
-    expect(error).toMatchObject({ message: 't-0 is getting another leader' })
+    expect(error).toMatchObject({ message: 't-0 is changing its leader' })
   }
   await onBrokers(4, work, settings)
 })

@@ -142,7 +142,7 @@ test('a batch that is refused while it is repacked harms no other of its request
       undefined,
     ])
     expect(answers[1]?.error?.message).toMatch(
-      /^t-0: batch 2 \(at byte \d+\) inflates to more than 16000 bytes.*: send less/,
+      /^t-0: batch 2 \(at byte \d+\) decompresses to more than the limit of 16000 bytes: send smaller/,
     )
     for (const { error } of answers)
       if (error) expect(error.message).toMatch(/^t-0: batch \d \(at byte \d+\) .+[:;] .+/)

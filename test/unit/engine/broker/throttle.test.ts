@@ -112,7 +112,7 @@ test('a broker that comes back says that it is ready when it is in sync again, a
     await fill(stage, topic, 15)
     stage.cluster.start(back)
     await stage.until(() => stage.isRunning(back))
-    expect(back.node?.whyNotServing()).toMatch(/catches up/)
+    expect(back.node?.whyNotServing()).toMatch(/catching up/)
     await stage.until(() => back.node?.whyNotServing() === undefined)
     expect(stage.replica(3, 't')?.state.registration()?.isr).toContain(3)
   })

@@ -100,7 +100,7 @@ test('an aborted transaction has its reason: the producer, a time-out, an operat
   await open(600_000)
   const reasons = await why(client, { type: 'transaction', name: 'transfers' })
   expect(reasons).toMatch(
-    /longer than its producer allowed[^]*an operator \(payer\)[^]*a producer began anew/,
+    /exceeded its timeout[^]*an operator \(payer\)[^]*a new producer initialized/,
   )
   await client.close({ timeoutMs: 10 }).catch(() => undefined)
 })

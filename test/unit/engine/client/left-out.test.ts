@@ -80,7 +80,7 @@ test('records are deleted: the broker says what a share group has not got', asyn
   await client.admin.deleteRecords('t', [{ partition: 0, before: 15 }])
   await workOn(15)
   expect(reasons).toContain(
-    'Records of t-0 from offset 5 to 14 were deleted before share group g was done with them.',
+    'Records of t-0 from offset 5 to 14 were deleted before share group g had processed them.',
   )
 })
 

@@ -120,14 +120,14 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
     /deleted offsets 10 to 12 before/,
   ],
   [
-    'was deleted and made again',
+    'was deleted and recreated',
     (stage) => {
       stage.kafka.create('orders', 1)
       stage.fill(stage.log(), 5)
       stage.log().elect(1)
       stage.fill(stage.log(), 15)
     },
-    /deleted and made again/,
+    /deleted and recreated/,
   ],
 ]
 
@@ -169,13 +169,13 @@ test('a source that is away, gone, damaged or another cluster is said, and the c
       [/refuses connections/, () => kafka.away.set(1, 'down'), () => kafka.away.delete(1)],
       [/does not answer/, () => kafka.away.set(1, 'silent'), () => kafka.away.delete(1)],
       [
-        /no such topic any more/,
+        /topic no longer exists/,
         () => kafka.topics.delete('orders'),
         () => kafka.topics.set('orders', topic),
       ],
       [/wrong CRC/, () => (kafka.chances.flip = 1), () => (kafka.chances.flip = 0)],
       [
-        /not of the source the-source/,
+        /not to the source cluster the-source/,
         () => (kafka.clusterId = 'other'),
         () => (kafka.clusterId = 'the-source'),
       ],
@@ -252,14 +252,14 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
       [{ from: 'a b' }, /not an address/],
       [
         { topics: 'order' },
-        /No topic .* matches order, as a pattern of whole names. It has orders, taken/,
+        /No topic .* matches order \(the pattern must match the whole name\). It has orders, taken/,
       ],
       [{ topics: '*' }, /To match any string, use \.\*/],
       [{ except: 'taken;audit' }, /No topic can match taken;audit/],
       [{ topics: 'orders,a b' }, /No topic can match a b/],
       [{ groups: 'billing,^a^b' }, /No group can match \^a\^b/],
       [{}, /taken already exists in this cluster/],
-      [{ syncMs: 0 }, /every 100 ms/],
+      [{ syncMs: 0 }, /must be 100 ms/],
     ] as const
     for (const [mirror, why] of wrong) await expect(stage.start(mirror)).rejects.toThrow(why)
     expect(await stage.mirrors.list()).toEqual([])

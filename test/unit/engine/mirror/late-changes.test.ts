@@ -104,7 +104,7 @@ const sourceChanges: Readonly<Record<string, Change>> = {
   'the settings of a topic become unreadable': {
     make: ({ kafka }) => kafka.deniedTopics.add('hidden'),
     isEqual: async () => Promise.resolve(false),
-    named: /settings of hidden/,
+    named: /configuration of hidden/,
   },
   'a group moves forward': {
     make: ({ kafka }) => {

@@ -25,7 +25,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
   ],
   'a setting of the object store': [
     ({ kafka }) => kafka.create('b', 1, { 'remote.storage.enable': 'true' }),
-    'object store are not copied: remote.storage.enable of b.',
+    'tiered storage settings are not copied: remote.storage.enable of b.',
   ],
   'a topic whose retention cannot be read': [
     ({ kafka }) => kafka.create('c', 1, { 'retention.ms': 'long' }),
@@ -36,7 +36,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
       kafka.deniedTopics.add('d')
       kafka.create('d', 1)
     },
-    'does not tell the settings of d',
+    'Cannot read the configuration of d',
   ],
   'a topic whose name is taken': [
     async ({ kafka, client }) => client.admin.createTopic('e').then(() => kafka.create('e', 1)),
@@ -44,7 +44,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
   ],
   'an entry about the cluster': [
     ({ kafka }) => (kafka.acls = [{ ...entry, resourceType: 'cluster', name: 'kafka-cluster' }]),
-    'are not copied: 1, the first about kafka-cluster.',
+    'are not copied: 1, the first on kafka-cluster.',
   ],
   'an entry that can match nothing': [
     ({ kafka }) => (kafka.acls = [{ ...entry, host: 'localhost' }]),

@@ -116,7 +116,7 @@ test('a promotion that does not wait aborts what is open, lists what is torn, an
       'The settings, ACLs and committed offsets of orders were not compared with the source.',
       'Partial commit: the transaction of producer 7 from offset 0 of orders-0 is aborted there, and committed in audit-0.',
       'Possibly partial commit: the transaction of producer 9 from offset 2 of orders-0 is aborted there, and committed in audit-0.',
-      'Before the promotion: The source cannot be asked: kafka-1:9092 refuses connections; kafka-2:9092 refuses connections.',
+      'Before the promotion: Cannot query the source: kafka-1:9092 refuses connections; kafka-2:9092 refuses connections.',
     ])
     await stage.client.producer().send('orders', { key: 'k', value: 'new' })
     expect(await stage.read()).toEqual(['7:new'])

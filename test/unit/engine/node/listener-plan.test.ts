@@ -124,7 +124,7 @@ test('listeners that cannot work are refused with what is wrong', () => {
   expect(messageOf({ listeners: 'CLIENT://h:70920,CONTROLLER://h:1' })).toContain(
     'NAME://host:port',
   )
-  expect(messageOf({ listeners: 'CLIENT://h:1' })).toContain('role controller')
+  expect(messageOf({ listeners: 'CLIENT://h:1' })).toContain('controller role')
   expect(messageOf({ listeners: 'A://h:1,CONTROLLER://h:2' })).toContain('inter.broker.listener')
   expect(messageOf({ listeners: 'CLIENT://:1,CONTROLLER://h:2' })).toContain('advertised.listeners')
   expect(messageOf({ listeners: 'CLIENT://h:1,CLIENT://h:2,CONTROLLER://h:3' })).toContain('twice')

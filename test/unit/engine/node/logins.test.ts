@@ -107,7 +107,7 @@ test('where the settings allow access tokens alone, no password counts but that 
   const logins = await loginsWith(true, systemPasswords, ['OAUTHBEARER'])
   expect(await scram(logins, 'ann', 'ann’s')).toBe('SASL_AUTHENTICATION_FAILED')
   expect(await logins.beginByPassword().answer(utf8('\0ann\0ann’s'))).toMatchObject({
-    message: expect.stringContaining('access tokens and no passwords') as string,
+    message: expect.stringContaining('only access tokens, not passwords') as string,
   })
   expect(await scram(logins, 'node', 'in the file')).toBe('User:node')
 })

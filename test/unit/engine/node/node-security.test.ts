@@ -34,10 +34,12 @@ test('a node whose requests others would refuse does not start, and says what to
   const listed = (names: string): string | undefined =>
     refusalOf({ ...authorizer, ...sasl, 'super.users': names })
   expect(listed('User:node,User:ops')).toMatch(/semicolons: User:node;User:ops\./)
-  expect(listed('User:node;ops')).toMatch(/takes User:NAME, .* not ops/)
+  expect(listed('User:node;ops')).toMatch(/must be User:NAME .* not ops/)
   expect(listed('User:node; User:CN=ops,O=Example;')).toBeUndefined()
-  expect(refusalOf({ ...sasl, 'sasl.jaas.config': '' })).toMatch(/sasl.jaas.config has to say/)
-  expect(refusalOf({ ...sasl, 'sasl.jaas.config': 'X required;' })).toMatch(/names no user/)
+  expect(refusalOf({ ...sasl, 'sasl.jaas.config': '' })).toMatch(
+    /set their credentials in sasl.jaas.config/,
+  )
+  expect(refusalOf({ ...sasl, 'sasl.jaas.config': 'X required;' })).toMatch(/has no username/)
   expect(refusalOf({ 'sasl.enabled.mechanisms': ['GSSAPI'] })).toMatch(/not 'GSSAPI'/)
 })
 
@@ -63,5 +65,5 @@ test.each([
 
 test.each(['user:ops', 'Group:ops'])('the super user %s is refused', (name) => {
   const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
-  expect(refusalOf(settings)).toContain('takes User:NAME')
+  expect(refusalOf(settings)).toContain('must be User:NAME')
 })

@@ -105,10 +105,10 @@ test.each(
 
 /** How a node of the quorum refuses others, and words of the warning; none for the answers that every election brings. */
 const ofQuorum: readonly (readonly [code: ErrorCode | 'rejected', words: string | undefined])[] = [
-  ['INCONSISTENT_CLUSTER_ID', 'of another cluster'],
+  ['INCONSISTENT_CLUSTER_ID', 'belongs to another cluster'],
   ['INCONSISTENT_VOTER_SET', 'not the voter'],
   ['KAFKA_STORAGE_ERROR', 'cannot write'],
-  ['UNSUPPORTED_VERSION', 'no reason but the code'],
+  ['UNSUPPORTED_VERSION', 'only the error code'],
   ['rejected', words],
   ['FENCED_LEADER_EPOCH', undefined],
 ]

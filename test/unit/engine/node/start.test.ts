@@ -151,7 +151,9 @@ test('a controller that is older than its cluster ends, and says which version i
       onFailure: (cause) => failures.push(cause),
     })
     while (failures.length === 0) await yard.pass(100)
-    expect(String(failures[0])).toContain(`is at metadata.version ${level}, and this version knows`)
+    expect(String(failures[0])).toContain(
+      `is at metadata.version ${level}, but this release supports`,
+    )
     await node.close()
   })
 })
@@ -185,7 +187,7 @@ test('a controller that has lost how it voted is refused, and one that has moved
     for (const attempt of ['at once', 'and again'])
       await expect(start(yard, 'one', present(settings[0], 'one')), attempt).rejects.toMatchObject({
         code: 'STORAGE_FAILED',
-        message: expect.stringMatching(/election.*vote twice.*Put the file back/) as unknown,
+        message: expect.stringMatching(/election.*vote twice.*Restore the file/) as unknown,
       })
   })
 })
@@ -295,7 +297,7 @@ test('a node that the controller refuses says why, with the name that it has the
     const node = await Node.start({ ports, settings, nodeId: nodeId(1) })
     await yard.pass(4000)
     const reason: unknown = expect.stringMatching(
-      /super\.users, .* User:ANONYMOUS lacks the permission cluster-action/,
+      /super\.users\. .*User:ANONYMOUS lacks the permission cluster-action/,
     )
     expect(told).toEqual([reason])
     expect(node.whyNotServing()).toEqual(reason)

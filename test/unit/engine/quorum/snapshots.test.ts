@@ -94,7 +94,7 @@ test('a sole voter whose snapshots are all damaged does not start, and says why'
     const { leader, taken } = await cutLeader(stage)
     for (const id of taken) await stage.damage(leader, id)
     stage.stop(leader)
-    await expect(stage.start(leader)).rejects.toThrow('no snapshot of the metadata log is sound')
+    await expect(stage.start(leader)).rejects.toThrow('the metadata log has no intact snapshot')
   })
 })
 

@@ -34,7 +34,7 @@ test('a record of another schema becomes a dead letter alone: those that were du
   expect(arrived).toEqual(keys.filter((key) => !wrong.includes(key)))
 })
 
-test('a record without the id of a schema, and one for the log of the registry, are refused when they are sent', async () => {
+test('a record without a schema ID, and one for the log of the registry, are refused when they are sent', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', validating)

@@ -242,7 +242,7 @@ test('a topic that validates takes the ids of its subject and tombstones, from t
     failing('INVALID_RECORD', `the schema ${other.id} in record 0`),
   )
   await expect(send('plain')).rejects.toMatchObject(
-    failing('INVALID_RECORD', 'without the id of a schema'),
+    failing('INVALID_RECORD', 'without a schema ID'),
   )
   await producer.send('keyed', { value: 'plain' })
   await expect(producer.send('keyed', { key: 'k', value: 'plain' })).rejects.toMatchObject(

@@ -24,7 +24,7 @@ test('format refuses a directory that is formatted, and one that holds anything 
     const { ports } = world.machine.start()
     await LogDirectory.format({ ...ports, ...owner, path: '/a' })
     await expect(LogDirectory.format({ ...ports, ...owner, path: '/a' })).rejects.toThrow(
-      '/a is formatted already',
+      '/a is already formatted',
     )
     await ports.files.makeDirectory('/b')
     const file = await ports.files.open('/b/letters', { mode: 'create' })
@@ -55,13 +55,13 @@ test('open refuses what is not formatted, foreign, of another format, or in use,
     const marker = await ports.files.open('/a/sluice.properties', { mode: 'write' })
     await marker.write(0, [utf8('format=7')])
     const newer = open('/a')
-    await expect(newer).rejects.toThrow('is of format 7')
+    await expect(newer).rejects.toThrow('has format 7')
     await expect(newer).rejects.toThrow('start it with the version that wrote it, or a later one')
     await marker.write(0, [utf8('format=1')])
     const older = open('/a')
-    await expect(older).rejects.toThrow('is of format 1')
+    await expect(older).rejects.toThrow('has format 1')
     await expect(older).rejects.toThrow(
-      'make a new one, which the other nodes fill: sluice format --ignore-formatted',
+      'format a new one, which is replicated from the other nodes: sluice format --ignore-formatted',
     )
   })
 })

@@ -101,7 +101,7 @@ test('a directory with a damaged file says which, and what can be done', async (
     await (await world.open()).close()
     world.kill()
     for (const slot of [0, 4096]) world.machine.disk.flipBit(`${world.path}/mark`, slot + 20)
-    const told = `${world.path} cannot be opened: neither slot of ${world.path}/mark is sound. Mend the disk or put the file back, or move the whole directory away and make a new one`
+    const told = `${world.path} cannot be opened: both slots of ${world.path}/mark are corrupt. Repair the disk or restore the file, or move the whole directory away and format a new one`
     await expect(world.open()).rejects.toMatchObject({
       code: 'corrupt',
       message: expect.stringContaining(told) as string,

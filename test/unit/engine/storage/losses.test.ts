@@ -170,7 +170,9 @@ test('a hole in the journal that an open has told is no new loss after a full di
     expect(directory.report.uncleanLogs).toHaveLength(2)
     await world.pass(2000)
     world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
-    await expect(appendTo(await makeLog(directory, 0), 'x')).rejects.toThrow('takes no writes')
+    await expect(appendTo(await makeLog(directory, 0), 'x')).rejects.toThrow(
+      'does not accept writes',
+    )
     await world.pass(5000)
     expect(directory.state()).toBe('online')
   }

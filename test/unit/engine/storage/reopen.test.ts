@@ -172,7 +172,8 @@ test('a full directory serves reads while it has no room for the journal files o
     await world.pass(300)
     const { disk } = world.machine
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
-    for (const log of logs) await expect(appendTo(log, 'lost')).rejects.toThrow('takes no writes')
+    for (const log of logs)
+      await expect(appendTo(log, 'lost')).rejects.toThrow('does not accept writes')
     disk.capacityBytes = disk.usedBytes() + 1.5 * journalFirstBytes
     await world.pass(20_000)
     expect(directory.state()).toBe('full')

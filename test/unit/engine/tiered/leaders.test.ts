@@ -116,7 +116,7 @@ test('a node does not start on a store that writes whatever the condition, and s
     ).rejects.toMatchObject({
       code: 'INVALID_CONFIG',
       message: expect.stringMatching(
-        /remote\.log\.storage\.url.*does not keep conditional writes/,
+        /remote\.log\.storage\.url.*does not enforce conditional writes/,
       ) as unknown,
     })
     expect(stage.keys('')).toEqual([])
@@ -130,7 +130,7 @@ test('a node does not start on a store that writes whatever the condition, and s
     stage.store.faults = () => undefined
     await stage.on.sleep(8000)
     expect(stage.manifest()).toBeUndefined()
-    expect((await doctor(stage))[0]?.message).toMatch(/does not keep conditional writes/)
+    expect((await doctor(stage))[0]?.message).toMatch(/does not enforce conditional writes/)
   })
 })
 
@@ -357,7 +357,7 @@ test.each([
     await stage.send(5, 6)
     await stage.on.sleep(5000)
     expect(stage.keys('.records')).toEqual(expect.arrayContaining([...left]))
-    expect((await doctor(stage))[0]?.message).toMatch(/lacks .*manifest\.json.*put it back/)
+    expect((await doctor(stage))[0]?.message).toMatch(/is missing .*manifest\.json.*restore it/)
     for (const [key, bytes] of taken) objects.set(key, bytes)
     await stage.leftBrokers([1], 6)
     expect(await stage.values()).toEqual(numbers(0, 6))

@@ -34,7 +34,7 @@ const causes: Readonly<Record<string, Cause>> = {
       restart(stage)
       await stage.send(5, 6)
     },
-    reason: /records of t-0 below offset 5 are given up/,
+    reason: /records of t-0 below offset 5 are discarded/,
   },
   'an unclean leader lacks what the store has': {
     replicas: [1, 2],

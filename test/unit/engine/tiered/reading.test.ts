@@ -179,7 +179,7 @@ test('the end of an epoch is known when only the store has its records', async (
 })
 
 test.each([
-  ['is gone', /lacks .*\.records, which its manifest names/],
+  ['is gone', /is missing .*\.records, which its manifest lists/],
   [
     'is damaged',
     /\.records in sim:\/\/bucket cannot be used: offsets 0 to \d+ have a wrong checksum/,
@@ -270,10 +270,10 @@ test('who asks a store that hangs for a time or a deletion hears why before the 
       expect(searches.at(-1)).toMatchObject({ status: 'rejected' })
       await expect(
         stage.admin.listOffsets('t', { type: 'at-time', timestampMs: 1 }, { timeoutMs: 3000 }),
-      ).rejects.toThrow(/has not answered in time/)
+      ).rejects.toThrow(/did not respond in time/)
       await expect(
         stage.admin.deleteRecords('t', [{ partition: 0, before: 2 }], { timeoutMs: 3000 }),
-      ).rejects.toThrow(/has not answered in time/)
+      ).rejects.toThrow(/did not respond in time/)
       await stage.on.sleep(30_000)
       expect(requestCount).toBe(16)
     },

@@ -63,13 +63,13 @@ const outages: readonly (readonly [string, number, Outage, RegExp])[] = [
     },
     /remote\.log\.storage\.url is not set/,
   ],
-  ['the store is empty at startup', 1, replacing('', undefined, true), /lacks/],
-  ['the store becomes empty', 1, replacing('', undefined, false), /lacks/],
+  ['the store is empty at startup', 1, replacing('', undefined, true), /is missing/],
+  ['the store becomes empty', 1, replacing('', undefined, false), /is missing/],
   ['access is denied at startup', 1, failing('refused', true), /refused/],
   ['access is revoked', 1, failing('refused', false), /refused/],
-  ['requests hang', 1, failing('hung', true), /no answer/],
+  ['requests hang', 1, failing('hung', true), /timed out/],
   ['the manifests are unreadable', 1, replacing('manifest.json', utf8('{"f'), true), /not JSON/],
-  ['the objects are missing', 1, replacing('.records', undefined, false), /lacks/],
+  ['the objects are missing', 1, replacing('.records', undefined, false), /is missing/],
 ]
 
 /** Starts every kind of reader. Each adds the offsets that it receives to its list. */
