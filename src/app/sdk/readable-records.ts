@@ -41,7 +41,7 @@ export class ReadableRecords {
     try {
       if (id !== undefined) await this.#translation(id)
     } catch (cause) {
-      this.#failure = sluiceErrorOf(cause, 'asking the schema registry')
+      this.#failure = sluiceErrorOf(cause, 'querying the schema registry')
     }
     return this.readKnown(bytes)
   }
@@ -72,7 +72,7 @@ export class ReadableRecords {
     } catch (cause) {
       throw new SluiceError(
         'INVALID_RECORD',
-        `it does not fit the schema ${schemaId}: ${messageOf(cause)}`,
+        `it does not match the schema ${schemaId}: ${messageOf(cause)}`,
         { cause },
       )
     }

@@ -139,7 +139,7 @@ export function configTexts(
       const items: readonly unknown[] = Array.isArray(value) ? value : [value]
       if (items.every((item) => ['string', 'number', 'bigint', 'boolean'].includes(typeof item)))
         return [key, items.map(String).join()]
-      throw new SluiceError('INVALID_ARGUMENT', `the value of ${key} is no text`)
+      throw new SluiceError('INVALID_ARGUMENT', `the value of ${key} must be a string`)
     }),
   )
 }

@@ -406,7 +406,7 @@ export class Admin {
     )) {
       const before = offsets.get(end.partition) ?? 0
       if (before <= (end.offset ?? 0)) continue
-      const message = `${name}-${end.partition} ends at ${end.offset} for readers, ${before} was asked for: nothing was deleted`
+      const message = `${name}-${end.partition} ends at ${end.offset}, before the requested offset ${before}: nothing was deleted`
       throw new SluiceError('OFFSET_OUT_OF_RANGE', message)
     }
   }

@@ -147,6 +147,6 @@ function faultError({ cache }: ClusterView, api: AnyBrokerApi, cause: TransportF
   if (cause.code !== 'timeout') return sluiceErrorOf(cause, what)
   if (operationOf(api).viaBrokers !== true || cache.controllerId !== undefined)
     return timedOut(what, 'unknown', cause)
-  const message = `${what} took too long, and the brokers last knew of no active controller: check that most of the controllers run`
+  const message = `${what} timed out, and the brokers reported no active controller: check that a majority of the controllers is running`
   return new SluiceError('TIMED_OUT', message, { outcome: 'unknown', cause })
 }

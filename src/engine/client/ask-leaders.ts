@@ -97,7 +97,7 @@ export async function untilAnswered<I, T>(
     const pauseMs = backoff.nextMs()
     const why = new SluiceError(failed.code, failed.message)
     if (!isRetriable(failed.code) || clock.nowMs() + pauseMs >= deadline.atMs) throw why
-    cluster.waits.failed({ what: 'asking partition leaders', why, sinceMs })
+    cluster.waits.failed({ what: 'querying partition leaders', why, sinceMs })
     await sleep(clock, pauseMs, deadline.signal)
     await cluster.refreshUntilReached(deadline)
   }

@@ -89,7 +89,7 @@ export class ClusterClient {
     }
     const idempotent = full.idempotent && full.acks === 'all'
     if (transactionalId !== undefined && (!idempotent || transactionalId === '')) {
-      const message = `transactions need acks 'all', an idempotent producer and a transactionalId that is not empty`
+      const message = `transactions need acks 'all', an idempotent producer and a non-empty transactionalId`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const more = transactionalId === undefined ? {} : { transactionalId }

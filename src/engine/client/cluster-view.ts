@@ -325,7 +325,7 @@ export class ClusterView {
     const places = addresses.map(keyOf).join(', ')
     const why = new SluiceError(
       'BROKER_UNREACHABLE',
-      `no broker answered at ${places} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): check the address, or start a cluster: npx sluice cluster up`,
+      `no broker responded at ${places} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): check the address, or start a cluster: npx sluice cluster up`,
       { cause },
     )
     this.#unreachableSinceMs ??= startMs
@@ -337,7 +337,7 @@ export class ClusterView {
   /** The reason of a wait that ends before anything has failed: a busy machine may take long for its first answer. */
   #unanswered(): SluiceError {
     const places = this.candidates().map(keyOf).join(', ')
-    return new SluiceError('BROKER_UNREACHABLE', `no answer from ${places} yet`)
+    return new SluiceError('BROKER_UNREACHABLE', `no response from ${places} yet`)
   }
 
   /**
@@ -373,7 +373,7 @@ export class ClusterView {
   }
 
   #foreignAt(address: Address, clusterId: string): SluiceError {
-    const message = `at ${keyOf(address)} is cluster ${clusterId}, and this client began with ${this.cache.clusterId ?? 'none'}: the cluster was made anew, or the address leads elsewhere; make a new client`
+    const message = `${keyOf(address)} belongs to cluster ${clusterId}, but this client first connected to ${this.cache.clusterId ?? 'none'}: the cluster was recreated or the address points to another cluster; create a new client`
     return new SluiceError('INCONSISTENT_CLUSTER_ID', message)
   }
 

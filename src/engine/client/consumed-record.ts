@@ -36,7 +36,7 @@ export interface RecordOwner {
 
 async function commitWork(owner: RecordOwner | undefined, to: number): Promise<boolean> {
   if (owner !== undefined) return owner.commit(offset(to))
-  const message = 'only a consumer of a group commits: client.consumer({ group })'
+  const message = 'committing requires a consumer group: client.consumer({ group })'
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
@@ -378,7 +378,7 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       const place = `${this.#source.topic.name}-${this.#source.partition}`
-      const message = `${place}: a batch holds no records: ${cause.message}`
+      const message = `${place}: cannot decode the records of a batch: ${cause.message}`
       throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
     }
   }

@@ -244,10 +244,10 @@ export class Consumer {
       throw new SluiceError('INVALID_ARGUMENT', "until can only be 'end'")
     if (this.#lifecycle.isClosing) throw new SluiceError('CLOSED', 'the consumer is closed')
     if (this.#isIterating) {
-      throw new SluiceError('INVALID_ARGUMENT', 'the consumer is being iterated already')
+      throw new SluiceError('INVALID_ARGUMENT', 'the consumer is already being iterated')
     }
     if (handles.size === 0)
-      this.#cluster.passedOver.tell('A consumer gets no record: its list of topics is empty')
+      this.#cluster.passedOver.tell('The consumer will receive no records: its topic list is empty')
     this.#isIterating = true
     try {
       for (const name of this.#subscriptions.keys()) if (!handles.has(name)) this.#unsubscribe(name)
@@ -364,7 +364,7 @@ export class Consumer {
     const place = placeOf(given)
     const reader = this.#subscriptions.get(place.topic)?.readers.get(place.partition)
     if (reader !== undefined) return reader
-    const message = `${place.topic}-${place.partition} is not being read by this consumer`
+    const message = `${place.topic}-${place.partition} is not assigned to this consumer`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 }
@@ -402,8 +402,8 @@ export function questionOf(from: StartFrom): StartQuestion {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
     const given: unknown = from
     const shown =
-      typeof given === 'bigint' ? `${given}n, an offset is a number` : JSON.stringify(given)
-    throw new SluiceError('INVALID_ARGUMENT', `not a place to begin: ${shown}`)
+      typeof given === 'bigint' ? `${given}n, an offset must be a number` : JSON.stringify(given)
+    throw new SluiceError('INVALID_ARGUMENT', `invalid start position: ${shown}`)
   }
   return typeof from === 'number'
     ? { type: 'offset', offset: offset(from) }

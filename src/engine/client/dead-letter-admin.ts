@@ -211,7 +211,7 @@ export class DeadLetterAdmin {
     const partitionCounts = new Map<string, number>()
     for (const name of new Set(letters.map(({ facts }) => facts.get('topic') ?? ''))) {
       const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
-      const message = `dead letters came from ${name}, which is not there any more: create it, or delete them`
+      const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
       if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
       partitionCounts.set(name, origin.partitions.length)
     }

@@ -52,6 +52,6 @@ function textOf(error: unknown): string {
     const hasMessage = typeof error === 'object' && error !== null && 'message' in error
     return String(hasMessage && error.message !== '' ? error.message : error)
   } catch {
-    return 'something that has no text was thrown'
+    return 'the thrown value cannot be converted to a string'
   }
 }

@@ -109,7 +109,7 @@ class DoorClient implements PartitionLeaders {
     try {
       return { ok: true, value: await work() }
     } catch (cause) {
-      return refusalOf(cause, `asking for ${name}`)
+      return refusalOf(cause, `looking up ${name}`)
     } finally {
       this.#cluster.release(name)
     }
@@ -118,7 +118,7 @@ class DoorClient implements PartitionLeaders {
 
 function checkSame(topic: KnownTopic, those: readonly Located<Inquiry>[]): void {
   if (those.every(({ place }) => place.topicId === topic.id)) return
-  throw new SluiceError('INCONSISTENT_TOPIC_ID', `The topic ${topic.name} was created again.`)
+  throw new SluiceError('INCONSISTENT_TOPIC_ID', `The topic ${topic.name} was recreated.`)
 }
 
 function deadlineOf({ deadlineAtMs, signal }: RequestContext): Deadline {

@@ -26,7 +26,7 @@ export function encodeRecord<K, V>(
 ): RecordInput {
   const given: unknown = record // plain JavaScript may hand over anything
   if (typeof given !== 'object' || given === null)
-    throw new SluiceError('INVALID_ARGUMENT', 'a record is an object: { key, value, … }')
+    throw new SluiceError('INVALID_ARGUMENT', 'a record must be an object: { key, value, … }')
   const { key, value, headers, timestampMs } = record
   // A misspelt field would send a null, which deletes the key of a compacted topic.
   if (value === undefined && !('value' in given))
@@ -35,7 +35,7 @@ export function encodeRecord<K, V>(
       `a record needs a value: this one has ${namesIn(given)}`,
     )
   if (timestampMs !== undefined && !(Number.isSafeInteger(timestampMs) && timestampMs >= 0)) {
-    throw new SluiceError('INVALID_ARGUMENT', `not a timestamp in whole ms: ${timestampMs}`)
+    throw new SluiceError('INVALID_ARGUMENT', `timestampMs must be a non-negative integer in ms, not ${timestampMs}`)
   }
   // `null` from plain JavaScript is no key either: as JSON it would be the text null.
   const hasKey = key !== undefined && (key as unknown) !== null
@@ -46,7 +46,7 @@ export function encodeRecord<K, V>(
   const bytesMax = recordBytesMax(keyBytes, valueBytes, list)
   // Compressed, the record might be taken; but then nobody could read it, nor what lies behind it.
   if (bytesMax > inflatedBytesMax) {
-    const message = `a record for ${topic.name} has ${bytesMax} bytes, and no reader takes more than ${inflatedBytesMax}: send it in parts`
+    const message = `a record for ${topic.name} has ${bytesMax} bytes, but consumers accept at most ${inflatedBytesMax}: split it into smaller records`
     throw new SluiceError('MESSAGE_TOO_LARGE', message)
   }
   return {
@@ -116,13 +116,13 @@ function serialized<T>(
     throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`, { cause })
   }
   if (bytes === undefined || bytes instanceof Uint8Array) return bytes
-  throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic} is not bytes: give a serde`)
+  throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic} is not bytes: specify a serde`)
 }
 
 function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
   const given: unknown = headers // plain JavaScript may hand over anything
   if (given === null || (typeof given === 'string' && given !== ''))
-    throw new SluiceError('INVALID_ARGUMENT', `a record for ${topic}: headers are { name: value }`)
+    throw new SluiceError('INVALID_ARGUMENT', `a record for ${topic}: headers must be { name: value }`)
   if (typeof given !== 'object') return noHeaders // `RecordFields` warns
   const list = isHeaderList(headers)
     ? headers

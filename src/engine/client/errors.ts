@@ -108,7 +108,7 @@ const answered: Readonly<Partial<Record<ClientErrorCode, ErrorCode>>> = {
 export function partlyDone(cause: unknown, takenCount: number): SluiceError {
   const error = sluiceErrorOf(cause, 'sending')
   if (error.outcome === 'unknown') return error
-  const message = `${error.message}; ${takenCount} records of the call were taken before`
+  const message = `${error.message}; ${takenCount} earlier records of the call were accepted`
   const { code, isRetriable } = error
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }
@@ -118,7 +118,7 @@ export function partlyRefused(
   error: SluiceError,
   { count, refusedCount }: { readonly count: number; readonly refusedCount: number },
 ): SluiceError {
-  const message = `${refusedCount} records of the call were refused, and the other ${count} taken. The first: ${error.message}`
+  const message = `${refusedCount} records of the call were rejected, and the other ${count} accepted. First error: ${error.message}`
   const { code, isRetriable } = error
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }

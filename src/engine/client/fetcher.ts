@@ -190,7 +190,7 @@ export class Fetcher {
         request.suspectAtMs = nowMs + suspectAfterMs
         this.#cluster.refreshSoon()
         const broker = `broker ${request.broker}`
-        const why = new SluiceError('BROKER_UNREACHABLE', `${broker} does not answer`)
+        const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
         const { sinceMs } = request
         this.#cluster.waits.failed({ what: `reading from ${broker}`, why, sinceMs })
         if (request.readers.some((reader) => this.#hasMoved(reader, request.broker))) {
@@ -217,7 +217,7 @@ export class Fetcher {
     if (found !== undefined && reader.topicId !== undefined && found.topicId !== reader.topicId) {
       // Deleted and created anew: the old offsets mean nothing in the new log.
       const { topic } = reader
-      const reason = `Topic ${topic} was deleted and created anew: it is read from its beginning.`
+      const reason = `Topic ${topic} was deleted and recreated: consuming from the beginning.`
       this.#cluster.ports.telemetry.log('warn', 'topic-was-recreated', { topic, reason })
       reader.topicId = found.topicId
       this.start(reader, { type: 'earliest' })
@@ -268,7 +268,7 @@ export class Fetcher {
       const where = { topicId, partition, fetchOffset, leaderEpoch, bytesMax }
       return [isSuspect ? { ...where, isSuspect } : where]
     })
-    if (partitions.length === 0) throw new TransportFault('cancelled', 'nothing to fetch any more')
+    if (partitions.length === 0) throw new TransportFault('cancelled', 'nothing left to fetch')
     return this.#cluster.request(
       group.broker,
       'fetch',
@@ -305,7 +305,7 @@ export class Fetcher {
     if (wrong !== undefined) {
       this.#refused(reader, {
         code: 'CORRUPT_MESSAGE',
-        message: `a fetched batch is wrong: ${wrong}`,
+        message: `a fetched batch is invalid: ${wrong}`,
       })
       return
     }
@@ -385,15 +385,15 @@ export class Fetcher {
     if (!isGone && (fetchOffset <= endOffset || reader.failureCount < beyondEndTriesMax)) return
     const { outOfRange } = this.#options
     if (outOfRange === 'fail' || (!isGone && outOfRange === 'earliest')) {
-      const message = `offset ${fetchOffset} is outside the log, which goes from ${startOffset} to ${endOffset}`
+      const message = `offset ${fetchOffset} is out of range: the log spans offsets ${startOffset} to ${endOffset}`
       this.#fail(reader, 'OFFSET_OUT_OF_RANGE', message)
       return
     }
     const to = outOfRange === 'earliest' ? startOffset : endOffset
     const place = `${topic}-${partition}`
     const reason = isGone
-      ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${place} were deleted unread. Reading goes on at ${to}.`
-      : `Offset ${fetchOffset} of ${place} is beyond its end, which is ${endOffset}. Reading goes on at ${to}.`
+      ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${place} were deleted before they were consumed. Resuming at ${to}.`
+      : `Offset ${fetchOffset} of ${place} is beyond the end offset ${endOffset}. Resuming at ${to}.`
     const facts = { topic, partition, from: fetchOffset, to, reason }
     this.#cluster.ports.telemetry.log('warn', 'offset-out-of-range', facts)
     this.start(reader, { type: 'offset', offset: to })

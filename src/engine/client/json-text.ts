@@ -19,7 +19,7 @@ export function jsonTextOf(
   const place = unfitPlaceIn(value, 0)
   if (place !== undefined) {
     const path = place.path.replace(/^\./, '')
-    const refusal = `${path === '' ? 'the value' : path} is ${place.what}, which JSON cannot hold`
+    const refusal = `${path === '' ? 'the value' : path} is ${place.what}, which JSON cannot represent`
     return { refusal }
   }
   if (typeof text === 'string') return { text }
@@ -94,7 +94,7 @@ function kindOf(value: object): string | undefined {
   if (kind !== undefined) return `a ${kind.name}`
   // A user's class that has its items in a field is written by its fields, as any other class is.
   return isIterable(value) && Object.keys(value).length === 0
-    ? 'an iterable and no array'
+    ? 'a non-array iterable'
     : undefined
 }
 

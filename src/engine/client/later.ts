@@ -34,7 +34,7 @@ const timeOfDayMsMin = 1e12
 export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
   const { deliverAtMs, delayMs } = record
   if (deliverAtMs !== undefined && delayMs !== undefined)
-    throw new SluiceError('INVALID_ARGUMENT', 'a record has deliverAtMs or delayMs, not both')
+    throw new SluiceError('INVALID_ARGUMENT', 'a record can have deliverAtMs or delayMs, not both')
   const keepsTimestamp = record.timestampMs !== undefined
   const given: unknown = deliverAtMs ?? delayMs // plain JavaScript may hand over anything
   const ms = typeof given === 'number' ? Math.ceil(given) : NaN
@@ -42,10 +42,10 @@ export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
   if (deliverAtMs === undefined) {
     // A delay that was computed, `end - Date.now()`, may be just over.
     if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
-    throw new SluiceError('INVALID_ARGUMENT', `delayMs is a number of milliseconds, not ${shown}`)
+    throw new SluiceError('INVALID_ARGUMENT', `delayMs must be a number of milliseconds, not ${shown}`)
   }
   if (Number.isSafeInteger(ms) && ms >= timeOfDayMsMin) return { kind: 'at', ms, keepsTimestamp }
-  const message = `deliverAtMs is a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a wait from now, give delayMs`
+  const message = `deliverAtMs must be a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a relative delay, use delayMs`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
@@ -85,7 +85,7 @@ export class LaterRecords {
   #queues(): TopicQueues<Delivery> | undefined {
     const { acks } = this.#options
     if (acks !== 'all') {
-      const message = `a record for later needs a producer with acks: 'all', not ${acks}`
+      const message = `a scheduled record needs a producer with acks: 'all', not ${acks}`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     if (this.#line?.queues !== undefined) return this.#line.queues

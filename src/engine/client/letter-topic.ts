@@ -200,6 +200,6 @@ function settledOf({ topic, offset, value }: TopicLetter['record']): Settled {
   } catch {
     // The error below says it.
   }
-  const message = `${topic} is to note which dead letters are dealt with, but has another record at offset ${offset}: give that topic another name`
+  const message = `${topic} is reserved for tracking handled dead-letter records, but has an unrelated record at offset ${offset}: use another name for that topic`
   throw new SluiceError('DESERIALIZATION_FAILED', message)
 }

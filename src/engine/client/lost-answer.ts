@@ -8,7 +8,7 @@ import { SluiceError, type SluiceErrorFacts } from './errors.ts'
 type UnsureItemError = ItemError & Pick<SluiceErrorFacts, 'outcome'>
 
 function withDoubt(message: string): string {
-  return `The answer to an earlier try was lost, and that try may have done it. ${message}`
+  return `The response to an earlier attempt was lost, and that attempt may have succeeded. ${message}`
 }
 
 /** The error of a call of which an earlier try may have happened. */

@@ -191,7 +191,7 @@ export class MirrorAdmin {
   ): Promise<void> {
     const { clock } = this.#cluster.ports
     if (leftMs(clock, deadline) < ms)
-      throw new SluiceError('TIMED_OUT', `The promotion still waits: ${reason}`)
+      throw new SluiceError('TIMED_OUT', `The promotion is still waiting: ${reason}`)
     options.onWaiting?.(reason)
     await sleep(clock, ms, deadline.signal)
   }
@@ -210,7 +210,7 @@ function chosenMirror(all: readonly MirrorStatus[], from: string | undefined): M
   if (first !== undefined && second === undefined) return first
   const known = all.map((one) => one.from).join(' and ')
   if (first !== undefined)
-    throw new SluiceError('INVALID_ARGUMENT', `There are mirrors of ${known}: say from which.`)
+    throw new SluiceError('INVALID_ARGUMENT', `There are mirrors of ${known}: specify the source.`)
   const message =
     all.length === 0
       ? 'There is no mirror.'
@@ -229,7 +229,7 @@ function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStat
   const names = someOf(mirror.topics.map(({ name }) => name))
   throw new SluiceError(
     'RESOURCE_NOT_FOUND',
-    `No copy matches ${pattern}. The mirror has ${names}.`,
+    `No mirror topic matches ${pattern}. The mirror has ${names}.`,
   )
 }
 
@@ -248,22 +248,22 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
         : `The mirror of ${from} is stopped`
       throw new SluiceError(
         'INVALID_REQUEST',
-        `${what}. Only a promotion that waits for nothing (--now) takes it as it is.`,
+        `${what}. To promote it in its current state, use --now.`,
       )
     }
     const waiting = copies.find(({ state }) => state === 'waiting')
-    if (waiting !== undefined) return `${waiting.name} waits: ${waiting.message ?? ''}.`
+    if (waiting !== undefined) return `${waiting.name} is waiting: ${waiting.message ?? ''}.`
     // Only a running mirror creates topics, and it adds no partitions after the cut. The result names the others.
     const isCut = (name: string): boolean =>
       topics.some((topic) => topic.name === name && topic.phase !== 'copying')
     const awaited = phase === 'running' ? missing.filter((name) => !isCut(name)) : []
     if (awaited.length > 0)
-      return `not all of ${someOf(awaited)} is here. If this persists, sluice mirror status says why.`
+      return `topics or partitions of ${someOf(awaited)} are still missing. If this persists, sluice mirror status shows why.`
     const behind = copies.filter(({ state }) => state === 'behind').map(({ name }) => name)
-    if (behind.length > 0) return `not all records of ${someOf(behind)} are here.`
+    if (behind.length > 0) return `not all records of ${someOf(behind)} are mirrored yet.`
     const open = copies.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)
     if (open.length > 0) return `transactions are open in ${someOf(open)}.`
-    return isStill ? undefined : 'the source may still be written to.'
+    return isStill ? undefined : 'the source may still be receiving writes.'
   }
 }
 
@@ -272,7 +272,7 @@ function notPromoted({ topics, problems }: MirrorStatus): string | undefined {
   const held = left.find(({ message }) => message !== undefined)
   if (held !== undefined) return `${held.name} is being promoted: ${held.message ?? ''}.`
   if (left.length === 0) return undefined
-  return ['the copies are cut, and the groups get their last offsets.', ...problems].join(' ')
+  return ['mirroring has ended, and the final group offsets are being applied.', ...problems].join(' ')
 }
 
 function placesOf(

@@ -64,7 +64,7 @@ export class OldRecords {
     if (wallMs - timestampMs <= retentionMs) return
     this.#retentionMs.set(topic, Infinity) // said once
     const time = new Date(timestampMs).toISOString()
-    const message = `a record for ${topic} has the time ${time}, and the topic keeps records for retention.ms=${retentionMs}: it is deleted soon. A topic with retention.ms=-1 keeps it`
+    const message = `a record for ${topic} has the timestamp ${time}, older than the topic's retention.ms=${retentionMs}: it will be deleted soon. To keep it, set retention.ms=-1`
     this.#cluster.ports.telemetry.log('warn', 'records-expire-at-once', { topic, message })
   }
 }

@@ -66,8 +66,8 @@ const needless = [
  * `name` may have a value with it, such as `acks: -1`.
  */
 export function hintFor(name: string, known: readonly string[] = []): string | undefined {
-  if (Object.hasOwn(namesHere, name)) return `here it is ${namesHere[name]}`
-  if (needless.includes(name)) return 'leave it out'
+  if (Object.hasOwn(namesHere, name)) return `use ${namesHere[name]}`
+  if (needless.includes(name)) return 'remove it'
   const near = nearestWord(name, known)
   return near === undefined ? undefined : `did you mean ${near}?`
 }
@@ -75,7 +75,7 @@ export function hintFor(name: string, known: readonly string[] = []): string | u
 /** Throws `INVALID_ARGUMENT` for options that are no object, with one that is. */
 export function checkIsObject(options: unknown, example: string): void {
   if (typeof options === 'object' && options !== null) return
-  throw new SluiceError('INVALID_ARGUMENT', `options are an object, such as ${example}`)
+  throw new SluiceError('INVALID_ARGUMENT', `options must be an object, such as ${example}`)
 }
 
 /**
@@ -123,7 +123,7 @@ export function checkFields(owner: string, fields: object, known: readonly strin
   if (name === undefined) return
   // The hints for options of other Kafka clients are about producers and consumers.
   const near = nearestWord(name, known)
-  const hint = near === undefined ? `it has ${known.join(', ')}` : `did you mean ${near}?`
+  const hint = near === undefined ? `valid options: ${known.join(', ')}` : `did you mean ${near}?`
   throw new SluiceError('INVALID_ARGUMENT', `${owner} has no option ${name}, ${hint}`)
 }
 
@@ -135,6 +135,6 @@ export function unknownName(
   hints: Readonly<Record<string, string>>,
 ): string {
   const own = Object.hasOwn(hints, name) ? hints[name] : undefined
-  const hint = own ?? hintFor(name, known) ?? `it has ${known.join(', ')}`
+  const hint = own ?? hintFor(name, known) ?? `valid options: ${known.join(', ')}`
   return `${owner} has no option ${name}, ${hint}`
 }

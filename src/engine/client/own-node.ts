@@ -37,7 +37,7 @@ export function transportWithin(
         request: async (api, request, how) => {
           if (api === 'metadata') return own.request(api, request, how)
           if (isForLater(listen, request)) {
-            const message = `${scheduledTopic} takes records only from the SDK, with deliverAtMs or delayMs`
+            const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
             return refuse('INVALID_TOPIC_EXCEPTION', message)
           }
           // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.

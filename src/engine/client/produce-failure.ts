@@ -24,7 +24,7 @@ export interface SendFailure {
 /** The failure of records that are left when the producer is closed. */
 export const closed: SendFailure = {
   code: 'CLOSED',
-  message: 'the producer was closed before it was acknowledged',
+  message: 'the producer was closed before the record was acknowledged',
   outcome: 'refused',
   isRetriable: false,
   isStale: false,
@@ -33,7 +33,7 @@ export const closed: SendFailure = {
 /** The failure of records behind a lost one: they may be in the log, or get there late. */
 export const gap: SendFailure = {
   code: 'OUT_OF_ORDER_SEQUENCE_NUMBER',
-  message: 'a record before it was lost',
+  message: 'an earlier record was lost',
   outcome: 'unknown',
   isRetriable: false,
   isStale: false,
@@ -81,7 +81,7 @@ export function errorOf(
   const outcome = isUnknown ? 'unknown' : 'refused'
   // The reason names the record's own topic; where it was to wait means nothing to its sender.
   if (queue.topic === scheduledTopic)
-    return new SluiceError(failure.code, `sending for later: ${reason}`, { outcome })
+    return new SluiceError(failure.code, `scheduling a record: ${reason}`, { outcome })
   const why =
     recordCodes.has(failure.code) && batch.writer.recordCount === 1
       ? `${place}${recordName(batch)}: ${reason}`
@@ -93,7 +93,7 @@ export function errorOf(
 function recordName({ writer }: PendingBatch<Delivery>): string {
   const [record] = readRecords(writer.bytes, writer.start)
   const key = record?.key()
-  if (key === undefined) return 'a record without key'
+  if (key === undefined) return 'a record without a key'
   return `the record with key ${shownText(key) ?? `of ${key.length} bytes`}`
 }
 

@@ -321,7 +321,7 @@ export class ProduceSender {
     if (answer === undefined) {
       this.#miss(
         run,
-        failureOfCode('UNKNOWN_SERVER_ERROR', 'the broker left a partition unanswered'),
+        failureOfCode('UNKNOWN_SERVER_ERROR', 'the broker omitted a partition from its response'),
       )
     } else if (answer.error !== undefined) {
       this.#miss(run, failureOfCode(answer.error.code, answer.error.message))
@@ -441,7 +441,7 @@ export class ProduceSender {
       if (nowMs - sentAtMs < suspectAfterMs) continue
       this.#cluster.refreshSoon()
       const broker = `broker ${frame.brokerId}`
-      const why = new SluiceError('BROKER_UNREACHABLE', `${broker} does not answer`)
+      const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
       this.#cluster.waits.failed({ what: `sending to ${broker}`, why, sinceMs: sentAtMs })
       // The leader has changed while the old one is silent: no answer of it will count any more.
       if (frame.runs.some((run) => this.#hasMoved(run.queue, frame.brokerId))) abort.abort()

@@ -32,7 +32,7 @@ export async function askProducerId(
       last = answer
       mayPass ||= answer.isRetriable || answer.outcome === 'unknown' || answer.code === 'CANCELLED'
       if (answer.code !== 'CANCELLED')
-        cluster.waits.failed({ what: 'asking for a producer id', why: answer, sinceMs })
+        cluster.waits.failed({ what: 'requesting a producer ID', why: answer, sinceMs })
     }
     if (last !== undefined && !mayPass) {
       const sinks = [...topics].filter((name) => name !== scheduledTopic)
@@ -56,6 +56,6 @@ async function askOne(
     return new SluiceError(outcome.code, outcome.message)
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
-    return sluiceErrorOf(cause, 'asking for a producer id')
+    return sluiceErrorOf(cause, 'requesting a producer ID')
   }
 }

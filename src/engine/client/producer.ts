@@ -330,7 +330,7 @@ export class Producer {
     } catch (cause) {
       failure = cause
     }
-    const error = new SluiceError('CLOSED', 'the producer was closed before it took the record')
+    const error = new SluiceError('CLOSED', 'the producer was closed before it accepted the record')
     this.#lines.end(error)
     this.#sender.stop()
     await this.#old.told()
@@ -475,7 +475,7 @@ export class Producer {
     this.#checkOpen()
     if (this.#transactions === undefined) return
     const message =
-      'a producer with a transactionalId writes in transactions: producer.transaction(async (tx) => { … })'
+      'a producer with a transactionalId can only write in transactions: producer.transaction(async (tx) => { … })'
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 

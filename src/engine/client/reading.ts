@@ -251,7 +251,7 @@ export async function openBatch(
     if (cause.code === 'no-codec')
       throw new SluiceError('UNSUPPORTED_COMPRESSION_TYPE', cause.message, { cause })
     const { baseOffset: first, nextOffset: next } = stored
-    const message = `the batch at offset ${first} cannot be inflated: ${cause.message}; what follows it begins at offset ${next}`
+    const message = `the batch at offset ${first} cannot be decompressed: ${cause.message}; the next batch starts at offset ${next}`
     throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
   }
 }

@@ -98,5 +98,5 @@ export class ReassignmentAdmin {
 /** The id, or `INVALID_ARGUMENT` when no broker can have it. */
 export function checkedNodeId(id: number): NodeId {
   if (Number.isInteger(id) && id >= 0 && id <= 0x7fffffff) return nodeId(id)
-  throw new SluiceError('INVALID_ARGUMENT', `not a broker id: ${id}`)
+  throw new SluiceError('INVALID_ARGUMENT', `not a broker ID: ${id}`)
 }

@@ -9,8 +9,8 @@ const known = ['key', 'value', 'headers', 'timestampMs', 'partition', 'deliverAt
 
 /** Names that kafkajs and BullMQ have for these fields. */
 const hints: ReadonlyMap<string, string> = new Map([
-  ['timestamp', 'here it is timestampMs, a number'],
-  ['delay', 'here it is delayMs'],
+  ['timestamp', 'use timestampMs, a number'],
+  ['delay', 'use delayMs'],
   ['topic', 'the topic is the first argument of send'],
 ])
 
@@ -29,7 +29,7 @@ export class RecordFields {
     const { headers, timestamp } = record
     // `isTraced && { trace }` gives false, which means what it does.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
-      this.#passedOver.tell('headers of a record are ignored: they are { name: value }')
+      this.#passedOver.tell('headers of a record are ignored: they must be { name: value }')
     if (!this.#isFirst && (timestamp === undefined || this.#sawTimestamp)) return
     this.#isFirst = false
     this.#sawTimestamp = timestamp !== undefined
@@ -38,7 +38,7 @@ export class RecordFields {
     if (isSentOn) return
     for (const [name, value] of Object.entries(record)) {
       if (value === undefined || known.includes(name)) continue
-      const hint = hints.get(name) ?? hintFor(name, known) ?? `a record has ${known.join(', ')}`
+      const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
       this.#passedOver.tell(`The field ${name} of a record is ignored, ${hint}`)
     }
   }

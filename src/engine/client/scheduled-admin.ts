@@ -97,7 +97,7 @@ export class ScheduledAdmin {
     const topic = nameOf(of)
     const { countMax = listedCountDefault } = options
     if (!Number.isInteger(countMax) || countMax < 0 || countMax > scheduledCountMax) {
-      const message = `countMax is a whole number from 0 to ${scheduledCountMax}, not ${countMax}`
+      const message = `countMax must be an integer from 0 to ${scheduledCountMax}, not ${countMax}`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const lists = await this.#calls.listAll({ topic, isDead: false, countMax }, options)
@@ -134,7 +134,7 @@ export class ScheduledAdmin {
       options,
     )
     if (doneCount > 0 || isSure) return doneCount > 0
-    const message = `the record ${scheduleId} waits no more, and an answer was lost: either this call cancelled it, or it was delivered`
+    const message = `the record ${scheduleId} is no longer scheduled, and a response was lost: either this call cancelled it, or it was delivered`
     throw new SluiceError('UNKNOWN_OUTCOME', message, { isRetriable: false })
   }
 
@@ -269,7 +269,7 @@ export class ScheduledCalls {
       const [response] = (await untilAnswered(cluster, [inquiry], deadline, askOnce)).values()
       return { response: present(response, 'the answer of a leader'), isSure: tries.isSure }
     } catch (cause) {
-      const error = sluiceErrorOf(cause, 'asking for records for later')
+      const error = sluiceErrorOf(cause, 'querying scheduled records')
       if (api === 'list-scheduled' || (tries.isSure && error.code !== 'CANCELLED')) throw error
       throw new SluiceError(error.code, error.message, { outcome: 'unknown', cause })
     } finally {
@@ -290,6 +290,6 @@ function placeOf(scheduleId: unknown): { readonly keptIn: number; readonly id: O
 }
 
 function notAnId(given: string): SluiceError {
-  const message = `${given} is no scheduleId of this cluster: send gives one, such as 2-1517, for a record with deliverAtMs or delayMs`
+  const message = `${given} is not a scheduleId of this cluster: send returns one, such as 2-1517, for a record with deliverAtMs or delayMs`
   return new SluiceError('INVALID_ARGUMENT', message)
 }

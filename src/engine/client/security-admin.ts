@@ -132,7 +132,7 @@ export class UserAdmin {
   ): Promise<void> {
     const { clock, passwords } = this.#cluster.ports
     if (passwords === undefined)
-      throw new SluiceError('INVALID_ARGUMENT', 'this client has no way to hash passwords')
+      throw new SluiceError('INVALID_ARGUMENT', 'this client cannot hash passwords')
     const deadline = deadlineOf(clock, options, this.#timeoutMs)
     const { iterations = iterationsMin } = options
     const changes = await Promise.all(

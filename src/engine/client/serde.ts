@@ -31,7 +31,7 @@ function present(bytes: Uint8Array | undefined): Uint8Array {
   if (bytes !== undefined) return bytes
   throw new SluiceError(
     'DESERIALIZATION_FAILED',
-    'the record is null here: read it with serde.nullable(…)',
+    'the key or value is null: read it with serde.nullable(…)',
   )
 }
 
@@ -51,7 +51,7 @@ const textOnly: Serde<string> = {
     if (typeof given === 'string') return bytesOfText(given, 'the text')
     throw new SluiceError(
       'SERIALIZATION_FAILED',
-      `serde.string takes text, and this is of type ${typeof given}`,
+      `serde.string requires a string, not a value of type ${typeof given}`,
     )
   },
   deserialize: (bytes) => decoding(() => textOf(present(bytes)), 'not UTF-8 text'),
@@ -143,14 +143,14 @@ function checked<T>(
 ): T {
   const result = schema['~standard'].validate(value)
   if (typeof result !== 'object' || result === null || 'then' in result) {
-    throw new SluiceError(code, 'the validator answers with a promise: only synchronous ones work')
+    throw new SluiceError(code, 'the validator returned a promise: only synchronous validators are supported')
   }
   if ('issues' in result && Array.isArray(result.issues)) {
     const issues: readonly unknown[] = result.issues
     const first = issues[0]
     const text =
       typeof first === 'object' && first !== null && 'message' in first ? first.message : ''
-    throw new SluiceError(code, `the validator refused the value: ${String(text)}`, {
+    throw new SluiceError(code, `the validator rejected the value: ${String(text)}`, {
       cause: result.issues,
     })
   }

@@ -63,11 +63,11 @@ export function handleOf<K, V>(topic: TopicHandle<K, V> | string): TopicHandle<K
   const isObject = typeof given === 'object' && given !== null
   const what =
     given instanceof RegExp
-      ? `the pattern ${String(given)}: client.admin.listTopics() gives the names to choose from`
+      ? `the pattern ${String(given)}: client.admin.listTopics() lists the available names`
       : isObject
         ? `an object with ${Object.keys(given).join(', ')}`
         : String(given)
-  const message = `the first argument is a topic, 'orders' or topic('orders', …), and not ${what}`
+  const message = `the first argument must be a topic, 'orders' or topic('orders', …), not ${what}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
@@ -92,7 +92,7 @@ export function placeOf({ topic: given, partition }: NamedPlace): {
 } {
   if (Number.isInteger(partition) && partition >= 0 && partition <= 0x7fffffff)
     return { topic: nameOf(given), partition: partitionIndex(partition) }
-  throw new SluiceError('INVALID_ARGUMENT', `not the index of a partition: ${partition}`)
+  throw new SluiceError('INVALID_ARGUMENT', `invalid partition index: ${partition}`)
 }
 
 /** Handles by topic name. */

@@ -94,7 +94,7 @@ export class TopicLines {
         this.leave(line, call)
         const cause = this.#cluster.waits.reason()
         const because = cause === undefined ? '' : `: ${cause.message}`
-        const message = `no memory for records within ${limitMs} ms${because}`
+        const message = `no buffer space for records within ${limitMs} ms${because}`
         call.fail(new SluiceError('TIMED_OUT', message, { cause }))
       }
     }

@@ -127,7 +127,7 @@ export class Transaction {
     const given = consumer as Partial<OffsetSource> | null | undefined // plain JavaScript may hand over anything
     if (typeof given?.forTransaction !== 'function') {
       const message =
-        "commitOffsets takes a consumer of a group, made by client.consumer({ group: 'billing' }): others commit no offsets"
+        "commitOffsets requires a group consumer, created with client.consumer({ group: 'billing' })"
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     this.#consumers.add(consumer) // also when that is refused: its records were handed over
@@ -157,7 +157,7 @@ export class Transaction {
   }
 
   /** Rejects further writes, which would otherwise miss the commit or land in the next transaction. */
-  end(why = new SluiceError('CLOSED', 'the transaction is over: await what you do in it')): void {
+  end(why = new SluiceError('CLOSED', 'the transaction has ended: await every call inside it')): void {
     this.#over ??= why
   }
 
@@ -201,11 +201,11 @@ export class Transactions {
     const { transactionalId, transactionTimeoutMs } = this.#options
     if (typeof (work as unknown) !== 'function') {
       const message =
-        'transaction takes the work as a function: producer.transaction(async (tx) => …)'
+        'transaction requires a function: producer.transaction(async (tx) => …)'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     if (this.#isRunning) {
-      const message = `“${transactionalId}” has a transaction under way: await it, or use a producer with another transactionalId`
+      const message = `“${transactionalId}” has a transaction in progress: await it, or use a producer with another transactionalId`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     this.#isRunning = true
@@ -214,7 +214,7 @@ export class Transactions {
       const writing = await this.#identity
         .acquire(deadline)
         .catch(async (cause: unknown) =>
-          neverBegan(work, sluiceErrorOf(cause, `beginning with “${transactionalId}”`)),
+          neverBegan(work, sluiceErrorOf(cause, `initializing the producer “${transactionalId}”`)),
         )
       return await this.#runOnce(writing, work, { call, deadline })
     } finally {
@@ -332,6 +332,6 @@ async function neverBegan(
 /** The coordinator was asked to commit and never said what became of it: an answer may be lost, the commit not. */
 function maybeCommitted(cause: unknown, what: string): SluiceError {
   const { code, message, isRetriable } = sluiceErrorOf(cause, 'committing')
-  const text = `${message.replace(/\.$/, '')}: ${what} may be committed all the same`
+  const text = `${message.replace(/\.$/, '')}: ${what} may still be committed`
   return new SluiceError(code, text, { outcome: 'unknown', isRetriable, cause })
 }

@@ -10,5 +10,5 @@ export function voterRequest(id: number, { directoryId }: VoterOptions): AddVote
   if (directoryId === undefined) return { nodeId: checkedNodeId(id) }
   if (isUuid(directoryId))
     return { nodeId: checkedNodeId(id), directoryId: directoryIdOf(directoryId) }
-  throw new SluiceError('INVALID_ARGUMENT', `not a directory id: ${directoryId}`)
+  throw new SluiceError('INVALID_ARGUMENT', `not a directory ID: ${directoryId}`)
 }

@@ -51,10 +51,10 @@ export class WaitingCalls {
     const areTooMany = !isLookup && this.#count >= waitingCountMax
     if (areTooMany || isTooLarge) {
       const bound = isTooLarge
-        ? `their bound is ${bytesMax} bytes (4 × bufferBytesMax)`
+        ? `their limit is ${bytesMax} bytes (4 × bufferBytesMax)`
         : `waitingCountMax is ${waitingCountMax}`
-      const advice = 'await some sends before the next ones, or use sendMany, which waits for room'
-      const message = `${this.#count} calls wait already, and ${bound}: ${advice}`
+      const advice = 'await some sends before sending more, or use sendMany, which waits for buffer space'
+      const message = `${this.#count} calls are already waiting, and ${bound}: ${advice}`
       throw new SluiceError('BUFFER_FULL', message)
     }
     line.add(call)

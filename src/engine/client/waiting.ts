@@ -118,5 +118,5 @@ export function timedOut(
   cause?: unknown,
 ): SluiceError {
   const because = cause instanceof Error ? `: ${cause.message}` : ''
-  return new SluiceError('TIMED_OUT', `${what} took too long${because}`, { outcome, cause })
+  return new SluiceError('TIMED_OUT', `${what} timed out${because}`, { outcome, cause })
 }

@@ -27,7 +27,7 @@ export function checkReset(
     refuse('the option partitions needs topic')
   if (!(typeof to === 'string' ? isWord(to, passedOver) : isPlace(to, passedOver)))
     refuse(
-      "the place where a group goes on is 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with a whole number",
+      "the reset target must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with an integer",
     )
   passedOver.tellUnknown('resetOffsets', options, known)
 }
@@ -50,7 +50,7 @@ function mayLimit(name: string): boolean {
 function isWord(to: string, passedOver: PassedOver): boolean {
   if (['earliest', 'beginning', 'latest', 'end'].includes(to)) return true
   if (!/^(latest|end|last|newest|largest|now|tail)$/i.test(to)) return false
-  passedOver.tell(`resetOffsets takes '${to}' for 'latest': write that`)
+  passedOver.tell(`resetOffsets treats '${to}' as 'latest': use 'latest' instead`)
   return true
 }
 
@@ -67,7 +67,7 @@ function isPlace(to: unknown, passedOver: PassedOver): boolean {
   if (typeof count !== 'number') return false
   if (!(name === 'timestampMs' ? count >= 0 : Math.floor(count) === count)) return false
   if (count < 0 && name === 'offset')
-    passedOver.tell("resetOffsets takes an offset below 0 for 'earliest'; the end is 'latest'")
-  passedOver.tellUnknown('the place of resetOffsets', to, places)
+    passedOver.tell("resetOffsets treats a negative offset as 'earliest': use 'latest' for the end")
+  passedOver.tellUnknown('the target of resetOffsets', to, places)
   return true
 }

@@ -177,7 +177,7 @@ export class GroupConsumer {
       transactionalId: 'transaction' in options ? options.transaction.transactionalId : undefined,
     }
     if (deadLetter !== undefined && used.topics.includes(deadLetter)) {
-      const message = `deadLetter is ${deadLetter}, which this run reads: a record that always fails would come back for ever. Name another topic`
+      const message = `deadLetter is ${deadLetter}, which this run consumes: a record that always fails would loop indefinitely. Use another topic`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     try {
@@ -374,12 +374,12 @@ export class GroupConsumer {
 
   async #begin<K, V>(handles: Handles<K, V>, signal: AbortSignal | undefined): Promise<void> {
     if (this.#isIterating) {
-      throw new SluiceError('INVALID_ARGUMENT', 'the consumer is being iterated already')
+      throw new SluiceError('INVALID_ARGUMENT', 'the consumer is already being iterated')
     }
     this.#checkOpen()
     if (handles.size === 0)
       this.#cluster.passedOver.tell(
-        `A consumer of group ${this.#options.group} gets no record: its list of topics is empty`,
+        `A consumer of group ${this.#options.group} will receive no records: its topic list is empty`,
       )
     this.#isIterating = true
     try {
@@ -415,7 +415,7 @@ export class GroupConsumer {
     const place = placeOf(given)
     const found = this.#find(place)
     if (found !== undefined) return found
-    const message = `${place.topic}-${place.partition} is not assigned to this member of the group now`
+    const message = `${place.topic}-${place.partition} is not assigned to this member of the group`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 }
@@ -425,7 +425,7 @@ function checkLoop(options: object, passedOver: PassedOver): void {
   refuseForeign(options)
   for (const name of ['from', 'until', 'partitions']) {
     if (Reflect.get(options, name) === undefined) continue
-    const hint = name === 'from' ? '. A new group begins at client.consumer({ group, from })' : ''
+    const hint = name === 'from' ? '. Set the start position of a new group with client.consumer({ group, from })' : ''
     passedOver.tell(`${name} is ignored: it is for consumers without a group${hint}`)
   }
 }

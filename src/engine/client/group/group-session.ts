@@ -259,9 +259,9 @@ export class GroupSession implements MemberHost {
         await membership.run(stop.signal)
       } catch (cause) {
         this.#member = undefined
-        const message = 'The group refused the member.'
+        const message = 'The coordinator rejected this member.'
         this.lost({ ok: false, code: 'UNKNOWN_MEMBER_ID', message })
-        this.reading.fail(sluiceErrorOf(cause, `being a member of group ${this.#options.group}`))
+        this.reading.fail(sluiceErrorOf(cause, `maintaining membership of group ${this.#options.group}`))
       }
     })
     this.#lifecycle.spawn('commit', async (signal) => this.#commitRegularly(signal))
@@ -319,7 +319,7 @@ export class GroupSession implements MemberHost {
     } catch (cause) {
       const { ports, waits } = this.#cluster
       ports.telemetry.log('warn', 'group-commit-failed', { cause })
-      const what = `committing what group ${this.#options.group} has done`
+      const what = `committing offsets for group ${this.#options.group}`
       const sinceMs = (this.#commitFailsSinceMs ??= ports.clock.nowMs())
       waits.failed({ what, why: sluiceErrorOf(cause, what), sinceMs })
     }
@@ -346,7 +346,7 @@ export class GroupSession implements MemberHost {
     if (taken.length === 0) return
     this.#lifecycle.spawn('start-partitions', async (signal) => {
       const started = await this.#start(taken, signal)
-      this.#tell('assigned', started, 'The coordinator gave them to this member.')
+      this.#tell('assigned', started, 'The coordinator assigned the partitions to this member.')
       // From now on a new member of the group knows where it began.
       const isKnown = (): boolean => started.every(({ reader }) => reader.position !== undefined)
       await this.reading.fetcher.arrived.until(isKnown, { signal })
@@ -463,8 +463,8 @@ export class GroupSession implements MemberHost {
 
   #whyReleased({ reader }: GroupPartition): string {
     if (this.isClosed) return 'This consumer was closed.'
-    if (!this.#topicNames.includes(reader.topic)) return 'This consumer reads other topics now.'
-    return 'The group gave them to another member.'
+    if (!this.#topicNames.includes(reader.topic)) return 'The subscription of this consumer changed.'
+    return 'The partitions were reassigned to another member.'
   }
 
   #arrange(): void {
@@ -478,7 +478,7 @@ export class GroupSession implements MemberHost {
     if (this.#isKeptOut) return
     this.#isKeptOut = true
     const { group } = this.#options
-    const reason = `This consumer waits to join group ${group}. ${why}`
+    const reason = `This consumer is waiting to join group ${group}. ${why}`
     this.#cluster.ports.telemetry.log('warn', 'group-member-waits', { group, reason })
     this.#options.onEvent({ type: 'stuck', partitions: [], cause: reason })
   }
@@ -490,7 +490,7 @@ export class GroupSession implements MemberHost {
     const { telemetry } = this.#cluster.ports
     if (type === 'stuck') {
       const names = places.map(({ topic, partition }) => `${topic}-${partition}`).join(', ')
-      const reason = `Group ${group} does not get on in ${names}. ${cause}`
+      const reason = `Group ${group} is making no progress on ${names}. ${cause}`
       telemetry.log('warn', 'group-partitions-stuck', { group, reason, places })
     } else telemetry.log('info', `group-partitions-${type}`, { group, why: cause, places })
     this.#options.onEvent({ type, partitions: places.map((place) => ({ ...place })), cause })

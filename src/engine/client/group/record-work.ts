@@ -176,7 +176,7 @@ export class RecordWork<K, V> {
     const { options, group } = this.#parts
     const { error, attemptCount, isLetterShort = false } = failure
     if (options.deadLetter === undefined) {
-      const message = 'onFailure says dead-letter, and no topic for dead letters is given'
+      const message = 'onFailure returned dead-letter, but the deadLetter option is not set'
       throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
     }
     const to = nameOf(options.deadLetter)
@@ -192,10 +192,10 @@ export class RecordWork<K, V> {
     try {
       await writer.send(to, letter)
     } catch (cause) {
-      const refusal = sluiceErrorOf(cause, 'writing a dead letter')
+      const refusal = sluiceErrorOf(cause, 'writing a dead-letter record')
       const { code, isRetriable, outcome, message } = refusal
       if (code === 'MESSAGE_TOO_LARGE' && !isLetterShort) throw new LetterTooLarge(message)
-      const text = `${positionText(record)} cannot go to the dead letters in ${to}: ${message}. Its handler had failed: ${reasonOf(error)}`
+      const text = `${positionText(record)} cannot be written to dead-letter topic ${to}: ${message}. Its handler had failed: ${reasonOf(error)}`
       throw new SluiceError(code, text, { isRetriable, outcome, cause })
     }
     this.#tellOfLetters(record, to, error)
@@ -206,7 +206,7 @@ export class RecordWork<K, V> {
     if (this.#hasToldOfLetters) return
     this.#hasToldOfLetters = true
     const { ports, group } = this.#parts
-    const reason = `Group ${group} gave up ${positionText(record)}, which is in ${to} now: ${reasonOf(error)}. Others that follow it there are not told.`
+    const reason = `Group ${group} sent ${positionText(record)} to dead-letter topic ${to}: ${reasonOf(error)}. Further dead-letter records are not logged.`
     ports.telemetry.log('warn', 'first-dead-letter', { group, reason })
   }
 }
@@ -244,6 +244,6 @@ function finalError<K, V>(record: ConsumedRecord<K, V>, failure: RecordFailure):
 
 /** Programs without types may answer anything, such as a promise: then nothing says that the record may be skipped. */
 function unknownAction(action: unknown): SluiceError {
-  const message = `onFailure returned ${String(action)}, it must return 'dead-letter', 'skip' or 'stop' at once`
+  const message = `onFailure returned ${String(action)}, it must return 'dead-letter', 'skip' or 'stop' synchronously`
   return new SluiceError('INVALID_ARGUMENT', message)
 }

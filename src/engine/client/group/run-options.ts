@@ -111,17 +111,17 @@ export function checkRun<K, V>(
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   if (typeof handler !== 'function')
-    refuse('run needs a function for the records: consumer.run(topic, async (record) => …)')
+    refuse('run requires a handler function: consumer.run(topic, async (record) => …)')
   checkNames('run', options, knownNames)
   const retry: unknown = options.retry ?? {}
   if (typeof retry === 'object' && retry !== null)
     passedOver.tellUnknown('retry', retry, ['attempts', 'backoff', 'when'], {
-      retries: 'here it is retry: { attempts }',
+      retries: 'use retry: { attempts }',
     })
   // `isWanted && { attempts }` gives false, which means what it does.
   else if (retry !== false)
     passedOver.tell(
-      'retry is ignored, and a record is tried once: it is an object, such as retry: { attempts: 5 }',
+      'retry is ignored, and a record is tried once: it must be an object, such as retry: { attempts: 5 }',
     )
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
@@ -131,5 +131,5 @@ export function checkRun<K, V>(
   const counts = { 'concurrency.max': concurrency?.max, 'retry.attempts': options.retry?.attempts }
   for (const [name, count] of Object.entries(counts))
     if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
-      refuse(`${name} is ${count}, it must be a whole number from 1 on`)
+      refuse(`${name} is ${count}, it must be a positive integer`)
 }

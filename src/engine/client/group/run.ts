@@ -112,7 +112,7 @@ export class HandlerRun<K, V> {
     const { reader } = partition
     const { fetcher, turns } = this.#session.reading
     const lanes = new Lanes(this.#byKey ? this.#handlerCountMax : 1, (cause) => {
-      this.#fail(sluiceErrorOf(cause, 'dealing with a record'))
+      this.#fail(sluiceErrorOf(cause, 'processing a record'))
     })
     const ending = eitherOf(partition.leaving, this.#ending.signal)
     const stopping = eitherOf(partition.signal, this.#stopping.signal)
@@ -177,7 +177,7 @@ export class HandlerRun<K, V> {
     try {
       if (await this.#parts.work.deal(record, host)) record.done()
     } catch (cause) {
-      this.#fail(sluiceErrorOf(cause, 'dealing with a record'))
+      this.#fail(sluiceErrorOf(cause, 'processing a record'))
     }
   }
 

@@ -59,23 +59,23 @@ export function causeOfStall({ reader, unfinished, failed }: GroupPartition): st
   const at = unfinished ?? position
   if (failed !== undefined && failed.offset === at) {
     const times = failed.attemptCount === 1 ? 'once' : `${failed.attemptCount} times`
-    return `The record at offset ${at} is tried again and again. It failed ${times}: ${failed.reason}`
+    return `The record at offset ${at} is being retried. It failed ${times}: ${failed.reason}`
   }
   if (unfinished !== undefined)
-    return `The record at offset ${unfinished} is not done: its handler has not ended, or nobody called done() for it.`
-  if (reader.isPaused) return 'It is paused: resume() goes on.'
-  if (failure !== undefined) return `It cannot be read: ${failure}`
+    return `The record at offset ${unfinished} is not done: its handler is still running, or done() was not called.`
+  if (reader.isPaused) return 'The partition is paused: call resume() to continue.'
+  if (failure !== undefined) return `The partition cannot be read: ${failure}`
   if (position === undefined)
-    return 'Where the group goes on is not known: a transaction that decides it is open, or no broker answers.'
+    return 'The committed offset is unknown: a transactional offset commit is pending, or no broker is responding.'
   if (reader.peek() !== undefined)
-    return 'Its records are here, and nobody takes them: the program is busy with others, or has left its loop.'
+    return 'Records were fetched but not consumed: the application is busy with other records or has left its loop.'
   if (
     fetchOffset === lastStableOffset &&
     lastStableOffset !== undefined &&
     lastStableOffset < highWatermark
   )
-    return `A transaction is open at offset ${lastStableOffset}. Whose it is shows: sluice transaction find-hanging`
-  return `Its leader has given nothing after offset ${position} for a while.`
+    return `A transaction is open at offset ${lastStableOffset}. To find its producer, run: sluice transaction find-hanging`
+  return `The leader has returned no records after offset ${position} for a while.`
 }
 
 /** Asks for the ends of partitions that are not fetched. */

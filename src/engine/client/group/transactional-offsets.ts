@@ -67,7 +67,7 @@ export class TransactionalOffsets {
       const member = host?.claim()
       const isLost = isRobbed || this.#work.some(isGone)
       if (host === undefined || member === undefined || isLost) {
-        const message = `records of this transaction belong to other members of group ${calls.key} by now`
+        const message = `partitions consumed in this transaction were reassigned to other members of group ${calls.key}`
         throw new SluiceError('UNKNOWN_MEMBER_ID', message)
       }
       const partitions = this.#work.map(({ partition, to }) => ({

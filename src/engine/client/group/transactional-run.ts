@@ -195,7 +195,7 @@ export class TransactionalRun<K, V> {
     try {
       await handler(decoded, { signal, attempt, tx: transaction })
     } catch (error) {
-      throw new HandlerError('its transaction is undone', { cause: error })
+      throw new HandlerError('its transaction was aborted', { cause: error })
     }
   }
 
@@ -207,7 +207,7 @@ export class TransactionalRun<K, V> {
     try {
       await this.#parts.work.giveUp(record, failure, transaction)
     } catch (error) {
-      if (!(error instanceof LetterTooLarge)) throw new FinalError('the run ends', { cause: error })
+      if (!(error instanceof LetterTooLarge)) throw new FinalError('the run is stopping', { cause: error })
       // A transaction that was refused a record cannot be committed.
       const pauses = new Backoff(defaultBackoff, this.#parts.ports.entropy)
       const { offset } = record
@@ -288,6 +288,6 @@ function partitionText<K, V>({ topic, partition }: ConsumedRecord<K, V>): string
 }
 
 function tookTooLong(ms: number): SluiceError {
-  const message = `it took longer than the ${ms} ms of its transaction (transactionTimeoutMs)`
+  const message = `it exceeded the transaction timeout of ${ms} ms (transactionTimeoutMs)`
   return new SluiceError('TIMED_OUT', message)
 }

@@ -156,7 +156,7 @@ export class JobWork<K, V> {
       await producer().send(retryTopic, retryOf(original, { triedCount, delayMs }))
       return accept
     } catch (cause) {
-      const reason = `${positionOf(original.record)} is tried again in a minute, not in ${delayMs} ms, since ${retryTopic} did not take it: ${reasonOf(cause)}`
+      const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`
       cluster.ports.telemetry.log('warn', 'retry-not-written', { group, reason })
       return { type: 'release', waitMs: releaseWaitMsMax }
     }
@@ -182,7 +182,7 @@ export class JobWork<K, V> {
     const { cluster, group, options } = this.#parts
     if (blameFor(error) !== 'record') return 'stop'
     if (options.deadLetter !== undefined) return 'dead-letter'
-    const reason = `Group ${group} gave up ${positionOf(record)}: ${reasonOf(error)}. To keep such records, give run a deadLetter.`
+    const reason = `Group ${group} discarded ${positionOf(record)}: ${reasonOf(error)}. To keep such records, set the deadLetter option of run.`
     cluster.ports.telemetry.log('warn', 'record-given-up', { group, reason })
     return 'skip'
   }
@@ -202,13 +202,13 @@ export class JobWork<K, V> {
 function withWayOut(cause: unknown, { error, blame }: RecordFailure): unknown {
   const isStop = cause instanceof SluiceError && cause.code === 'HANDLER_FAILED'
   if (!isStop || blame !== 'program') return cause
-  const message = `${cause.message.replace(/\.$/, '')}. The record stays in the queue, and ends the next run too. If it alone is to blame, as when it names a topic that is missing or forbidden, catch the error in the handler, or have onFailure return 'dead-letter' or 'skip'.`
+  const message = `${cause.message.replace(/\.$/, '')}. The record stays in the queue and will stop the next run too. If only this record is affected, as when it names a topic that is missing or forbidden, catch the error in the handler, or have onFailure return 'dead-letter' or 'skip'.`
   return new SluiceError('HANDLER_FAILED', message, { cause: error })
 }
 
 /** The broker counts deliveries and not how they ended, so the reason names both ways to get beyond the last try. */
 function deadly(attemptCount: number): RecordFailure {
-  const message = `${attemptCount} deliveries are more than retry.attempts allows: its worker died or fell silent, also when it had no other record, or attempts was lowered`
+  const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, even with no other record in progress, or attempts was lowered`
   return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, blame: 'record' }
 }
 

@@ -66,11 +66,11 @@ const retryNames = ['attempts', 'backoff', 'when', 'topic']
 
 /** Names that BullMQ and SQS have for these options. */
 const hints: Readonly<Record<string, string>> = {
-  attempts: 'here it is retry: { attempts }',
-  backoff: 'here it is retry: { backoff: { initialMs, maxMs } }',
-  lockDuration: 'here it is client.queue(topic, { lockMs })',
-  visibilityTimeout: 'here it is client.queue(topic, { lockMs })',
-  group: 'here it is client.queue(topic, { group })',
+  attempts: 'use retry: { attempts }',
+  backoff: 'use retry: { backoff: { initialMs, maxMs } }',
+  lockDuration: 'use client.queue(topic, { lockMs })',
+  visibilityTimeout: 'use client.queue(topic, { lockMs })',
+  group: 'use client.queue(topic, { group })',
 }
 
 function refuse(message: string): never {
@@ -82,15 +82,15 @@ export function checkQueue(options: QueueOptions): void {
   checkIsObject(options, "{ group: 'resize' }")
   const { group, from = 'earliest' }: { group?: unknown; from?: unknown } = options
   if (typeof group !== 'string' || group === '')
-    refuse("a queue needs the name of its group: client.queue(topic, { group: 'resize' })")
+    refuse("a queue requires a group name: client.queue(topic, { group: 'resize' })")
   if (from !== 'earliest' && from !== 'latest')
-    refuse(`from is ${JSON.stringify(from)}, a queue begins at 'earliest' or 'latest'`)
+    refuse(`from is ${JSON.stringify(from)}, it must be 'earliest' or 'latest'`)
 }
 
 /** Throws `INVALID_ARGUMENT` for a handler that is none, and for options that make no sense, before a record is read. */
 export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K, V>): void {
   if (typeof handler !== 'function')
-    refuse('run needs a function for the records: queue.run(async (record) => …)')
+    refuse('run requires a handler function: queue.run(async (record) => …)')
   checkIsObject(options, '{ concurrency: 32 }')
   const { concurrency, retry = {} } = options
   checkIsObject(retry, 'retry: { attempts: 5 }')
@@ -98,7 +98,7 @@ export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K
   checkNames('retry', retry, retryNames, hints)
   for (const [name, count] of Object.entries({ concurrency, 'retry.attempts': retry.attempts }))
     if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
-      refuse(`${name} is ${JSON.stringify(count)}, it must be a whole number from 1 on`)
+      refuse(`${name} is ${JSON.stringify(count)}, it must be a positive integer`)
   for (const [name, one] of Object.entries({
     onFailure: options.onFailure,
     'retry.when': retry.when,
@@ -108,5 +108,5 @@ export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K
   if (retry.backoff === undefined) return
   const { initialMs, maxMs } = retry.backoff
   if (!(initialMs >= 0 && maxMs >= initialMs && Number.isFinite(maxMs)))
-    refuse('retry.backoff is { initialMs, maxMs }, two numbers of which the second is no smaller')
+    refuse('retry.backoff must be { initialMs, maxMs }, two numbers with initialMs <= maxMs')
 }

@@ -108,7 +108,7 @@ export class QueueRun<K, V> {
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
     for (const job of this.#running) job.abort()
     if (!(await this.#idle.until(isIdle, { timeout: { clock, ms: abortedMsMax } }))) {
-      const why = `Their signal was aborted after stopTimeoutMs (${options.stopTimeoutMs}), and run ends when they do.`
+      const why = `Their signal was aborted after stopTimeoutMs (${options.stopTimeoutMs}), and run returns when they finish.`
       this.#tellStuck([...this.#running], why)
     }
     await this.#idle.until(isIdle)
@@ -120,14 +120,14 @@ export class QueueRun<K, V> {
     if (!isTold)
       this.#warn(
         'queue-end-not-told',
-        'Brokers were not reached in time: some records that are done will come again.',
+        'Brokers were not reached in time: some processed records will be redelivered.',
       )
     await Promise.all([this.#background.close(), fetcher.leave()])
     if (this.#failure !== undefined) throw this.#failure
   }
 
   #fail(cause: unknown): void {
-    this.#failure ??= sluiceErrorOf(cause, `working in group ${this.#parts.options.group}`)
+    this.#failure ??= sluiceErrorOf(cause, `consuming in share group ${this.#parts.options.group}`)
     this.#parts.ending.abort()
   }
 
@@ -144,7 +144,7 @@ export class QueueRun<K, V> {
       const stuck = [...this.#running].filter(
         ({ isToldStuck, takenAtMs }) => !isToldStuck && nowMs - takenAtMs >= options.stuckAfterMs,
       )
-      const why = `They have run for stuckAfterMs (${options.stuckAfterMs}), and keep their records from other workers.`
+      const why = `They have run for stuckAfterMs (${options.stuckAfterMs}), and still hold the locks on their records.`
       this.#tellStuck(stuck, why)
     }
   }
@@ -152,7 +152,7 @@ export class QueueRun<K, V> {
   #tellStuck(jobs: readonly Job<K, V>[], why: string): void {
     for (const job of jobs) job.isToldStuck = true
     if (jobs.length > 0)
-      this.#warn('queue-handlers-stuck', `Handlers have not ended: ${recordsText(jobs)}. ${why}`)
+      this.#warn('queue-handlers-stuck', `Handlers are still running: ${recordsText(jobs)}. ${why}`)
   }
 
   #wantedCount(): number {
@@ -288,8 +288,8 @@ export class QueueRun<K, V> {
       job.abort()
     }
     if (jobs.length === 0) return
-    const what = `${recordsText(jobs)}, may go to other workers: their locks ended.`
-    const why = `The event loop was blocked, or the broker was not reached, for more than lockMs (${this.#parts.options.lockMs}).`
+    const what = `${recordsText(jobs)}, may be redelivered to other workers: their locks expired.`
+    const why = `The event loop was blocked, or the broker was unreachable, for more than lockMs (${this.#parts.options.lockMs}).`
     this.#warn('queue-locks-lost', `${what} ${why}`)
   }
 

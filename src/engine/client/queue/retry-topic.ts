@@ -85,11 +85,11 @@ export async function prepareRetryTopic(
   const { error } =
     (await askAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
   if (error === undefined && described?.error !== undefined) {
-    const reason = `Topic ${name} keeps its records for ever and has the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${described.error.message}`
+    const reason = `Topic ${name} has unlimited retention and the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${described.error.message}`
     cluster.ports.telemetry.log('warn', 'retry-topic-unbounded', { topic: name, reason })
   }
   if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return true
-  const message = `waits of more than a minute need the topic ${name}, which cannot be made: ${error.message} Make it, or name another as retry.topic.`
+  const message = `backoffs of more than a minute need the topic ${name}, which cannot be created: ${error.message} Create it, or set retry.topic to another topic.`
   throw new SluiceError(error.code, message)
 }
 

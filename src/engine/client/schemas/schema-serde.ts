@@ -102,11 +102,11 @@ export class SchemaUse<T> {
       serialize: (value) => codec.write(value, idOf()),
       deserialize: (bytes) => {
         if (bytes === undefined)
-          throw unreadable('the record is null here: read it with serde.nullable(…)')
+          throw unreadable('the key or value is null: read it with serde.nullable(…)')
         const id = schemaIdAt(bytes)
         if (id === undefined)
           throw unreadable(
-            'the record does not begin with the id of a schema: it was written without the registry',
+            'the record does not begin with a schema ID: it was written without the registry',
           )
         const reader = readers.get(id)
         if (reader !== undefined) return reader(bytes)
@@ -126,7 +126,7 @@ export class SchemaUse<T> {
     const holders = this.#holders ?? this.#newHolders(by.clusterId)
     if (holders.clusterId !== by.clusterId) {
       const message =
-        'applications of two clusters run with one serde, and each cluster has its own ids: make the serde twice'
+        'this serde is already in use with another cluster, and schema IDs are specific to a cluster: create one serde per cluster'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     this.#holders = holders
@@ -162,7 +162,7 @@ export class SchemaUse<T> {
     const writer = answers.find((one) => typeof one === 'object')
     if (writer === undefined)
       throw unreadable(
-        answers.find((one) => typeof one === 'string') ?? `the schema ${id} is not known here`,
+        answers.find((one) => typeof one === 'string') ?? `the schema ${id} is unknown`,
       )
     if (writer.schema.type !== codec.type)
       throw unreadable(
@@ -186,5 +186,5 @@ function unreadable(message: string): SluiceError {
 function unbound(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): SluiceError {
   const where =
     'as the key or value of a topic that is given to a producer or consumer, or that a topology names'
-  return new SluiceError(code, `a serde with a schema gets its ids from a cluster: use it ${where}`)
+  return new SluiceError(code, `a serde with a schema gets its schema IDs from a cluster: use it ${where}`)
 }
