@@ -115,7 +115,7 @@ test('min.insync.replicas is -1 or at least 1', async () => {
 test('a bootstrap that does not answer is named', async () => {
   const closed = `127.0.0.1:${await freePort()}`
   const refused = await sluice(['topic', 'list', '--bootstrap', closed, '--timeout', '1s'])
-  expectRefusal(refused, 1, new RegExp(`no broker answered at ${closed}`, 'i'))
+  expectRefusal(refused, 1, new RegExp(`no broker responded at ${closed}`, 'i'))
   expect(refused.stderr).not.toMatch(/\.\)/)
   expectRefusal(await sluice(['topic', 'list', '--bootstrap', 'no:such:thing']), 2, /no:such:thing/)
   expectRefusal(await on(['topic', 'list', '--timeout', '0']), 2, /--timeout/)

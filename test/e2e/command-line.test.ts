@@ -111,7 +111,7 @@ test('records are deleted from the start of a partition, and what is left is con
   expect(beyond).toMatchObject({ status: 1, stdout: '' })
   expect(beyond.stderr).toMatch(/high watermark 10: .* up to offset 11/)
   const partly = await cut('--before', '6') // the other partition is empty
-  expect(partly.stderr).toMatch(/cut-1 ends at 0 .* 6 was asked for: nothing was deleted/)
+  expect(partly.stderr).toMatch(/cut-1 ends at 0, .* requested offset 6: nothing was deleted/)
   expect((await on('consume', 'cut')).stdout.trimEnd().split('\n')).toEqual(left)
   expect(await cut()).toMatchObject({ status: 2 })
   expect((await cut('--before', 'soon')).stderr).toMatch(/--before.*soon/)

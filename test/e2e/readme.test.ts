@@ -112,7 +112,7 @@ test('without its cluster the program of the README says what to do', async () =
   await running.close()
   const [, stderr] = await outputOf(file)
   const advice =
-    /no broker answered at .*: check the address, or start a cluster: npx sluice cluster up/
+    /no broker responded at .*: check the address, or start a cluster: npx sluice cluster up/
   const [warning = '', ...others] = stderr.split('\n')
   expect(warning).toMatch(advice) // said while it waits, and again as the error in the end
   expect(others.join('\n')).toMatch(advice)

@@ -59,7 +59,9 @@ export function callerTlsOf(
   } catch (cause) {
     if (!(cause instanceof CertificateProblem)) throw cause
     const isPath = cause.message.startsWith('There is no')
-    const hint = isPath ? ": these options take the contents of a PEM file, such as readFileSync('ca.pem')" : ''
+    const hint = isPath
+      ? ": these options take the contents of a PEM file, such as readFileSync('ca.pem')"
+      : ''
     const message = `${cause.message.replace(/\.$/, '')}${hint}`
     throw new SluiceError('INVALID_ARGUMENT', message, { cause })
   }

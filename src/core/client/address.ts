@@ -21,7 +21,10 @@ export function parseAddresses(
   | { readonly ok: false; readonly message: string } {
   // Not repeated, since what stands before the sign is a login.
   if (String(text).includes('@'))
-    return { ok: false, message: 'not an address: write host:port, and pass credentials separately' }
+    return {
+      ok: false,
+      message: 'not an address: write host:port, and pass credentials separately',
+    }
   const parts = (typeof text === 'string' ? text.split(',') : text).map((part) => part.trim())
   const addresses: Address[] = []
   for (const part of parts.filter((candidate) => candidate !== '')) {

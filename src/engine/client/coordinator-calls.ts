@@ -131,7 +131,9 @@ export class CoordinatorCalls {
       }
       if (error !== undefined && !isRetriable(error.code)) return refuse(error.code, error.message)
       const what = `looking for the coordinator of ${this.#of.type} ${this.key}`
-      const message = error?.message ?? `broker ${nodeId} is the coordinator but is not in the client's metadata yet`
+      const message =
+        error?.message ??
+        `broker ${nodeId} is the coordinator but is not in the client's metadata yet`
       const why = new SluiceError('COORDINATOR_NOT_AVAILABLE', message)
       this.#cluster.waits.failed({ what, why, sinceMs })
       await sleep(clock, Math.min(backoff.nextMs(), leftMs(clock, deadline)), deadline.signal)

@@ -35,7 +35,10 @@ export function encodeRecord<K, V>(
       `a record needs a value: this one has ${namesIn(given)}`,
     )
   if (timestampMs !== undefined && !(Number.isSafeInteger(timestampMs) && timestampMs >= 0)) {
-    throw new SluiceError('INVALID_ARGUMENT', `timestampMs must be a non-negative integer in ms, not ${timestampMs}`)
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `timestampMs must be a non-negative integer in ms, not ${timestampMs}`,
+    )
   }
   // `null` from plain JavaScript is no key either: as JSON it would be the text null.
   const hasKey = key !== undefined && (key as unknown) !== null
@@ -116,13 +119,19 @@ function serialized<T>(
     throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`, { cause })
   }
   if (bytes === undefined || bytes instanceof Uint8Array) return bytes
-  throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic} is not bytes: specify a serde`)
+  throw new SluiceError(
+    'SERIALIZATION_FAILED',
+    `a record for ${topic} is not bytes: specify a serde`,
+  )
 }
 
 function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
   const given: unknown = headers // plain JavaScript may hand over anything
   if (given === null || (typeof given === 'string' && given !== ''))
-    throw new SluiceError('INVALID_ARGUMENT', `a record for ${topic}: headers must be { name: value }`)
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `a record for ${topic}: headers must be { name: value }`,
+    )
   if (typeof given !== 'object') return noHeaders // `RecordFields` warns
   const list = isHeaderList(headers)
     ? headers

@@ -93,9 +93,7 @@ function kindOf(value: object): string | undefined {
   const kind = [Set, Map, RegExp, WeakMap, WeakSet, Promise].find((each) => value instanceof each)
   if (kind !== undefined) return `a ${kind.name}`
   // A user's class that has its items in a field is written by its fields, as any other class is.
-  return isIterable(value) && Object.keys(value).length === 0
-    ? 'a non-array iterable'
-    : undefined
+  return isIterable(value) && Object.keys(value).length === 0 ? 'a non-array iterable' : undefined
 }
 
 function isIterable(value: object): boolean {

@@ -42,7 +42,10 @@ export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
   if (deliverAtMs === undefined) {
     // A delay that was computed, `end - Date.now()`, may be just over.
     if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
-    throw new SluiceError('INVALID_ARGUMENT', `delayMs must be a number of milliseconds, not ${shown}`)
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `delayMs must be a number of milliseconds, not ${shown}`,
+    )
   }
   if (Number.isSafeInteger(ms) && ms >= timeOfDayMsMin) return { kind: 'at', ms, keepsTimestamp }
   const message = `deliverAtMs must be a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a relative delay, use delayMs`

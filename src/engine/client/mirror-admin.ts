@@ -272,7 +272,9 @@ function notPromoted({ topics, problems }: MirrorStatus): string | undefined {
   const held = left.find(({ message }) => message !== undefined)
   if (held !== undefined) return `${held.name} is being promoted: ${held.message ?? ''}.`
   if (left.length === 0) return undefined
-  return ['mirroring has ended, and the final group offsets are being applied.', ...problems].join(' ')
+  return ['mirroring has ended, and the final group offsets are being applied.', ...problems].join(
+    ' ',
+  )
 }
 
 function placesOf(

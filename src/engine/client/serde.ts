@@ -143,7 +143,10 @@ function checked<T>(
 ): T {
   const result = schema['~standard'].validate(value)
   if (typeof result !== 'object' || result === null || 'then' in result) {
-    throw new SluiceError(code, 'the validator returned a promise: only synchronous validators are supported')
+    throw new SluiceError(
+      code,
+      'the validator returned a promise: only synchronous validators are supported',
+    )
   }
   if ('issues' in result && Array.isArray(result.issues)) {
     const issues: readonly unknown[] = result.issues

@@ -157,7 +157,9 @@ export class Transaction {
   }
 
   /** Rejects further writes, which would otherwise miss the commit or land in the next transaction. */
-  end(why = new SluiceError('CLOSED', 'the transaction has ended: await every call inside it')): void {
+  end(
+    why = new SluiceError('CLOSED', 'the transaction has ended: await every call inside it'),
+  ): void {
     this.#over ??= why
   }
 
@@ -200,8 +202,7 @@ export class Transactions {
   async run<T>(work: (transaction: Transaction) => Promise<T>, call: CallOptions): Promise<T> {
     const { transactionalId, transactionTimeoutMs } = this.#options
     if (typeof (work as unknown) !== 'function') {
-      const message =
-        'transaction requires a function: producer.transaction(async (tx) => …)'
+      const message = 'transaction requires a function: producer.transaction(async (tx) => …)'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     if (this.#isRunning) {

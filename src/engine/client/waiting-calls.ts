@@ -53,7 +53,8 @@ export class WaitingCalls {
       const bound = isTooLarge
         ? `their limit is ${bytesMax} bytes (4 × bufferBytesMax)`
         : `waitingCountMax is ${waitingCountMax}`
-      const advice = 'await some sends before sending more, or use sendMany, which waits for buffer space'
+      const advice =
+        'await some sends before sending more, or use sendMany, which waits for buffer space'
       const message = `${this.#count} calls are already waiting, and ${bound}: ${advice}`
       throw new SluiceError('BUFFER_FULL', message)
     }

@@ -425,7 +425,10 @@ function checkLoop(options: object, passedOver: PassedOver): void {
   refuseForeign(options)
   for (const name of ['from', 'until', 'partitions']) {
     if (Reflect.get(options, name) === undefined) continue
-    const hint = name === 'from' ? '. Set the start position of a new group with client.consumer({ group, from })' : ''
+    const hint =
+      name === 'from'
+        ? '. Set the start position of a new group with client.consumer({ group, from })'
+        : ''
     passedOver.tell(`${name} is ignored: it is for consumers without a group${hint}`)
   }
 }

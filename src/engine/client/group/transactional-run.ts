@@ -207,7 +207,8 @@ export class TransactionalRun<K, V> {
     try {
       await this.#parts.work.giveUp(record, failure, transaction)
     } catch (error) {
-      if (!(error instanceof LetterTooLarge)) throw new FinalError('the run is stopping', { cause: error })
+      if (!(error instanceof LetterTooLarge))
+        throw new FinalError('the run is stopping', { cause: error })
       // A transaction that was refused a record cannot be committed.
       const pauses = new Backoff(defaultBackoff, this.#parts.ports.entropy)
       const { offset } = record

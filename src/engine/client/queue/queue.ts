@@ -110,7 +110,8 @@ export class Queue<K, V> {
     const retryTopic = nameOf(options.retry?.topic ?? `${topic.name}.${group}.retry`)
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
     if (new Set([topic.name, retryTopic, deadLetter]).size < 3) {
-      const message = 'the queue, its retry topic and its dead-letter topic must be three different topics'
+      const message =
+        'the queue, its retry topic and its dead-letter topic must be three different topics'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const used: string[] = []

@@ -187,7 +187,10 @@ function textOf({ type = 'AVRO', text, references = [] }: NewSchema): SchemaText
   checkWord('type', type, schemaTypes)
   for (const { version } of references) checkedNumber('a version', version)
   if (typeof (text as unknown) === 'string') return { type, text, references }
-  throw new SluiceError('INVALID_ARGUMENT', 'a schema must be { type, text }, where text is a string')
+  throw new SluiceError(
+    'INVALID_ARGUMENT',
+    'a schema must be { type, text }, where text is a string',
+  )
 }
 
 function checkWord(name: string, word: string | undefined, words: readonly string[]): void {

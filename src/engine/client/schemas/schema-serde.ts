@@ -186,5 +186,8 @@ function unreadable(message: string): SluiceError {
 function unbound(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): SluiceError {
   const where =
     'as the key or value of a topic that is given to a producer or consumer, or that a topology names'
-  return new SluiceError(code, `a serde with a schema gets its schema IDs from a cluster: use it ${where}`)
+  return new SluiceError(
+    code,
+    `a serde with a schema gets its schema IDs from a cluster: use it ${where}`,
+  )
 }

@@ -202,9 +202,9 @@ test('a send is refused with the field, and a schema that is only looked up work
   await expect(producer.sendMany(orders, [{ value }])).rejects.toThrow(
     'Order.count is written as long and read as int',
   )
-  expect(() => serde.avro(first).serialize(value)).toThrow('gets its ids from a cluster')
+  expect(() => serde.avro(first).serialize(value)).toThrow('gets its schema IDs from a cluster')
   expect(() => serde.avro(first, { registry: 'http://localhost:8081' as never })).toThrow(
-    'that of the client’s cluster',
+    'uses its cluster’s registry',
   )
 })
 
@@ -365,7 +365,7 @@ test('the test driver runs such a topology without a cluster', () => {
 test('what JSON cannot hold is refused also where the schema is open', () => {
   const open = topic('open', { value: serde.json<unknown>({}, { registry: true }) })
   for (const a of [NaN, new Set([1]), Uint8Array.of(1), 1n])
-    expect(() => recordOf(open, { value: { a } })).toThrow(/a is .*JSON cannot hold/)
+    expect(() => recordOf(open, { value: { a } })).toThrow(/a is .*JSON cannot represent/)
 })
 
 test('records of another registry’s schema are read, though its defaults are wrong and its root is a union', async () => {

@@ -42,7 +42,7 @@ test('a state that cannot be read back is refused with its first record', () => 
   const driver = new TopologyTestDriver(builder.build())
   expect(() => {
     driver.pipe(orders, { key: 'a', value: 'x' })
-  }).toThrow('seen could not write a record: the value is a Set, which JSON cannot hold')
+  }).toThrow('seen could not write a record: the value is a Set, which JSON cannot represent')
 })
 
 test('two operators cannot have one store', () => {
@@ -179,7 +179,7 @@ test('a missing value is refused by a serde that takes none, with the topic and 
   const driver = new TopologyTestDriver(builder.build())
   expect(() => {
     driver.pipe(orders, { key: 'a' })
-  }).toThrow('incoming could not read a record: the record is null here')
+  }).toThrow('incoming could not read a record: the key or value is null')
 })
 
 test('a topic that nobody reads and a store that nobody has are named', () => {

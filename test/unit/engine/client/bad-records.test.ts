@@ -195,7 +195,7 @@ test('sendMany takes all records but those that make no sense, and says how many
   })
   const sending = producer.sendMany('t', records as { value: string }[])
   await expect(sending).rejects.toThrow(
-    /^4 records of the call were refused, and the other 96 taken\. The first: .*99/,
+    /^4 records of the call were rejected, and the other 96 accepted\. First error: .*99/,
   )
   await producer.flush()
   expect(await keysIn(client, 't', 96)).toHaveLength(96)

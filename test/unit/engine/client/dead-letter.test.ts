@@ -10,7 +10,7 @@ test.each([
   ],
   [{ code: 42, message: 'of a library without Error' }, 'of a library without Error'],
   [undefined, 'undefined'],
-  [Object.create(null), 'something that has no text was thrown'],
+  [Object.create(null), 'the thrown value cannot be converted to a string'],
 ])('a handler that throws %o fails with the reason %j', (thrown: unknown, reason) => {
   expect(reasonOf(thrown)).toBe(reason)
 })

@@ -30,25 +30,19 @@ test('options of other clients are refused with their names here', async () => {
   await using real = new Client()
   const client = untyped(real)
   const refused: readonly (readonly [() => unknown, string])[] = [
-    [
-      () => newClient({ brokers: ['a:1'] }),
-      "brokers, here it is new Client({ bootstrap: 'host:7092",
-    ],
+    [() => newClient({ brokers: ['a:1'] }), "brokers, use new Client({ bootstrap: 'host:7092"],
     [() => newClient('127.0.0.1:7092'), "an object, such as { bootstrap: '127.0.0.1:7092' }"],
-    [() => client.consumer({ groupId: 'x' }), 'groupId, here it is client.consumer({ group })'],
+    [() => client.consumer({ groupId: 'x' }), 'groupId, use client.consumer({ group })'],
     [
       () => client.consumer({ group: 'x', fromBeginning: true }),
-      "here it is client.consumer({ from: 'earliest' })",
+      "use client.consumer({ from: 'earliest' })",
     ],
-    [() => client.consumer({ topics: ['t'] }), 'here it is consumer.subscribe('],
-    [() => client.consumer({ clientId: 'x' }), 'clientId, here it is new Client({ clientId })'],
-    [
-      () => client.consumer({ sessionTimeout: 1 }),
-      'there is no option sessionTimeout, leave it out',
-    ],
+    [() => client.consumer({ topics: ['t'] }), 'use consumer.subscribe('],
+    [() => client.consumer({ clientId: 'x' }), 'clientId, use new Client({ clientId })'],
+    [() => client.consumer({ sessionTimeout: 1 }), 'there is no option sessionTimeout, remove it'],
     [() => client.consumer('billing'), "an object, such as { group: 'billing' }"],
     [() => client.consumer({ group: undefined }), 'group is undefined: a group needs a name'],
-    [() => client.producer({ acks: -1 }), "acks is -1, here it is acks: 'all'"],
+    [() => client.producer({ acks: -1 }), "acks is -1, use acks: 'all'"],
     [() => client.producer({ lingreMs: 1 }), 'there is no option lingreMs, did you mean lingerMs?'],
   ]
   for (const [call, words] of refused) expect(call).toThrow(words)
@@ -60,16 +54,16 @@ test('calls in the shape of other clients are refused, none waits for a topic wi
   const member = client.consumer({ group: 'g' })
   const send = client.producer().send({ topic: 't', messages: [] })
   await expect(send).rejects.toThrow('and not an object with topic, messages')
-  expect(() => member.subscribe({ topics: ['t'] })).toThrow('the first argument is a topic')
-  expect(() => member.subscribe()).toThrow('and not undefined')
+  expect(() => member.subscribe({ topics: ['t'] })).toThrow('the first argument must be a topic')
+  expect(() => member.subscribe()).toThrow('), not undefined')
   expect(() => member.subscribe('t', { fromBeginning: true })).toThrow("from: 'earliest'")
   await expect(member.batches({ topic: 't' }).next()).rejects.toThrow('a topic')
   const reading = client.consumer().subscribe('t', { fromBeginning: true }).next()
   await expect(reading).rejects.toThrow("from: 'earliest'")
   const running = member.run(topic('t'), () => undefined, { eachMessage: () => undefined })
-  await expect(running).rejects.toThrow("here it is consumer.run('orders', async (record) => …)")
+  await expect(running).rejects.toThrow("use consumer.run('orders', async (record) => …)")
   const creating = client.admin.createTopic('t', { numPartitions: 3 })
-  await expect(creating).rejects.toThrow('numPartitions, here it is partitions')
+  await expect(creating).rejects.toThrow('numPartitions, use partitions')
 })
 
 test('what a call would pass over or misread is refused, with what to write', async () => {
@@ -83,9 +77,9 @@ test('what a call would pass over or misread is refused, with what to write', as
     [() => member.subscribe(/t.*/g), 'not the pattern /t.*/g: client.admin.listTopics()'],
     [
       async () => client.consumer().subscribe('t', { from: 3n }).next(),
-      'begin: 3n, an offset is a number',
+      'position: 3n, an offset must be a number',
     ],
-    [async () => send('ab'), 'headers are { name: value }'],
+    [async () => send('ab'), 'headers must be { name: value }'],
     [async () => send([{ key: 'a', value: 'b' }]), 'a header in a list has no name'],
   ]
   for (const [call, words] of refused)
@@ -99,7 +93,7 @@ test('a reset that could be misread moves no offset', async () => {
   await client.admin.createTopic('t', { partitions: 1 })
   for (const value of ['a', 'b']) await client.producer().send('t', { value })
   await groups.resetOffsets('g', { offset: 1 }, { topic: 't' })
-  const place = "is 'earliest', 'latest', { offset }, { timestampMs } or { shift }"
+  const place = "must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }"
   const refused: readonly (readonly [unknown, object, string])[] = [
     ['start', {}, place],
     [0, {}, place],

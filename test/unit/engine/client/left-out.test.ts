@@ -28,7 +28,7 @@ const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknow
       await fill(client, 10)
       await client.admin.deleteRecords('t', [{ partition: 0, before: 15 }])
     },
-    'Offsets 5 to 14 of t-0 were deleted unread. Reading goes on at 15.',
+    'Offsets 5 to 14 of t-0 were deleted before they were consumed. Resuming at 15.',
   ],
   'the topic is made anew': [
     async ({ client, cluster }) => {
@@ -36,7 +36,7 @@ const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknow
       await cluster.advance(100)
       await client.admin.createTopic('t', { partitions: 1 })
     },
-    'Topic t was deleted and created anew: it is read from its beginning.',
+    'Topic t was deleted and recreated: consuming from the beginning.',
   ],
 }
 

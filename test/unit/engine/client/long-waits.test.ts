@@ -69,7 +69,7 @@ test('a cluster that is away is said once, and names its addresses when time run
   await cluster.kill(1)
   const late = errorOf(producer.send('t', { value: 'y' }, { timeoutMs: 8000 }))
   expect(await late).toMatchObject({ code: 'TIMED_OUT', cause: { code: 'BROKER_UNREACHABLE' } })
-  expect(said.filter((line) => line.includes('no broker answered at node-1'))).toHaveLength(1)
+  expect(said.filter((line) => line.includes('no broker responded at node-1'))).toHaveLength(1)
 })
 
 test('when a cluster was made anew at the same addresses, all parts of a client end with that', async () => {
@@ -192,7 +192,7 @@ test('a worker that starts before its cluster waits for it, and says so', async 
     .consumer({ group: 'g', from: 'earliest' })
     .run('t', ({ offset }) => seen.push(offset))
   await cluster.advance(30_000)
-  expect(reasons.join()).toContain('no broker answered')
+  expect(reasons.join()).toContain('no broker responded')
   await cluster.start(1)
   await cluster.waitUntil(() => seen.length === 1)
   await client.close()

@@ -171,7 +171,7 @@ test('without a logger or onEvent, a group that does not get on is a warning wit
     await sleep(3000)
     expect(warnings).toEqual([
       expect.stringMatching(
-        /^Group g does not get on in jobs-0\. The record at offset 0 is not done/,
+        /^Group g is making no progress on jobs-0\. The record at offset 0 is not done/,
       ),
     ])
     await consumer.close()
@@ -184,13 +184,13 @@ test('a call of run that makes no sense is refused by name before a record is re
     const consumer = client.consumer(group)
     const never = () => expect.fail('nothing was to be read')
     const wrong = [
-      [undefined, {}, /run needs a function/],
+      [undefined, {}, /run requires a handler function/],
       [never, { fromBeginning: true }, /no option fromBeginning/],
       [never, { concurrency: { by: 'partitions' } }, /concurrency.by is partitions/],
       [never, { concurrency: { by: 'key', max: 0 } }, /concurrency.max is 0/],
       [never, { retry: { attempts: Number.NaN } }, /retry.attempts is NaN/],
-      [never, { deadLetter: 'jobs' }, /deadLetter is jobs, which this run reads/],
-      [never, { deadLetter: jobs }, /deadLetter is jobs, which this run reads/],
+      [never, { deadLetter: 'jobs' }, /deadLetter is jobs, which this run consumes/],
+      [never, { deadLetter: jobs }, /deadLetter is jobs, which this run consumes/],
     ] as const
     for (const [handler, options, message] of wrong) {
       // @ts-expect-error -- as JavaScript without types may call it
@@ -241,18 +241,18 @@ const runningOnNothing: Use = async (client, stage) => {
 
 test.each<[string, Use]>([
   ['an object, such as retry: { attempts: 5 }', runningWith({ retry: 3 })],
-  ['no option retries, here it is retry: { attempts }', runningWith({ retry: { retries: 3 } })],
+  ['no option retries, use retry: { attempts }', runningWith({ retry: { retries: 3 } })],
   ['no option maxx, did you mean max', runningWith({ concurrency: { by: 'key', maxx: 1 } })],
   ['client.consumer({ group, from })', looping('subscribe', { from: 'earliest' })],
   ['until is ignored', looping('subscribe', { until: 'end' })],
   ['partitions is ignored', looping('batches', { partitions: [0] })],
-  ['its list of topics is empty', runningOnNothing],
-  ['timestamp of a record is ignored, here it is timestampMs', sending({}, { timestamp: '5' })],
+  ['its topic list is empty', runningOnNothing],
+  ['timestamp of a record is ignored, use timestampMs', sending({}, { timestamp: '5' })],
   ['header of a record is ignored, did you mean headers', sending({ header: {} })],
   ['headers of a record are ignored', sending({ headers: false }, { headers: 0 })],
   ['resetOffsets has no option reason', resetting({ offset: '1' }, { reason: 'replay' }, 1)],
-  ["takes 'LATEST' for 'latest'", resetting('LATEST', {}, 3)],
-  ["an offset below 0 for 'earliest'", resetting({ offset: -97 }, {}, 0)],
+  ["treats 'LATEST' as 'latest'", resetting('LATEST', {}, 3)],
+  ["a negative offset as 'earliest'", resetting({ offset: -97 }, {}, 0)],
 ])(
   'a call goes on without an argument that has no effect, and warns once: %s',
   async (words, use) => {

@@ -78,7 +78,7 @@ test('a validator checks what is written and what is read', () => {
   const json = serde.json(counted)
   expect(json.deserialize(json.serialize({ n: 1 }))).toEqual({ n: 1 })
   expect(codeOf(() => json.deserialize(utf8('{"n":"1"}')))).toBe(
-    'DESERIALIZATION_FAILED: the validator refused the value: n is not a number',
+    'DESERIALIZATION_FAILED: the validator rejected the value: n is not a number',
   )
   const wrong: unknown = { n: 'x' }
   expect(codeOf(() => json.serialize(wrong as { n: number }))).toMatch(/^SERIALIZATION_FAILED/)
@@ -88,7 +88,9 @@ test('a validator that answers with a promise is refused by name', () => {
   const later: StandardSchema<string> = {
     '~standard': { validate: async (value) => Promise.resolve({ value }) },
   }
-  expect(codeOf(() => serde.json(later).serialize('x'))).toMatch('only synchronous ones work')
+  expect(codeOf(() => serde.json(later).serialize('x'))).toMatch(
+    'only synchronous validators are supported',
+  )
 })
 
 test('null is refused unless the serde is nullable', () => {
@@ -111,7 +113,7 @@ test('bytes that are not what the serde reads are refused by name', () => {
 test('what is no text is refused by the serde for text', () => {
   const wrong = 5 as unknown as string
   expect(codeOf(() => serde.string.serialize(wrong))).toBe(
-    'SERIALIZATION_FAILED: serde.string takes text, and this is of type number',
+    'SERIALIZATION_FAILED: serde.string requires a string, not a value of type number',
   )
 })
 
@@ -177,7 +179,7 @@ test('what serde.json writes is read as it was, and anything else is refused wit
     try {
       bytes = json.serialize(value)
     } catch (cause) {
-      expect(String(cause)).toMatch(/which JSON cannot hold|undefined is not JSON/)
+      expect(String(cause)).toMatch(/which JSON cannot represent|undefined is not JSON/)
       return
     }
     expect(json.deserialize(bytes)).toEqual(plain(value))
@@ -193,12 +195,12 @@ test.each([
   [[Number.NaN], '[0] is NaN'],
   [new Uint8Array(2), 'the value is bytes'],
   [{ at: new Date('never') }, 'at is an invalid Date'],
-  [{ query: new URLSearchParams('a=b') }, 'query is an iterable and no array'],
-  [[new Headers({ a: 'b' })], '[0] is an iterable and no array'],
+  [{ query: new URLSearchParams('a=b') }, 'query is a non-array iterable'],
+  [[new Headers({ a: 'b' })], '[0] is a non-array iterable'],
   [{ why: new Error('x') }, 'why is an Error'],
 ])('serde.json names what JSON cannot hold: %o', (value, message) => {
   expect(codeOf(() => serde.json().serialize(value))).toContain(
-    `${message}, which JSON cannot hold`,
+    `${message}, which JSON cannot represent`,
   )
 })
 

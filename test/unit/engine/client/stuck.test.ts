@@ -49,7 +49,7 @@ test('a handler that does not end is told once, with its offset', async () => {
     })
     await cluster.advance(3000)
     const cause = expect.stringContaining(
-      'offset 1 is not done: its handler has not ended',
+      'offset 1 is not done: its handler is still running',
     ) as string
     expect(stuck).toEqual([{ type: 'stuck', partitions: first, cause }])
     await consumer.close()
@@ -68,7 +68,11 @@ test('a paused partition is stuck only when records come to it', async () => {
     await client.producer().send(jobs, { value: 'a' })
     await cluster.advance(1500)
     expect(stuck).toEqual([
-      { type: 'stuck', partitions: first, cause: 'It is paused: resume() goes on.' },
+      {
+        type: 'stuck',
+        partitions: first,
+        cause: 'The partition is paused: call resume() to continue.',
+      },
     ])
     stop.abort()
     await running
@@ -105,7 +109,7 @@ test('a member whose instance id is taken says at once by whom', async () => {
     await cluster.waitUntil(() => first.assignment().length === 1)
     running.push(second.run(jobs, () => undefined))
     await cluster.advance(3000)
-    expect(causes).toEqual([expect.stringMatching(/^stuck 0 This consumer waits .*pod-1/)])
+    expect(causes).toEqual([expect.stringMatching(/^stuck 0 This consumer is waiting .*pod-1/)])
     await Promise.all([first.close(), second.close()])
     await Promise.all(running)
   })

@@ -66,7 +66,7 @@ test('a promotion waits for open transactions, for writers, and for offsets that
     const promoted = await stage.mirrors.promote({
       onWaiting: (reason) => {
         if (log.endOffset < 5) stage.fill(log, 1)
-        if (reason.includes('last offsets') && ++waitCount === 10)
+        if (reason.includes('final group offsets') && ++waitCount === 10)
           stage.kafka.commit('billing', 'orders-0', 2)
       },
     })

@@ -75,7 +75,7 @@ test('__scheduled takes nothing but records for later, and cannot be given a ret
     const hasty = client.producer({ acks: 1 })
     await expect(hasty.send('jobs', { value: 'x', delayMs: 1 })).rejects.toThrow("acks: 'all'")
     for (const id of ['', 'abc', '7-1'])
-      await expect(admin.scheduled.cancel(id)).rejects.toThrow('is no scheduleId')
+      await expect(admin.scheduled.cancel(id)).rejects.toThrow('is not a scheduleId')
   })
 })
 

@@ -158,7 +158,7 @@ test('without a topic for dead letters a record is given up with a word, after f
   await cluster.waitUntil(() => warnings.length > 0)
   await client.close()
   await running
-  expect(warnings).toEqual([expect.stringContaining('gave up jobs-0 at offset 0: try 5')])
+  expect(warnings).toEqual([expect.stringContaining('discarded jobs-0 at offset 0: try 5')])
 })
 
 test('a long handler keeps its record, also when the leader dies', async () => {
@@ -352,7 +352,7 @@ test('a worker that was silent for longer than its lock is told so, and what it 
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
 })
 
-test('a run ends within seconds while its cluster is gone, and says that records will come again', async () => {
+test('a run ends within seconds while its cluster is gone, and says that records will be redelivered', async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   await using client = cluster.client({
@@ -367,7 +367,7 @@ test('a run ends within seconds while its cluster is gone, and says that records
     await queue.close()
   })
   expect(cluster.nowMs() - sinceMs).toBeLessThan(16_000)
-  expect(warnings.join()).toContain('will come again')
+  expect(warnings.join()).toContain('will be redelivered')
 })
 
 test('a worker goes on with a topic that was made anew, whose records have other ids', async () => {
@@ -428,14 +428,17 @@ test('workers get no record of an aborted transaction, nor of a marker, and are 
 })
 
 test.each([
-  [{ concurrency: { by: 'key' } }, 'concurrency is {"by":"key"}, it must be a whole number'],
+  [{ concurrency: { by: 'key' } }, 'concurrency is {"by":"key"}, it must be a positive integer'],
   [{ concurrency: 0 }, 'concurrency is 0'],
-  [{ attempts: 3 }, 'here it is retry: { attempts }'],
+  [{ attempts: 3 }, 'use retry: { attempts }'],
   [{ retry: { attemps: 3 } }, 'did you mean attempts?'],
-  [{ retry: { backoff: { type: 'fixed', delay: 5 } } }, 'retry.backoff is { initialMs, maxMs }'],
+  [
+    { retry: { backoff: { type: 'fixed', delay: 5 } } },
+    'retry.backoff must be { initialMs, maxMs }',
+  ],
   [{ onFailure: 'skip' }, 'onFailure is "skip", it must be a function'],
   [{ retry: { when: true } }, 'retry.when is true, it must be a function'],
-  [{ deadLetter: 'jobs' }, 'three topics'],
+  [{ deadLetter: 'jobs' }, 'three different topics'],
 ])('run refuses %j before it reads', async (options, message) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()

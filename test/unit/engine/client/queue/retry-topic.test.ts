@@ -55,7 +55,9 @@ test.each([
       'cleanup.policy': 'delete',
     })
     expect((await client.admin.describeTopic(name)).partitions[0]?.replicas).toHaveLength(2)
-    expect(warnings).toEqual(isHidden ? [expect.stringMatching(/for ever.*no right/)] : [])
+    expect(warnings).toEqual(
+      isHidden ? [expect.stringMatching(/unlimited retention.*no right/)] : [],
+    )
   },
 )
 

@@ -59,7 +59,7 @@ test('a record that has had more tries than a new program allows is told to be t
   )
   const onFailure = (): 'stop' => 'stop'
   const after = client.queue(jobs, group).run(() => 0, { retry: { attempts: 2 }, onFailure })
-  await expect(after).rejects.toThrow(/6 deliveries are more than .* attempts was lowered/)
+  await expect(after).rejects.toThrow(/6 deliveries exceed .* attempts was lowered/)
 })
 
 test('many handlers that wait out an outage put few listeners on any signal, and end with their run', async () => {
