@@ -261,9 +261,7 @@ export class GroupSession implements MemberHost {
         this.#member = undefined
         const message = 'The coordinator rejected this member.'
         this.lost({ ok: false, code: 'UNKNOWN_MEMBER_ID', message })
-        this.reading.fail(
-          sluiceErrorOf(cause, `maintaining membership of group ${this.#options.group}`),
-        )
+        this.reading.fail(sluiceErrorOf(cause, `heartbeating in group ${this.#options.group}`))
       }
     })
     this.#lifecycle.spawn('commit', async (signal) => this.#commitRegularly(signal))
@@ -465,8 +463,7 @@ export class GroupSession implements MemberHost {
 
   #whyReleased({ reader }: GroupPartition): string {
     if (this.isClosed) return 'This consumer was closed.'
-    if (!this.#topicNames.includes(reader.topic))
-      return 'The subscription of this consumer changed.'
+    if (!this.#topicNames.includes(reader.topic)) return 'The subscription changed.'
     return 'The partitions were reassigned to another member.'
   }
 

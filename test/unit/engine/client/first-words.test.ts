@@ -53,7 +53,7 @@ test('calls in the shape of other clients are refused, none waits for a topic wi
   const client = untyped(real)
   const member = client.consumer({ group: 'g' })
   const send = client.producer().send({ topic: 't', messages: [] })
-  await expect(send).rejects.toThrow('and not an object with topic, messages')
+  await expect(send).rejects.toThrow('), not an object with topic, messages')
   expect(() => member.subscribe({ topics: ['t'] })).toThrow('the first argument must be a topic')
   expect(() => member.subscribe()).toThrow('), not undefined')
   expect(() => member.subscribe('t', { fromBeginning: true })).toThrow("from: 'earliest'")
@@ -124,7 +124,7 @@ test('numbers, truth values and lists in a config stand for their texts, and nul
   await admin.alterConfig(resource, { 'retention.bytes': null } as never)
   await admin.alterConfig(resource, { 'cleanup.policy': ['compact', 'delete'] } as never)
   await expect(admin.alterConfig(resource, { 'retention.ms': {} } as never)).rejects.toThrow(
-    'the value of retention.ms is no text',
+    'the value of retention.ms must be a string',
   )
   expect((await admin.describeTopic('t')).config).toEqual({
     'cleanup.policy': 'compact,delete',
