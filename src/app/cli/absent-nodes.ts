@@ -21,12 +21,11 @@ export async function withState<T>(shell: Shell, work: (client: Client) => Promi
   return withClient(shell, async (client) => {
     const answer = await work(client).catch(async (cause: unknown) => {
       if (await isFailureWithoutController(client, cause))
-        warnOfNoController(shell, 'no broker takes the place of one that is down')
+        warnOfNoController(shell, 'leaders on failed brokers cannot fail over')
       throw cause
     })
     const { controllerId } = await client.admin.describeCluster()
-    if (controllerId === undefined)
-      warnOfNoController(shell, 'this is the last that was heard, and may be true no more')
+    if (controllerId === undefined) warnOfNoController(shell, 'this result may be stale')
     return answer
   })
 }
@@ -92,7 +91,9 @@ export function noteAwaitedBrokers(
     )
   })
   for (const id of new Set(awaited))
-    shell.note(`Moves wait for broker ${id} until it ${down.includes(id) ? 'runs' : 'is in sync'}.`)
+    shell.note(
+      `Reassignments wait for broker ${id} until it ${down.includes(id) ? 'is running' : 'is in sync'}.`,
+    )
 }
 
 /** Names the brokers that are down and have replicas of a topic that was just made, or has grown. */
@@ -106,8 +107,7 @@ export async function noteAbsentReplicas(
     if (down.length === 0) return
     const { partitions } = await admin.describeTopic(topic)
     const held = down.filter((id) => partitions.some((one) => one.replicas.some((at) => at === id)))
-    if (held.length > 0)
-      shell.note(`${areDown(held)}: ${topic} has fewer copies in sync than replicas for now.`)
+    if (held.length > 0) shell.note(`${areDown(held)}: ${topic} is under-replicated for now.`)
   } catch (cause) {
     // The topic is made. A user who may not describe it hears nothing of its replicas.
     if (!(cause instanceof Error && cause.name === 'SluiceError')) throw cause

@@ -23,7 +23,7 @@ export class AckedLog {
     stream.on('error', (cause) => {
       this.#failure ??= new CommandError(
         'FAILED',
-        `The file ${path} cannot be written: ${cause.message}.`,
+        `Cannot write the file ${path}: ${cause.message}.`,
       )
       this.#abort.abort(this.#failure)
     })

@@ -19,7 +19,7 @@ export async function suggest(
   if (principal !== undefined && !principal.startsWith('User:'))
     throw new CommandError(
       'USAGE',
-      `--principal takes 'User:${principal}', with the type before the name.`,
+      `--principal needs the principal type, as in 'User:${principal}'.`,
     )
   const timestampMs = Math.max(0, Math.floor(Date.now() - durationMs(since, '--since')))
   const shell = Shell.of(command)
@@ -32,11 +32,12 @@ export async function suggest(
     return suggestions.all()
   })
   const commands = found.map(({ command: text, isDenied }) =>
-    isDenied ? `# an entry denies this: ${text}` : text,
+    isDenied ? `# blocked by a deny ACL: ${text}` : text,
   )
   shell.answer(found, commands.join('\n'))
-  if (found.length === 0) shell.note(`No right that was refused within ${since} is still missing.`)
-  else shell.note('Whoever asks for something gets onto this list: read it before you run it.')
+  if (found.length === 0)
+    shell.note(`No permission that was denied in the last ${since} is still missing.`)
+  else shell.note('Any denied request adds a line to this list. Review it before you run it.')
 }
 
 /** The audit topic is made with its first line. */
@@ -58,6 +59,6 @@ async function auditTopic({ admin }: Client): Promise<string> {
   if (topic !== '') return topic
   throw new CommandError(
     'FAILED',
-    'Refusals are not kept here: set audit.log.topic=audit in the file of every node, and restart them one by one.',
+    'Denied requests are not logged to a topic. Set audit.log.topic=audit on every node, then do a rolling restart.',
   )
 }

@@ -88,7 +88,7 @@ async function list(options: AclOptions, command: Command): Promise<void> {
 async function add(options: AclOptions, command: Command): Promise<void> {
   const { principal, host = '*', deny } = options
   if (principal === undefined)
-    throw new CommandError('USAGE', 'Say who it is about: --principal User:NAME.')
+    throw new CommandError('USAGE', 'Specify the principal: --principal User:NAME.')
   const entries = wantedOf(options).map(([resource, operation]): Acl => ({
     ...resource,
     patternType: patternOf(options),
@@ -105,7 +105,10 @@ async function add(options: AclOptions, command: Command): Promise<void> {
 async function remove(options: AclOptions, command: Command): Promise<void> {
   const filters = filtersOf(options)
   if (filters.some((filter) => Object.keys(filter).length === 0))
-    throw new CommandError('USAGE', 'Say which entries: --principal User:NAME, --topic NAME, …')
+    throw new CommandError(
+      'USAGE',
+      'Specify which ACLs to remove: --principal User:NAME, --topic NAME, …',
+    )
   const shell = Shell.of(command)
   const removed = await withClient(shell, async ({ admin }) => {
     const all: Acl[] = []
@@ -152,7 +155,7 @@ function operationsOf({ operation = [] }: AclOptions): readonly AclOperation[] {
     const known = operationNames.find((name) => plain(name) === plain(text))
     if (known !== undefined) return known
     const all = operationNames.join(', ')
-    throw new CommandError('USAGE', `There is no operation ${text}: there are ${all}.`)
+    throw new CommandError('USAGE', `Unknown operation ${text}. Valid operations: ${all}.`)
   })
 }
 
@@ -188,7 +191,7 @@ function wantedOf(options: AclOptions): readonly (readonly [AclResource, AclOper
   if (wanted.length > 0) return wanted
   throw new CommandError(
     'USAGE',
-    'Say what is allowed, and on what: --operation read --topic orders, or --producer --topic orders.',
+    'Specify an operation and a resource, such as --operation read --topic orders, or --producer --topic orders.',
   )
 }
 

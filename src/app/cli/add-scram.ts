@@ -42,9 +42,9 @@ export function firstUserIn(
   if (mechanism === undefined || name === '' || password === '' || !isBounded)
     throw new CommandError(
       'USAGE',
-      "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with iterations=4096 to 16384 if wanted.",
+      "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with optional iterations=4096 to 16384.",
     )
   if (!/^\d+$/.test(count))
-    note(`The iterations of --add-scram are no whole number: ${iterations} are taken.`)
+    note(`The iteration count of --add-scram is not an integer. Using ${iterations}.`)
   return { mechanism, name, password, iterations }
 }

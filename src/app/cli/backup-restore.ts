@@ -135,7 +135,7 @@ async function restoreOne(
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
       return unfinishedSentence(name, cause)
     if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS') throw cause
-    shell.note(`Topic ${name} exists, and is left as it is.`)
+    shell.note(`Topic ${name} already exists and was skipped.`)
     return undefined
   } finally {
     shell.endProgress()
@@ -179,9 +179,9 @@ function reporting(
 
 function unfinishedSentence(name: string, { message }: ObjectStoreFault): string {
   return [
-    `Topic ${name} is restored only in part, and takes no new records yet. Its backup has lost`,
+    `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
     ...message.split('\n').map((line) => `  ${line}`),
-    'Put these objects back and run the command again, or add --skip-damaged to go on without them.',
+    'Put these objects back and run the command again, or add --skip-damaged to continue without them.',
   ].join('\n')
 }
 
@@ -197,14 +197,13 @@ async function bringSchemas(
     const versions = restored.versionCount === 1 ? '1 version' : `${restored.versionCount} versions`
     shell.note(
       [
-        `${whose} are restored with their ids: ${versions}. The registry is on.`,
+        `${whose} were restored with their IDs: ${versions}. The registry is enabled.`,
         ...restored.findings,
       ].join('\n'),
     )
   } catch (cause) {
     if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause
-    const advice =
-      'No topic was restored. For topics whose records have no schemas, add --no-schemas.'
+    const advice = 'No topic was restored. If the records use no schemas, add --no-schemas.'
     throw new CommandError(
       'FAILED',
       `${whose} cannot be restored: ${cause.message.replace(/\.$/, '')}. ${advice}`,
@@ -218,7 +217,7 @@ function restoreOptionsOf(
   shell: Shell,
 ): RestoreOptions {
   if (names.length > 0 === (flags.all === true))
-    throw new CommandError('USAGE', 'Name the topics to restore, or say --all.')
+    throw new CommandError('USAGE', 'Specify either the topics to restore or --all.')
   if (flags.as !== undefined && names.length !== 1)
     throw new CommandError('USAGE', '--as needs exactly one topic.')
   const factor = flags.replicationFactor
@@ -238,11 +237,8 @@ function checkSetAside(shell: Shell, wanted: readonly TopicBackup[]): void {
   if (plain.length === 0) return
   const nothing = `Nothing of ${plain.map(({ facts }) => facts.name).join(', ')} is set aside`
   if (plain.length === wanted.length)
-    throw new CommandError(
-      'FAILED',
-      `${nothing}: leave --set-aside out to restore the newest copy.`,
-    )
-  shell.note(`${nothing}, so the newest copy is restored.`)
+    throw new CommandError('FAILED', `${nothing}. Omit --set-aside to restore the newest backup.`)
+  shell.note(`${nothing}, so the newest backup is restored.`)
 }
 
 /** Says which topic was restored when it is a deleted one, or one of several with its name. */
@@ -251,7 +247,7 @@ function remarkOnChoice(shell: Shell, backup: TopicBackup, { topics }: FoundBack
   const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
   if (topics.filter((other) => other.facts.name === facts.name).length > 1)
     shell.note(
-      `The store has several topics ${facts.name}, and this was ${which}. Name another by its id.`,
+      `The store has several topics named ${facts.name}. Restored ${which}. To restore another, specify its ID.`,
     )
   else if (deletedAtMs !== undefined)
     shell.note(`The backup of ${facts.name} is of topic ${which}.`)
@@ -264,15 +260,15 @@ function sentenceOn(restored: RestoredTopic): string {
     (sum, { offsets }) => sum + (offsets ? offsets.to - offsets.from : 0),
     0,
   )
-  const lost = lostCount === 0 ? '' : ` ${lostCount} of these offsets have lost their records.`
+  const lost = lostCount === 0 ? '' : ` The records at ${lostCount} of these offsets are lost.`
   const where = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`
-  const positions = groups.length === 0 ? '' : `, and the positions of ${groups.join(', ')}`
+  const positions = groups.length === 0 ? '' : `, and the committed offsets of ${groups.join(', ')}`
   const leftOut = groupsLeftOut.map(
-    ({ group, reason }) => ` Group ${group} keeps its own positions: ${reason}.`,
+    ({ group, reason }) => ` Group ${group} keeps its current offsets: ${reason}.`,
   )
   if (settingsLeftOut.length > 0)
     leftOut.push(
-      ` Settings that name brokers of the old cluster are left out: ${settingsLeftOut.join(', ')}.`,
+      ` Skipped settings that refer to brokers of the old cluster: ${settingsLeftOut.join(', ')}.`,
     )
   return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${lost}${leftOut.join('')}`
 }

@@ -34,7 +34,7 @@ export async function findBackups(
   if (url === '')
     throw new CommandError(
       'USAGE',
-      'Say where the store is: --store s3://BUCKET/PREFIX, or --node-config FILE.',
+      'Specify the object store: --store s3://BUCKET/PREFIX or --node-config FILE.',
     )
   const store = await openObjectStore({ url, endpoint, region }).catch((cause: unknown) => {
     throw cause instanceof ObjectStoreFault ? new CommandError('USAGE', cause.message) : cause

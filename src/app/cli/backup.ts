@@ -85,7 +85,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
       'PARTITIONS',
       'OFFSETS',
       'SIZE',
-      'NEWEST COPY',
+      'LAST UPLOAD',
       'NEWEST RECORD',
       'REMARK',
     ],
@@ -97,7 +97,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
       newestRecordsIn(row),
       [
         ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
-        ...(lackingIn(row) === '' ? [] : [`no copy of ${lackingIn(row)}`]),
+        ...(lackingIn(row) === '' ? [] : [`no backup of ${lackingIn(row)}`]),
         ...(row.hasSetAside ? ['more with --set-aside'] : []),
         ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
           ? ['has timestamps in the future']
@@ -116,7 +116,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
   if (rows.length === 0)
     shell.note(
-      'No topic is there. Is the address that of the nodes, prefix included, and has a topic remote.storage.enable=true?',
+      'No backups found. Check that the URL and prefix match those of the nodes, and that a topic has remote.storage.enable=true.',
     )
 }
 

@@ -45,8 +45,8 @@ async function drain(id: string, options: DrainOptions, command: Command): Promi
     const leftCount = await empty(shell, client, { broker, wait: options.wait, rate })
     const text =
       leftCount === 0
-        ? `Broker ${broker} has no partitions any more, and gets no new ones.`
-        : `${leftCount} partitions are leaving broker ${broker}. How far they are shows: sluice reassign status`
+        ? `Broker ${broker} is drained: it has no replicas and gets no new ones.`
+        : `Moving ${leftCount} partitions off broker ${broker}. To see the progress: sluice reassign status`
     shell.answer({ broker, leftCount }, text)
   })
 }
@@ -58,8 +58,8 @@ async function undrain(id: string, _: object, command: Command): Promise<void> {
     const { brokers } = await client.admin.describeCluster()
     await mark(client, brokersMeant(brokers, broker), undefined)
   })
-  shell.answer({ broker }, `Broker ${broker} gets partitions again.`)
-  shell.note('This gives it its share of those that there are: sluice reassign apply')
+  shell.answer({ broker }, `Broker ${broker} accepts replicas again.`)
+  shell.note('To move existing partitions onto it: sluice reassign apply')
 }
 
 async function decommission(
@@ -78,9 +78,9 @@ async function decommission(
     const meant = brokersMeant(brokers, broker)
     let isTold = false
     while (isInService(await client.admin.describeCluster(), meant)) {
-      if (!isTold) shell.note(`Broker ${broker} is empty. ${stop}; this waits for that.`)
+      if (!isTold) shell.note(`Broker ${broker} is empty. ${stop}. Waiting for it to stop.`)
       isTold = true
-      const late = `Broker ${broker} is empty and still runs. ${stop}, then run this again.`
+      const late = `Broker ${broker} is empty but still running. ${stop}, then run this command again.`
       await pauseLooking(shell, sinceMs, late)
     }
     // The first broker goes last: a command that is cut off finds the others by it.
@@ -91,7 +91,7 @@ async function decommission(
   shell.answer({ broker }, `Broker ${broker} has left the cluster.`)
   for (const id of voterIds)
     shell.note(
-      `Node ${id} still counts as a voter of the quorum, which this ends: sluice quorum remove-voter ${id}`,
+      `Node ${id} is still a voter of the metadata quorum. To remove it: sluice quorum remove-voter ${id}`,
     )
 }
 
@@ -114,7 +114,7 @@ export function howToStop(brokers: readonly OnMachine[], id: number): string {
   if (last === id) return `Restart node ${broker.machine} with broker.processes=${index} now`
   throw new CommandError(
     'FAILED',
-    `Broker ${id} is not the last process of node ${broker.machine}, and a lower broker.processes stops the last one. Begin with: sluice broker decommission ${last}`,
+    `Broker ${id} is not the last process of node ${broker.machine}, and lowering broker.processes stops the last one. Start with: sluice broker decommission ${last}`,
   )
 }
 
@@ -139,7 +139,7 @@ async function empty(
   if (!ids.some((one) => one === broker))
     throw new CommandError(
       'FAILED',
-      `There is no broker ${broker}: the cluster has ${ids.join(', ')}.`,
+      `Broker ${broker} does not exist. Registered brokers: ${ids.join(', ')}.`,
     )
   const meant = brokersMeant(before.brokers, broker)
   // Throws when they have nowhere to go: then nothing is marked.

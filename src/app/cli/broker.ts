@@ -53,10 +53,10 @@ async function list(_: object, command: Command): Promise<void> {
       'STATE',
       'ADDRESS',
       'RACK',
-      'LEADS',
-      'HOLDS',
+      'LEADERS',
+      'REPLICAS',
       'CONTROLLER',
-      ...(isShared ? ['MACHINE'] : []),
+      ...(isShared ? ['HOST'] : []),
     ],
     rows: brokers.map((one) => [
       String(one.id),
@@ -103,7 +103,7 @@ function brokerOf({ brokers }: MetadataResponse, id: number): BrokerDescription 
   const found = brokers.find((broker) => broker.id === id)
   if (found !== undefined) return found
   const ids = brokers.map((one) => one.id).join(', ')
-  throw new CommandError('FAILED', `There is no broker ${id}: the cluster has ${ids}.`)
+  throw new CommandError('FAILED', `Broker ${id} does not exist. Registered brokers: ${ids}.`)
 }
 
 interface PrintedBroker {

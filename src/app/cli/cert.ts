@@ -52,14 +52,14 @@ function authority(options: CertOptions & { readonly name: string }, command: Co
   if (taken !== undefined)
     throw new CommandError(
       'FAILED',
-      `${taken} is there already, and certificates may depend on it: take another --dir.`,
+      `${taken} already exists, and certificates may depend on it. Use another --dir.`,
     )
   const made = asUsage(() => makeAuthority({ name: options.name, ...timesOf(options) }))
   mkdirSync(options.dir, { recursive: true })
   writeFileSync(keyFile, made.key, { mode: 0o600, flag: 'wx' })
   writeFileSync(file, made.certificate, { flag: 'wx' })
   const { until } = describe(made)
-  const text = `The authority is valid until ${until}. Nodes and clients get ${file}; ${keyFile} stays here.`
+  const text = `The CA is valid until ${until}. Distribute ${file} to nodes and clients, and keep ${keyFile} private.`
   Shell.of(command).answer({ file, keyFile, until }, text)
 }
 
@@ -71,13 +71,13 @@ function issue(
   if (!/^[\p{L}\p{N}_][\p{L}\p{N}_.@ -]*$/u.test(name) || name.toLowerCase() === 'ca')
     throw new CommandError(
       'USAGE',
-      `The name is that of a file, too: letters, digits and _ . @ -, and not ca. It cannot be '${name}'.`,
+      `Invalid certificate name '${name}'. It is also a file name: use letters, digits and _ . @ -, and do not use ca.`,
     )
   const [trusted, keyFile] = authorityFiles(options)
   if (!existsSync(trusted) || !existsSync(keyFile))
     throw new CommandError(
       'FAILED',
-      `${resolve(options.dir)} has no ca.pem and ca.key. Name their folder with --dir, or make them: ${commandLine('cert authority', [], { dir: options.dir })}`,
+      `${resolve(options.dir)} has no ca.pem and ca.key. Specify their directory with --dir, or create them: ${commandLine('cert authority', [], { dir: options.dir })}`,
     )
   const by = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
   const file = resolve(options.dir, `${name}.pem`)
@@ -90,9 +90,9 @@ function issue(
   const { principal, until } = describe(made)
   const use =
     hosts.length === 0
-      ? 'It names no host, so it is for a client.'
-      : `It is for ${hosts.join(', ')}.`
-  const text = `${file} has the certificate and the key of ${principal}, valid until ${until}. ${use}`
+      ? 'It has no host names, so it is a client certificate.'
+      : `It is valid for ${hosts.join(', ')}.`
+  const text = `${file} holds the certificate and key of ${principal}, valid until ${until}. ${use}`
   Shell.of(command).answer({ file, principal, hosts, until }, text)
 }
 

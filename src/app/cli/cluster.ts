@@ -102,7 +102,7 @@ function onNode(
       shell.answer(now, `Node ${node}: ${what ?? 'unknown'}.`)
       if (isReady === false)
         shell.note(
-          `It waits for other nodes, since too few voters of the quorum run: start all with: ${commandLine('cluster up', [], { dir })}`,
+          `The node is waiting for a majority of the quorum's voters. To start all nodes: ${commandLine('cluster up', [], { dir })}`,
         )
     },
   )
@@ -164,20 +164,21 @@ async function wipe(options: ClusterOptions & { yes?: boolean }, command: Comman
   // A script gets no question.
   if (
     options.yes !== true &&
-    (await confirm(`Remove ${options.dir} with all its records?`)) === false
+    (await confirm(`Delete ${options.dir} with all its records?`)) === false
   )
-    throw new CommandError('FAILED', 'Nothing was removed.')
+    throw new CommandError('FAILED', 'Nothing was deleted.')
   const outside = await local.wipe()
   const shell = Shell.of(command)
-  shell.answer({ dir: options.dir, wiped: true }, `${options.dir} is removed.`)
-  for (const path of outside) shell.note(`Records outside of it stay: ${path}`)
+  shell.answer({ dir: options.dir, wiped: true }, `Deleted ${options.dir}.`)
+  for (const path of outside) shell.note(`Data outside that directory was kept: ${path}`)
 }
 
 async function logs(id: string, { dir }: ClusterOptions): Promise<void> {
   const node = wholeNumber(id, { what: 'sluice cluster logs', min: 1 })
   const { nodes } = await new LocalCluster(dir).status()
   const found = nodes.find((one) => one.id === node)
-  if (found === undefined) throw new CommandError('FAILED', `There is no node ${node} in ${dir}.`)
+  if (found === undefined)
+    throw new CommandError('FAILED', `Node ${node} does not exist in ${dir}.`)
   process.stdout.write(await readFile(logFileOf(found.dir)))
 }
 

@@ -42,7 +42,7 @@ export function addCommand(program: Command): void {
     .action(async (shell: string) => {
       const script = ownEntry(scripts, shell)
       if (script === undefined)
-        throw new CommandError('USAGE', `Say bash, zsh or fish, not '${shell}'.`)
+        throw new CommandError('USAGE', `The shell must be bash, zsh or fish, not '${shell}'.`)
       const whole = await loadProgram()
       addCommand(whole)
       process.stdout.write(script(placesIn(whole, [])))

@@ -100,7 +100,7 @@ async function get(
   if (wanted.length === 0 && rest[0] !== undefined)
     throw new CommandError(
       'FAILED',
-      `There is no setting ${rest[0]} on ${`${type} ${resource.name}`.trim()}.`,
+      `Unknown setting ${rest[0]} on ${`${type} ${resource.name}`.trim()}.`,
     )
   if (wanted.length === 0) {
     shell.answer([], '')
@@ -123,7 +123,7 @@ async function getClients(shell: Shell): Promise<void> {
   await shell.answerTable(own, {
     head: ['CLIENT', 'KEY', 'VALUE'],
     rows: own.map(({ clientId, key, value }) => [
-      clientId === '' ? '(all others)' : clientId,
+      clientId === '' ? '(default)' : clientId,
       key,
       value,
     ]),
@@ -159,7 +159,7 @@ async function alter(
   if (count === 0)
     throw new CommandError(
       'USAGE',
-      `Name at least one setting of ${resource.type} ${resource.name}.`,
+      `Specify at least one setting of ${resource.type} ${resource.name}.`,
     )
   await withClient(shell, async ({ admin }) => {
     await admin.alterConfig(resource, changes)
@@ -168,7 +168,7 @@ async function alter(
     const down = brokersDown(await admin.describeCluster()).filter(
       (id) => `${id}` === resource.name,
     )
-    if (down.length > 0) shell.note(`${areDown(down)}: it takes the change when it starts.`)
+    if (down.length > 0) shell.note(`${areDown(down)}: it applies the change when it starts.`)
   })
   shell.answer(
     { resource, changed: Object.keys(changes) },
@@ -184,11 +184,11 @@ function resourceOf(
   // The quotas of all clients that have none of their own.
   if (type === 'clients') return { resource: { type: 'client', name: '' }, rest: words }
   const [name, ...rest] = words
-  if (type === 'broker' && name !== undefined) wholeNumber(name, { what: 'A broker' })
+  if (type === 'broker' && name !== undefined) wholeNumber(name, { what: 'The broker ID' })
   const isNamed = type === 'topic' || type === 'group' || type === 'broker' || type === 'client'
   if (isNamed && name !== undefined) return { resource: { type, name }, rest }
   throw new CommandError(
     'USAGE',
-    `Say topic NAME, group NAME, broker ID, cluster, client ID or clients, not '${[type, ...words].join(' ')}'.`,
+    `Specify topic NAME, group NAME, broker ID, cluster, client ID or clients, not '${[type, ...words].join(' ')}'.`,
   )
 }

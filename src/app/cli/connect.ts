@@ -46,8 +46,8 @@ export class SilentBrokers {
     const [first] = this.#silent
     if (first === undefined) return
     const ids = this.#silent.map(({ id }) => id).join(' and ')
-    const who = this.#silent.length === 1 ? `Broker ${ids} gives` : `Brokers ${ids} give`
-    const message = `${who} no answer, so ${what} may be missing here: ${first.error.message}`
+    const who = this.#silent.length === 1 ? `Broker ${ids} is` : `Brokers ${ids} are`
+    const message = `${who} not responding, so ${what} may be missing from this list: ${first.error.message}`
     throw new CommandError('FAILED', message)
   }
 }

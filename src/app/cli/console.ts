@@ -42,7 +42,7 @@ export function addCommand(program: Command): void {
       const url = await linkTo(places, shell.options)
       shell.answer({ url }, url)
       if (options.open && !shell.options.json && !(await openBrowser(url)))
-        shell.note('No browser could be started here: open the link by hand.')
+        shell.note('Could not open a browser. Open the URL manually.')
     })
 }
 
@@ -87,14 +87,14 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
       `${/^https?:\/\//.test(place) ? '' : tls === undefined ? 'http://' : 'https://'}${place.replace(/\/?$/, '/')}`,
     )
     if (url === null)
-      throw new CommandError('USAGE', `Write the address as host:port or as a URL, not '${place}'.`)
+      throw new CommandError('USAGE', `The address must be host:port or a URL, not '${place}'.`)
     // The node would refuse it, but only after it has travelled.
     const isPrivate =
       url.protocol === 'https:' || /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname)
     if (authorization !== undefined && !isPrivate)
       throw new CommandError(
         'USAGE',
-        `A login goes to ${url.host} over TLS only: add --tls or --tls-ca FILE, or leave the login out.`,
+        `Credentials are sent to ${url.host} only over TLS. Add --tls or --tls-ca FILE, or omit the credentials.`,
       )
     const answer = await ask(url, options, authorization).catch((cause: unknown) => {
       failure = cause instanceof Error ? cause.message : String(cause)
@@ -111,7 +111,7 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
   }
   throw new CommandError(
     'FAILED',
-    `No console answers at ${places.join(', ')} (${failure}): name the http.listener of a node, or start a cluster: sluice cluster up`,
+    `No console responds at ${places.join(', ')} (${failure}). Specify the http.listener address of a node, or start a cluster: sluice cluster up`,
   )
 }
 

@@ -87,7 +87,7 @@ interface Printing {
 export function printingOf(options: MemberOptions, shell: Shell): Printing {
   for (const name of ['until', 'partition'] as const) {
     if (options[name] === undefined) continue
-    const message = `--${name} does not go with --group: the group says which partitions are read here.`
+    const message = `--${name} cannot be used with --group, because the group assigns the partitions.`
     throw new CommandError('USAGE', message)
   }
   const { isolation } = options

@@ -79,7 +79,7 @@ export async function planConsume(
   for (const remark of remarks) shell.note(remark)
   if (ends.size === 0 && position !== 'earliest' && leaderless.length === 0)
     shell.note(
-      `There is nothing between --from ${options.from ?? 'latest'} and ${options.until ?? 'the end'}.`,
+      `There are no records between --from ${options.from ?? 'latest'} and ${options.until ?? 'the end'}.`,
     )
   if (isOffset(options.until)) await noteWaiting(client, shell, { topic, ends, signal, isolation })
   if (isFollowed) for (const partition of leaderless) ends.set(partition, Infinity)
@@ -124,8 +124,8 @@ async function startsOf(
       const start = first.get(partition) ?? 0
       const end = last?.get(partition) ?? Infinity
       if (offset < start && !isCounted)
-        tell(`${topic}-${partition} starts at ${start}: the records before it are deleted.`)
-      if (offset > end) tell(`${topic}-${partition} ends at ${end}: it is followed from there.`)
+        tell(`${topic}-${partition} starts at ${start}: earlier records have been deleted.`)
+      if (offset > end) tell(`${topic}-${partition} ends at ${end}: following from there.`)
       return [partition, Math.min(Math.max(offset, start), end)]
     }),
   )
@@ -168,7 +168,7 @@ async function stopsOf(
       const end = readable.get(partition) ?? stop
       if (end < stop)
         tell(
-          `${topic}-${partition} is read up to offset ${end}, where a transaction is open: --isolation uncommitted reads on.`,
+          `${topic}-${partition} is read up to offset ${end}, where a transaction is open. To read further, use --isolation uncommitted.`,
         )
       return [partition, Math.min(stop, end)]
     }),
@@ -210,7 +210,7 @@ async function noteWaiting(
   for (const [partition, end] of ends) {
     const last = present.get(partition) ?? 0
     if (last < end)
-      shell.note(`${topic}-${partition} ends at ${last}: this waits for it to reach ${end}.`)
+      shell.note(`${topic}-${partition} ends at ${last}: waiting for it to reach ${end}.`)
   }
 }
 

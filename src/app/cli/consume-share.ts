@@ -18,7 +18,7 @@ export async function consumeAsWorker(
     const to = typeof from === 'object' && 'beforeEnd' in from ? 'OFFSET' : options.from
     const reset = commandLine('group reset-offsets', [options.group], { topic, to })
     // For a group that does not exist yet, a reset makes one of consumers, which no worker can join.
-    const message = `--from takes earliest or latest with --share. For another place, let the group read once, and only then: ${reset}`
+    const message = `--from takes earliest or latest with --share. For another position, let the group consume once, then run: ${reset}`
     throw new CommandError('USAGE', message)
   }
   const { isolation, countMax, writerFor, signal } = printingOf(options, shell)

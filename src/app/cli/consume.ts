@@ -127,13 +127,13 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
       const printing = { countMax, print: counted, schemas }
       await read(client, shell, { ...range, ...plan, ...printing, topic, signal })
       if (plan.missing.length > 0)
-        throw leaderlessError(topic, plan.missing, 'so its records are missing here')
+        throw leaderlessError(topic, plan.missing, 'so its records are missing from the output')
     })
   } catch (cause) {
     if (late?.aborted === true)
       throw new CommandError(
         'TIMED_OUT',
-        `Timed out after ${count} records: allow more with --timeout.`,
+        `Timed out after ${count} records. Increase --timeout to wait longer.`,
       )
     if (!shell.signal.aborted) throw cause
     process.exitCode = shell.endedStatus

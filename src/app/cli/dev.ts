@@ -71,7 +71,7 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
         `sluice ready dev brokers=${state.nodes.length} bootstrap=${bootstrap} dir=${dir}`,
       )
     const http = ports.map(({ address }) => address).toSorted()[0]
-    if (!signal.aborted && http !== undefined) shell.note(`The console: http://${http}/`)
+    if (!signal.aborted && http !== undefined) shell.note(`Console: http://${http}/`)
     await interrupted
     await Promise.all(nodes.map(async (node) => node.shutdown()))
   } catch (cause) {
@@ -94,7 +94,7 @@ async function removeEarlier(dir: string): Promise<void> {
   if (used !== undefined)
     throw new CommandError(
       'FAILED',
-      `Port ${used} of the cluster in ${dir} is in use: end the cluster before it is removed.`,
+      `Port ${used} of the cluster in ${dir} is in use. Stop the cluster before you delete it.`,
     )
   await removeCluster(dir)
   await requireClusterOrEmpty(dir)
@@ -114,7 +114,7 @@ async function create(dir: string, options: DevOptions): Promise<LocalClusterSta
   if (used !== undefined)
     throw new CommandError(
       'FAILED',
-      `Port ${used} is in use: stop what runs there, or choose free ports with --ports auto.`,
+      `Port ${used} is in use. Stop the process that uses it, or choose free ports with --ports auto.`,
     )
   const state = await formatCluster({ dir, nodes, set: options.set ?? [] })
   await writeState(dir, state)

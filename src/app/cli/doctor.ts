@@ -61,7 +61,7 @@ async function noLoss(shell: Shell, topic: string, group: string | undefined): P
   const facts = await withClient(shell, async ({ admin }) => gatherNoLoss(admin, topic, group))
   tell(shell, checkNoLoss(facts))
   shell.note(
-    'Producers lose nothing with acks=all and retries, which are the defaults, when they wait for each answer or for flush().',
+    'Producers lose no records with the defaults (acks=all and retries), if they wait for each acknowledgement or for flush().',
   )
 }
 
@@ -95,7 +95,7 @@ async function migrate(
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
   const source = await gatherSource(sourceAccessOf(options, shell), chosen)
   if (source instanceof Error)
-    throw new CommandError('FAILED', `The source cannot be asked: ${source.message}.`)
+    throw new CommandError('FAILED', `Cannot query the source cluster: ${source.message}.`)
   tell(
     shell,
     checkMigrate(source, await withClient(shell, async ({ admin }) => gatherTarget(admin))),

@@ -60,7 +60,7 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
     const held = places
       .filter((place) => !due.includes(place))
       .map(({ topic, partition, downIds }) => {
-        const message = `Broker ${downIds.join(', ')} is down and may have more records. Start it, or give its records up with --force.`
+        const message = `Broker ${downIds.join(', ')} is down and may have more records. Start it, or discard its records with --force.`
         return { topic, partition, error: { code: 'LEADER_NOT_AVAILABLE', message } }
       })
     if (due.length === 0) return held

@@ -87,7 +87,7 @@ function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, Levels>): 
   const own = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
   const behind = brokersBehind(byBroker, own)
   if (behind.length === 0) return
-  const message = `The cluster is older than this command: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
+  const message = `The cluster is older than this CLI: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
   shell.warn({ code: 'NODES_NOT_UPGRADED', message })
 }
 
@@ -102,7 +102,7 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
   return Object.fromEntries(
     words.map((word) => {
       const [, name = '', level = ''] = /^([^=]+)=(.*)$/.exec(word) ?? []
-      if (name === '') throw new CommandError('USAGE', `Say NAME=LEVEL, not '${word}'.`)
+      if (name === '') throw new CommandError('USAGE', `Expected NAME=LEVEL, not '${word}'.`)
       return [name, wholeNumber(level, { what: `The level of ${name}` })]
     }),
   )

@@ -109,13 +109,13 @@ async function formatWith(
   if (!isUuid(cluster))
     throw new CommandError(
       'USAGE',
-      `--cluster-id takes 22 characters of base64url, not '${cluster}': make one with: sluice random-uuid`,
+      `--cluster-id takes 22 characters of base64url, not '${cluster}'. To generate one: sluice random-uuid`,
     )
   const isJoining = options.initialControllers === false
   if (isJoining && options.standalone === true)
     throw new CommandError(
       'USAGE',
-      '--standalone makes a quorum of one, --no-initial-controllers joins one that runs: choose one of them.',
+      '--standalone creates a quorum and --no-initial-controllers joins an existing one. Use only one of them.',
     )
   const initialControllers =
     options.standalone === true
@@ -124,13 +124,13 @@ async function formatWith(
   if (isJoining && options.clusterId === undefined && known === undefined)
     throw new CommandError(
       'USAGE',
-      '--no-initial-controllers needs the --cluster-id of the cluster that runs, which this shows: sluice quorum status',
+      '--no-initial-controllers needs the --cluster-id of the running cluster. To see it: sluice quorum status',
     )
   const isNew = known === undefined && !isJoining
   if (isNew && settings['process.roles'].includes('controller') && initialControllers.length === 0)
     throw new CommandError(
       'USAGE',
-      'A node with the role controller needs --initial-controllers, --standalone for a quorum of one, or --no-initial-controllers to join a cluster that runs.',
+      'A controller needs --initial-controllers, --standalone for a single-node quorum, or --no-initial-controllers to join a running cluster.',
     )
   const formatted = await formatHere(settings, {
     cluster,
@@ -191,7 +191,10 @@ function standalone(settings: Settings, directory: string): InitialController {
   const [, listener = '', host = '', port = ''] =
     /^([A-Za-z_]+):\/\/\[?(.*?)\]?:(\d+)$/.exec(own ?? '') ?? []
   if (port === '')
-    throw new CommandError('USAGE', '--standalone needs a controller listener among listeners.')
+    throw new CommandError(
+      'USAGE',
+      '--standalone needs a controller listener in the listeners setting.',
+    )
   return {
     nodeId: nodeId(settings['node.id']),
     directoryId: directoryId(directory),
@@ -209,7 +212,7 @@ function parseControllers(text: string): readonly InitialController[] {
       if (id === '')
         throw new CommandError(
           'USAGE',
-          `--initial-controllers takes id@host:port:directory-id, not '${item}': make directory ids with: sluice random-uuid`,
+          `--initial-controllers takes id@host:port:directory-id, not '${item}'. To generate a directory ID: sluice random-uuid`,
         )
       return {
         nodeId: nodeId(Number(id)),

@@ -95,7 +95,7 @@ async function describe(name: string, _: object, command: Command): Promise<void
   await shell.answerTable(json, tableOf(group))
   if (shell.options.json) return
   shell.note(`${name} is ${group.state}, with ${members.length} members.`)
-  if (group.type === 'streams') shell.note(`Its tasks: sluice streams describe ${name}`)
+  if (group.type === 'streams') shell.note(`To see its tasks: sluice streams describe ${name}`)
 }
 
 async function lag(name: string, _: object, command: Command): Promise<void> {
@@ -164,7 +164,7 @@ async function reset(name: string, options: ResetOptions, command: Command): Pro
   if (resets.length === 0)
     throw new CommandError(
       'FAILED',
-      `Group ${name} has committed nothing: name a topic with --topic.`,
+      `Group ${name} has no committed offsets. Specify a topic with --topic.`,
     )
   const rows = resets.map(({ from, ...one }) => ({ ...one, from: from ?? null }))
   await shell.answerTable(rows, {
@@ -176,13 +176,13 @@ async function reset(name: string, options: ResetOptions, command: Command): Pro
       String(one.to),
     ]),
   })
-  if (dryRun) shell.note('Nothing was changed: leave --dry-run out to do it.')
+  if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')
 }
 
 /** Where a group is to go on, by the options of a command. */
 export function targetOf({ to, shift }: Pick<ResetOptions, 'to' | 'shift'>): GroupOffsetTarget {
   if ((to === undefined) === (shift === undefined)) {
-    throw new CommandError('USAGE', 'Say where the group goes on: --to PLACE or --shift N.')
+    throw new CommandError('USAGE', 'Specify either --to POSITION or --shift N.')
   }
   if (shift !== undefined) {
     return { shift: wholeNumber(shift, { what: '--shift', min: Number.MIN_SAFE_INTEGER }) }
@@ -199,7 +199,7 @@ export function targetOf({ to, shift }: Pick<ResetOptions, 'to' | 'shift'>): Gro
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.groups.delete(name))
-  shell.answer({ group: name, deleted: true }, `Group ${name} is deleted.`)
+  shell.answer({ group: name, deleted: true }, `Group ${name} deleted.`)
 }
 
 async function removeOffsets(
@@ -210,5 +210,8 @@ async function removeOffsets(
 ): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.groups.deleteOffsets(name, topic))
-  shell.answer({ group: name, topic, deleted: true }, `Group ${name} has no offsets of ${topic}.`)
+  shell.answer(
+    { group: name, topic, deleted: true },
+    `Deleted the offsets of group ${name} for topic ${topic}.`,
+  )
 }

@@ -89,10 +89,10 @@ export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): Reco
     const near = nearestWord(stranger, fields)
     const hint = near === undefined ? '' : `, did you mean ${near}?`
     throw invalid(
-      `a record has no field ${JSON.stringify(stranger)}${hint} (--format lines takes each line as a value)`,
+      `unknown record field ${JSON.stringify(stranger)}${hint} (--format lines takes each line as a value)`,
     )
   }
-  if (!('value' in json)) throw invalid('the record has no value: null stands for a tombstone')
+  if (!('value' in json)) throw invalid('the record has no value: use null for a tombstone')
   const { partition, timestampMs } = json
   const time = wholeNumber(timestampMs, 'timestampMs')
   const place = wholeNumber(partition, 'partition')
@@ -119,20 +119,20 @@ function parse(line: Uint8Array): Readonly<Record<string, unknown>> {
     throw invalid(`the line is not JSON: ${whyNotJson(text, cause)}`)
   }
   if (isObject(value)) return value
-  throw invalid('the line is no JSON object such as {"key":"ann","value":"tea"}')
+  throw invalid('the line is not a JSON object such as {"key":"ann","value":"tea"}')
 }
 
 /** Files that hold JSON, but not a record in each line, are told apart: the parser would name a character. */
 function whyNotJson(text: string, cause: unknown): string {
   if (text.includes('\r'))
-    return 'it has carriage returns in it, and only a line feed ends a line: save the file with those'
+    return 'it contains carriage returns, but only a line feed ends a line: save the file with LF line endings'
   if (text.trimStart().startsWith('['))
-    return 'it begins an array, and each record is a line of its own: jq -c ".[]" makes them'
+    return 'it starts an array, but each record needs a separate line: convert it with jq -c ".[]"'
   return cause instanceof Error ? cause.message : 'unreadable'
 }
 
 function headersOf(json: unknown, order: unknown): readonly Header[] {
-  if (!isObject(json)) throw invalid('headers is no object such as {"trace":"x1"}')
+  if (!isObject(json)) throw invalid('headers is not an object such as {"trace":"x1"}')
   const byName = new Map(
     Object.entries(json).map(([name, value]) => [
       name,
@@ -148,12 +148,14 @@ function headersOf(json: unknown, order: unknown): readonly Header[] {
     taken.set(name, index + 1)
     const values = typeof name === 'string' ? byName.get(name) : undefined
     if (typeof name !== 'string' || values === undefined || index >= values.length)
-      throw invalid(`headerOrder names ${JSON.stringify(name)} more often than headers has it`)
+      throw invalid(
+        `headerOrder lists ${JSON.stringify(name)} more often than it occurs in headers`,
+      )
     utf8Of(name, 'the name of a header')
     return { name, value: values[index] }
   })
   const count = [...byName.values()].reduce((sum, values) => sum + values.length, 0)
-  if (headers.length < count) throw invalid('headerOrder leaves out some of the headers')
+  if (headers.length < count) throw invalid('headerOrder omits some of the headers')
   return headers
 }
 
@@ -167,20 +169,20 @@ function bytesOf(json: unknown, what: string): Uint8Array | undefined {
     throw invalid(`${what} is not base64`)
   }
   throw invalid(
-    `${what} is neither text, null nor {"base64":"…"}: write other JSON as text, "{\\"total\\":1}"`,
+    `${what} must be a string, null or {"base64":"…"}: encode other JSON as a string, such as "{\\"total\\":1}"`,
   )
 }
 
 /** UTF-8 has no bytes for half a surrogate pair; another character would be written. */
 function utf8Of(text: string, what: string): Uint8Array {
   if (!/\p{Surrogate}/u.test(text)) return utf8(text)
-  throw invalid(`${what} has half a character (a lone surrogate) in it`)
+  throw invalid(`${what} contains a lone surrogate`)
 }
 
 function wholeNumber(json: unknown, name: string): number | undefined {
   if (json === undefined || json === null) return undefined
   if (typeof json === 'number' && Number.isSafeInteger(json)) return json
-  throw invalid(`${name} is no whole number: ${JSON.stringify(json)}`)
+  throw invalid(`${name} is not an integer: ${JSON.stringify(json)}`)
 }
 
 /** The bytes as text, null for null, and `{base64}` for bytes that are not UTF-8, so that no byte is lost. */

@@ -11,8 +11,8 @@ const optionsHere: Readonly<Record<string, string>> = {
   '--describe': 'sluice topic describe orders',
   '--alter': 'sluice topic alter orders',
   '--delete': 'sluice topic delete orders',
-  '--topic': 'a name without an option, as in sluice topic describe orders',
-  '--group': 'a name without an option, as in sluice group describe billing',
+  '--topic': 'a positional argument, as in sluice topic describe orders',
+  '--group': 'a positional argument, as in sluice group describe billing',
   '--from-beginning': '--from earliest',
   '--offset': '--from',
   '--max-messages': '--max',
@@ -36,7 +36,7 @@ const optionsHere: Readonly<Record<string, string>> = {
  */
 export function withNameHere(text: string): string {
   return text.replace(/unknown option '([^'=]+)(?:=[^]*)?'/, (_, option: string) => {
-    const here = Object.hasOwn(optionsHere, option) ? `, here it is ${optionsHere[option]}` : ''
+    const here = Object.hasOwn(optionsHere, option) ? `; instead use ${optionsHere[option]}` : ''
     return `unknown option '${option}'${here}`
   })
 }

@@ -92,6 +92,7 @@ export async function watchLeaders(
       .filter((partition) => detail?.partitions[partition]?.leader === undefined)
     const news = detail === undefined ? [] : lost.filter((partition) => !told.has(partition))
     for (const partition of news) told.add(partition)
-    if (news.length > 0) reading.tell(leaderlessError(topic, news, 'so this waits for it').message)
+    if (news.length > 0)
+      reading.tell(leaderlessError(topic, news, 'so the command waits for one').message)
   }
 }

@@ -45,7 +45,7 @@ export class LineLook {
   /** Sentences for people, the most important first. */
   remarks(): readonly string[] {
     if (this.#lineCount === 1 && this.#hasInnerCr)
-      return ['The input has carriage returns and no line feed: it became one record.']
+      return ['The input has carriage returns but no line feed, so it was sent as one record.']
     const remarks: string[] = []
     if (this.#notUtf8.count > 0)
       remarks.push(
@@ -53,11 +53,12 @@ export class LineLook {
       )
     if (this.#piece.count > 0)
       remarks.push(
-        `JSON that goes on in the next line: ${lines(this.#piece)}. Each line is a record; jq -c . makes one line of each document.`,
+        `JSON that continues on the next line: ${lines(this.#piece)}. Each line is a record; use jq -c . to put each document on one line.`,
       )
     else if (this.#objectCount > 0 && this.#notObject.count > 0)
-      remarks.push(`No JSON objects, as others are: ${lines(this.#notObject)}.`)
-    if (this.#blank.count > 0) remarks.push(`Blank, and records too: ${lines(this.#blank)}.`)
+      remarks.push(`Not JSON objects, unlike the other lines: ${lines(this.#notObject)}.`)
+    if (this.#blank.count > 0)
+      remarks.push(`Blank lines were sent as records: ${lines(this.#blank)}.`)
     return remarks
   }
 

@@ -80,7 +80,8 @@ async function chosenRows(
   const index =
     partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
   const logs = await chooseLogs(metadata, rows, { topic, partition: index })
-  if (logs.length === 0) throw new Error(`${path} holds no such log: see sluice log dump ${path}`)
+  if (logs.length === 0)
+    throw new Error(`${path} has no such log. To list its logs: sluice log dump ${path}`)
   const logIds = new Set(logs.map(({ logId }) => logId))
   return rows.filter(({ logId }) => logIds.has(logId))
 }
@@ -94,7 +95,7 @@ async function verify(shell: Shell, path: string, metadata?: string): Promise<vo
   shell.endProgress()
   const { logCount, extentCount, bytes, journalGroupCount, findings, furtherFolders } = verified
   const lines = findings.map(({ what, name, problem }) => `${what} ${name}: ${problem}`)
-  const outcome = findings.length === 0 ? 'all as it should be' : `${findings.length} wrong`
+  const outcome = findings.length === 0 ? 'no problems found' : `problems found: ${findings.length}`
   const looked = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
   const further = furtherFolders.length === 0 ? '' : `, with ${furtherFolders.join(', ')}`
   const sum = `${looked}${further}: ${outcome}`
@@ -119,6 +120,6 @@ async function dumpSegment(
     }),
   })
   const { file, startOffset, endOffset, batches, bytes } = written
-  const what = `${batches} batches, ${bytes} bytes, offsets from ${startOffset} to before ${endOffset}`
+  const what = `${batches} batches, ${bytes} bytes, offsets ${startOffset} to ${endOffset} (exclusive)`
   shell.answer(written, `${file}: ${what}`)
 }

@@ -55,7 +55,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
     const wanted = topic === undefined ? 'none' : 'all'
     const cluster = await client.admin.describeCluster({ topics: wanted })
     if (topic !== undefined && !cluster.topics.some(({ name }) => name === topic))
-      throw new CommandError('FAILED', `There is no topic ${topic}.`)
+      throw new CommandError('FAILED', `Topic ${topic} does not exist.`)
     const ids = cluster.brokers.map(({ id }) => Number(id)).filter((id) => id === (only ?? id))
     const asked = {
       ...(topic !== undefined && { topics: [topic] }),
@@ -78,7 +78,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
     )
   })
   if (only !== undefined && brokers.length === 0)
-    throw new CommandError('FAILED', `There is no broker ${only}.`)
+    throw new CommandError('FAILED', `Broker ${only} does not exist.`)
   const silent = brokers.filter(({ error }) => error !== undefined)
   const rows = brokers.flatMap((one) =>
     one.directories.flatMap(({ path, state, disk, logs, scrub }) => [
@@ -87,7 +87,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
         ...[megabytes(disk?.freeBytes), megabytes(disk?.totalBytes), ...checked(scrub), '', '', ''],
       ],
       ...logs.map((log) => {
-        const name = `${log.topic}-${log.partition}${log.isFuture ? ' (coming)' : ''}`
+        const name = `${log.topic}-${log.partition}${log.isFuture ? ' (future)' : ''}`
         const none = Array.from({ length: 8 }, () => '')
         return [...none, name, megabytes(log.bytes), String(log.offsetLag)]
       }),
@@ -95,7 +95,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
   )
   await shell.answerTable(brokers, {
     head: [
-      ...['BROKER', 'PATH', 'STATE', 'FREE MB', 'TOTAL MB', 'CHECKED', 'ROUND BEFORE', 'DAMAGED'],
+      ...['BROKER', 'PATH', 'STATE', 'FREE MB', 'TOTAL MB', 'SCRUBBED', 'LAST SCRUB', 'CORRUPT'],
       ...['LOG', 'MB', 'LAG'],
     ],
     rows: [
@@ -109,7 +109,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
   for (const { broker, directories, error } of brokers) {
     if (error !== undefined) process.exitCode = exitStatus.failed
     if (shell.options.json) continue
-    if (error !== undefined) shell.note(`Broker ${broker} does not answer: ${error.message}`)
+    if (error !== undefined) shell.note(`Broker ${broker} is not responding: ${error.message}`)
     for (const { path, state } of directories)
       if (state === 'offline') noteOffline(shell, broker, path)
   }
@@ -118,7 +118,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
 /** An offline directory stays so until its node starts again. The node's log says why it is offline. */
 function noteOffline(shell: Shell, broker: number, path: string): void {
   shell.note(
-    `${path} of broker ${broker} is offline: the broker's own log says why; put the disk right, then restart the broker.`,
+    `${path} of broker ${broker} is offline. See the broker's log for the cause, repair the disk, then restart the broker.`,
   )
 }
 
@@ -130,19 +130,19 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
   if (topic === '')
     throw new CommandError(
       'USAGE',
-      `The partition is named TOPIC-PARTITION, as in orders-0, not '${name}'.`,
+      `Specify the partition as TOPIC-PARTITION, such as orders-0, not '${name}'.`,
     )
   const partition = wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 })
   await withClient(shell, async (client) =>
     client.admin.moveReplica({ broker: id, topic, partition, path: to }).catch((cause: unknown) => {
       if (isUnreachable(cause))
-        shell.note(`Broker ${id} does not answer, and only it can move its logs.`)
+        shell.note(`Broker ${id} is not responding, and only that broker can move its logs.`)
       throw cause
     }),
   )
   shell.answer(
     { broker: id, topic, partition, path: to },
-    `Moving ${name} of broker ${id} to ${to}; how far it is shows: sluice logdirs list`,
+    `Moving ${name} of broker ${id} to ${to}. To see the progress: sluice logdirs list`,
   )
 }
 

@@ -89,7 +89,7 @@ function fail(cause: unknown, isJson: boolean): void {
         code: 'USAGE',
         message:
           cause.code === 'commander.help'
-            ? 'A subcommand is missing: the same command with --help lists them.'
+            ? 'A subcommand is missing. Add --help to list the subcommands.'
             : withNameHere(cause.message).replace(/^error: /, ''),
         isRetriable: false,
       })
@@ -119,7 +119,7 @@ function stackOf(cause: unknown): string {
  */
 function onLostOutput(cause: Error): void {
   if ('code' in cause && cause.code === 'EPIPE') process.exit(exitStatus.done)
-  const failure = new CommandError('FAILED', `Standard output takes no more: ${cause.message}`)
+  const failure = new CommandError('FAILED', `Cannot write to standard output: ${cause.message}`)
   fail(failure, process.argv.includes('--json'))
   process.exit()
 }

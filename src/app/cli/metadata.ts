@@ -35,7 +35,7 @@ export function addCommand(program: Command): void {
     if (node.value === undefined)
       throw new CommandError(
         'FAILED',
-        `${path} is a folder: list it with: sluice metadata ls ${path}`,
+        `${path} is a directory. To list it: sluice metadata ls ${path}`,
       )
     shell.answer(node.value, printValue(node))
   })
@@ -69,7 +69,7 @@ function sub(
       if (node === undefined)
         throw new CommandError(
           'FAILED',
-          `There is nothing at ${path ?? '/'}: look around with: sluice metadata tree`,
+          `The path ${path ?? '/'} does not exist. To see all paths: sluice metadata tree`,
         )
       print(shell, node, path ?? '/')
     })
@@ -77,7 +77,7 @@ function sub(
 
 async function readLive(shell: Shell): Promise<MetadataNode> {
   const onSilent = (broker: string): void => {
-    shell.note(`Broker ${broker} does not answer: its settings are left out.`)
+    shell.note(`Broker ${broker} is not responding, so its settings are omitted.`)
   }
   const how = { ...askedAsOneOfMany(shell), hasConfigs: true, onSilent }
   return withClient(shell, async ({ admin }) => readLiveTree(admin, how))

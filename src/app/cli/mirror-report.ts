@@ -37,7 +37,7 @@ export function statusTable(mirrors: readonly MirrorStatus[], byPartition: boole
     ),
   )
   return {
-    head: [byPartition ? 'PARTITION' : 'TOPIC', 'STATE', 'END', 'BEHIND', 'OPEN', 'FROM'],
+    head: [byPartition ? 'PARTITION' : 'TOPIC', 'STATE', 'END', 'LAG', 'OPEN', 'FROM'],
     rows,
   }
 }
@@ -58,18 +58,16 @@ export function remarksOn(mirror: MirrorStatus): readonly string[] {
       if (message === undefined || state === 'promoted') continue
       const what =
         state === 'stopped'
-          ? `has stopped: ${message}. To take it as it is, promote it by --now. This begins it anew: sluice mirror restart --topics ${name}`
-          : `waits: ${message}.`
+          ? `has stopped: ${message}. To keep it as it is, promote it with --now. To mirror it again from the start: sluice mirror restart --topics ${name}`
+          : `is waiting: ${message}.`
       byMessage.set(what, [...(byMessage.get(what) ?? []), `${name}-${partition}`])
     }
   const isLimited = bytesPerSecondMax !== undefined && phase !== 'stopped'
   return [
     ...Array.from(byMessage, ([what, names]) => `${someOf(names)} ${what}`),
-    ...(missing.length > 0
-      ? [`Not here yet, or not with all partitions: ${someOf(missing)}.`]
-      : []),
+    ...(missing.length > 0 ? [`Not created yet, or missing partitions: ${someOf(missing)}.`] : []),
     ...problems,
-    ...(isLimited ? [`The copy is held to ${rateText(bytesPerSecondMax)}.`] : []),
+    ...(isLimited ? [`The mirror is throttled to ${rateText(bytesPerSecondMax)}.`] : []),
     ...usersRemark(users),
   ]
 }
@@ -102,7 +100,7 @@ function usersRemark(users: readonly string[]): readonly string[] {
   if (first === undefined) return []
   const name = /^[\w.@-]+$/.test(first) ? first : 'NAME'
   return [
-    `Users of the source who have no password here: ${someOf(users, 20)}. This sets one: sluice user set ${name}`,
+    `Source users without a password on this cluster: ${someOf(users, 20)}. To set one: sluice user set ${name}`,
   ]
 }
 

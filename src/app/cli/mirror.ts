@@ -106,7 +106,7 @@ async function start(options: StartOptions, command: Command): Promise<void> {
     ...(rate !== null && { bytesPerSecondMax: rate }),
   }
   const started = await withClient(shell, async ({ admin }) => admin.mirrors.start(mirror))
-  shell.answer(started, `Copying from ${mirror.from}: ${started.topics.join(', ')}.`)
+  shell.answer(started, `Mirroring from ${mirror.from}: ${started.topics.join(', ')}.`)
   for (const problem of started.problems) shell.note(problem)
   const literals = literalSecretsOf(mirror)
   if (literals.length > 0)
@@ -114,7 +114,7 @@ async function start(options: StartOptions, command: Command): Promise<void> {
       `Warning: the metadata log now holds the source's ${literals.join(' and ')} in clear text, on every node. To avoid that, use a reference that the brokers resolve, such as \${env:MIRROR_SECRET_KAFKA} or \${file:/etc/sluice/secrets/kafka}.`,
     )
   shell.note(
-    'The copies are read-only until they are promoted. This shows how far they are: sluice mirror status',
+    'Mirror topics are read-only until they are promoted. To see the progress: sluice mirror status',
   )
 }
 
@@ -169,7 +169,7 @@ async function restart(
   const isSure =
     options.yes ??
     (await confirm(
-      `Delete the copies of ${topics}, with the records that the source no longer has?`,
+      `Delete the mirror topics ${topics}, including records that the source no longer has?`,
     ))
   if (isSure === undefined)
     throw new CommandError(
@@ -180,7 +180,7 @@ async function restart(
   const names = await withClient(shell, async ({ admin }) =>
     admin.mirrors.restart(topics, choiceOf(options)),
   )
-  shell.answer({ topics: names }, `Deleted, to be copied anew: ${names.join(', ')}.`)
+  shell.answer({ topics: names }, `Deleted, to be mirrored again: ${names.join(', ')}.`)
 }
 
 async function stop(options: ChoiceOptions, command: Command): Promise<void> {
@@ -188,7 +188,7 @@ async function stop(options: ChoiceOptions, command: Command): Promise<void> {
   await withClient(shell, async ({ admin }) => admin.mirrors.stop(choiceOf(options)))
   shell.answer(
     { isStopped: true },
-    'The mirror is stopped. Its copies stay read-only until they are promoted.',
+    'The mirror is stopped. Its topics stay read-only until they are promoted.',
   )
 }
 

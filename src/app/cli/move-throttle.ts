@@ -39,7 +39,7 @@ export function throttleRate(text: string): number | null {
   if (digits !== '' && bytes >= 1 && Number.isSafeInteger(bytes)) return bytes
   throw new CommandError(
     'USAGE',
-    `A throttle is a number of bytes a second, such as 50MB, or none, not '${text}'.`,
+    `The throttle must be a rate in bytes per second, such as 50MB, or none, not '${text}'.`,
   )
 }
 
@@ -58,7 +58,7 @@ export async function setThrottle(
   )
   if (rate !== null)
     shell.note(
-      'The throttle holds for later moves, too. This ends it: sluice reassign throttle none',
+      'The throttle also applies to later reassignments. To remove it: sluice reassign throttle none',
     )
 }
 

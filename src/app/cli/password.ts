@@ -31,7 +31,7 @@ export function loginOf(
   if (password !== undefined) return { username: user, password }
   throw new CommandError(
     'USAGE',
-    `--user needs a password: set SLUICE_PASSWORD, or give --password-file FILE.`,
+    '--user needs a password: set SLUICE_PASSWORD or use --password-file FILE.',
   )
 }
 
@@ -43,13 +43,13 @@ export function secretIn(path: string): Uint8Array {
   if (secretText.test(path))
     throw new CommandError(
       'USAGE',
-      'Keys, certificates and tokens are given by the path of their file, not as text.',
+      'Specify keys, certificates and tokens by file path, not by content.',
     )
   try {
     return readFileSync(path === '-' ? 0 : path)
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new CommandError('USAGE', `The file ${path} cannot be read: ${reason}.`)
+    throw new CommandError('USAGE', `Cannot read the file ${path}: ${reason}.`)
   }
 }
 
@@ -70,7 +70,7 @@ export function passwordIn(path: string, note: Note): string {
   const what = unseen.find(([pattern]) => pattern.test(line))?.[1]
   if (what !== undefined)
     note(
-      `The password in ${path === '-' ? 'standard input' : path} has ${what}, and that counts as part of it. For the password as you would type it, save a copy as UTF-8 without a byte-order mark, with LF or CRLF at the end of the line. A password that was set from the original has to be set again from the copy.`,
+      `The password in ${path === '-' ? 'standard input' : path} contains ${what}, which is treated as part of the password. If that is unintended, save a copy as UTF-8 without a byte-order mark and with an LF or CRLF line ending. A password that was set from the original must be set again from the copy.`,
     )
   return line
 }
@@ -87,10 +87,10 @@ function firstLine([line = '']: readonly string[], path: string): string {
 /** Asks for a new password twice, on a terminal; else takes the first line of standard input. */
 export async function newPassword(username: string, note: Note): Promise<string> {
   if (!process.stdin.isTTY) return passwordIn('-', note)
-  const password = await ask(`New password of ${username}: `)
-  if (password === '') throw new CommandError('USAGE', 'A password has at least one letter.')
-  if ((await ask('Once more: ')) === password) return password
-  throw new CommandError('USAGE', 'The two passwords differ.')
+  const password = await ask(`New password for ${username}: `)
+  if (password === '') throw new CommandError('USAGE', 'The password must not be empty.')
+  if ((await ask('Repeat the password: ')) === password) return password
+  throw new CommandError('USAGE', 'The passwords do not match.')
 }
 
 async function ask(question: string): Promise<string> {

@@ -76,7 +76,7 @@ export function positionOf(text: string, option: string): StartPosition {
   if (timestampMs !== undefined) return { timestampMs }
   throw new CommandError(
     'USAGE',
-    `${option} takes earliest, latest, an offset, -10 for the last ten of each partition, or a time of the calendar such as 2026-11-23T08:00:00Z, not '${text}'.`,
+    `${option} takes earliest, latest, an offset, -10 for the last 10 records of each partition, or a time such as 2026-11-23T08:00:00Z, not '${text}'.`,
   )
 }
 
@@ -85,5 +85,7 @@ export function remarkOnPosition(shell: Shell, position: StartPosition, option: 
   const isTime = typeof position === 'number' && position >= timeLikeMin && position < timeLikeMax
   if (!isTime) return
   const time = new Date(position).toISOString()
-  shell.note(`${option} ${position} is an offset: write @${position} for the time ${time}.`)
+  shell.note(
+    `${option} ${position} is treated as an offset: use @${position} for the time ${time}.`,
+  )
 }

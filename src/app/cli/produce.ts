@@ -141,7 +141,7 @@ async function produce(
   if (options.acks === '0' && options.ackedLog !== undefined)
     throw new CommandError(
       'USAGE',
-      '--acked-log needs acknowledgements: there are none with --acks 0.',
+      '--acked-log cannot be used with --acks 0, which has no acknowledgements.',
     )
   const { transactionalId } = options
   if (options.acks !== 'all' && transactionalId !== undefined)
@@ -234,7 +234,7 @@ async function inTransaction(
   } catch (cause) {
     // The reasons of records that failed are printed before this.
     const why = report.failure() === undefined ? `: ${errorOf(cause).message}` : '.'
-    const message = `The transaction is aborted, so none of its records count${why}`
+    const message = `The transaction was aborted, so none of its records are committed${why}`
     return new CommandError('FAILED', message)
   }
 }
@@ -284,21 +284,23 @@ function refuse({ report }: ProduceCommand, number: number, problem: SluiceError
 
 /** A broker would refuse the whole batch because of it, with the other records. */
 function keyless({ topic }: ProduceCommand): SluiceError {
-  const message = `the line has no key, and ${topic.name} is compacted: give it one, see --key-separator`
+  const message = `the line has no key, but ${topic.name} is compacted: add a key with --key-separator`
   return new SluiceError('INVALID_RECORD', message)
 }
 
 /** Remarks on records that were sent but are probably not what the user wants. */
 async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): Promise<void> {
   if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
-    shell.note(`${new Date(due.deliverAtMs).toISOString()} is over: the records appear at once.`)
+    shell.note(
+      `${new Date(due.deliverAtMs).toISOString()} is in the past: the records are delivered immediately.`,
+    )
   for (const remark of input.remarks()) shell.note(remark)
   const { oldestMs } = input
   if (oldestMs === undefined || report.sentCount === 0) return
   const { retentionMs } = await rules()
   if (Date.now() - oldestMs <= retentionMs) return
   shell.note(
-    `Records go back to ${new Date(oldestMs).toISOString()}, and the topic keeps them for retention.ms=${retentionMs}: older ones are deleted soon.`,
+    `The oldest record is from ${new Date(oldestMs).toISOString()}, and the topic has retention.ms=${retentionMs}: expired records will be deleted soon.`,
   )
 }
 
@@ -337,7 +339,7 @@ function dueOf({ delay, at, acks }: ProduceOptions): Due {
   if (delay === undefined && at === undefined) return {}
   if (acks !== 'all') throw new CommandError('USAGE', '--delay and --at need --acks all.')
   if (delay !== undefined && at !== undefined)
-    throw new CommandError('USAGE', 'Records are due after --delay or --at a time, not both.')
+    throw new CommandError('USAGE', 'Specify either --delay or --at, not both.')
   if (delay !== undefined) return { delayMs: durationMs(delay, '--delay') }
   const deliverAtMs = instantOf(at ?? '')
   if (deliverAtMs !== undefined) return { deliverAtMs }

@@ -64,7 +64,7 @@ export function addCommand(program: Command): void {
     .addHelpText('after', replaceHelp)
     .action(async (id: string, options: ChangeOptions, command: Command) => {
       const nodeId = wholeNumber(id, { what: 'sluice quorum add-voter' })
-      await change(Shell.of(command), `Node ${nodeId} is a voter.`, async ({ admin }) =>
+      await change(Shell.of(command), `Node ${nodeId} is now a voter.`, async ({ admin }) =>
         admin.addVoter(nodeId, options),
       )
     })
@@ -75,7 +75,7 @@ export function addCommand(program: Command): void {
     .addHelpText('after', replaceHelp)
     .action(async (id: string, options: ChangeOptions, command: Command) => {
       const nodeId = wholeNumber(id, { what: 'sluice quorum remove-voter' })
-      await change(Shell.of(command), `Node ${nodeId} is no voter any more.`, async ({ admin }) =>
+      await change(Shell.of(command), `Node ${nodeId} is no longer a voter.`, async ({ admin }) =>
         admin.removeVoter(nodeId, options),
       )
     })
@@ -117,12 +117,16 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
       found = copy
       shell.note(describeCopy(copy))
       shell.note(describeLoss(copy))
-      return options.yes ?? (await confirm(`Go on with node ${copy.nodeId} alone?`)) ?? false
+      return (
+        options.yes ??
+        (await confirm(`Continue with node ${copy.nodeId} as the only voter?`)) ??
+        false
+      )
     },
   })
   const next = isRecovered
     ? `Node ${found?.nodeId ?? ''} is the only voter now. Start the other surviving nodes, then this one. For the remaining steps see: sluice quorum recover --help`
-    : 'Nothing was changed. To go on with this copy without a question: --yes'
+    : 'Nothing was changed. To recover from this node without confirmation, add --yes.'
   if (!isRecovered) process.exitCode = exitStatus.failed
   shell.answer({ ...found, isRecovered }, next)
 }
@@ -130,9 +134,9 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
 function describeCopy({ nodeId, voters, endOffset, epoch, writtenAtMs }: LastCopy): string {
   const since = writtenAtMs === undefined ? '' : `, written ${new Date(writtenAtMs).toISOString()}`
   return `Node ${nodeId} has the cluster's metadata up to offset ${endOffset}, epoch ${epoch}${since}. The voters were ${voters.join(', ')}.
-What the cluster decided later is lost: topics, settings, users and rights, and which replicas were in sync. Records that were
-acknowledged later may be lost with it.
-No other node may run now. The lost controllers may come back only with empty disks: with the old ones they would be a second quorum.`
+Later metadata changes are lost: topics, settings, users, ACLs and ISR changes. Records that were
+acknowledged later may also be lost.
+All other nodes must be stopped. The lost controllers must rejoin with empty disks: with their old disks they would form a second quorum.`
 }
 
 function brokerIdsOf(text: string): readonly number[] {
@@ -145,7 +149,7 @@ function describeLoss({ lostBrokers, lostPartitions, incompletePartitions }: Las
     items.length === 0 ? 'none' : items.join(', ')
   const namesOf = (partitions: LastCopy['lostPartitions']): string =>
     listOf(partitions.map(({ topic, partition }) => `${topic}-${partition}`))
-  return `Brokers whose disks count as lost: ${listOf(lostBrokers)}. If that is wrong, name them with --lost-brokers.
+  return `Brokers whose disks are treated as lost: ${listOf(lostBrokers)}. If that is wrong, specify them with --lost-brokers.
 Lost partitions (no replica is left): ${namesOf(lostPartitions)}
 Partitions that may lose their newest records (only out-of-sync replicas are left): ${namesOf(incompletePartitions)}`
 }
@@ -168,11 +172,11 @@ async function change(
   shell.answer({ voters }, `${done} The voters are ${voters.map(({ id }) => id).join(', ')}.`)
   if (voters.length !== 2) return
   const other = observers.find(({ endpoint }) => endpoint !== undefined)
-  const risk = 'Neither of two voters may fail: without a majority nothing can be changed.'
+  const risk = 'A quorum of two voters tolerates no failure: metadata changes need a majority.'
   shell.note(
     other === undefined
-      ? `${risk} Start one more controller, and give it a vote: sluice quorum add-voter --help`
-      : `${risk} This gives one more controller a vote: sluice quorum add-voter ${other.nodeId}`,
+      ? `${risk} Start another controller and add it as a voter: sluice quorum add-voter --help`
+      : `${risk} To add a third voter: sluice quorum add-voter ${other.nodeId}`,
   )
 }
 
@@ -209,7 +213,7 @@ async function status(_: object, command: Command): Promise<void> {
     {
       head: ['FIELD', 'VALUE'],
       rows: [
-        ['cluster id', clusterId],
+        ['cluster ID', clusterId],
         ['leader', String(leaderId)],
         ['epoch', String(epoch)],
         ['high watermark', String(highWatermark)],

@@ -44,7 +44,8 @@ const owners = 'user NAME, client ID, both, or ip ADDRESS (users, clients or ips
 
 async function list(words: readonly string[], _: object, command: Command): Promise<void> {
   const { owner, rest } = ownerIn(words)
-  if (rest.length > 0) throw new CommandError('USAGE', `Say ${owners}, not '${rest.join(' ')}'.`)
+  if (rest.length > 0)
+    throw new CommandError('USAGE', `Specify ${owners}, not '${rest.join(' ')}'.`)
   const shell = Shell.of(command)
   const all = await withState(shell, async ({ admin }) => admin.quotas.list())
   const found = all.filter((each) =>
@@ -59,7 +60,7 @@ async function list(words: readonly string[], _: object, command: Command): Prom
 }
 
 function columnsOf({ user, clientId, ip }: OwnedQuotas): readonly string[] {
-  return [user, clientId, ip].map((name) => (name === '' ? '(all others)' : (name ?? '')))
+  return [user, clientId, ip].map((name) => (name === '' ? '(default)' : (name ?? '')))
 }
 
 async function set(words: readonly string[], _: object, command: Command): Promise<void> {
@@ -83,11 +84,12 @@ async function alter(
   command: Command,
 ): Promise<void> {
   const changed = Object.keys(quotas)
-  if (Object.keys(owner).length === 0) throw new CommandError('USAGE', `Say whose: ${owners}.`)
-  if (changed.length === 0) throw new CommandError('USAGE', 'Name at least one quota.')
+  if (Object.keys(owner).length === 0)
+    throw new CommandError('USAGE', `Specify the quota entity: ${owners}.`)
+  if (changed.length === 0) throw new CommandError('USAGE', 'Specify at least one quota.')
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.quotas.set(owner, quotas))
-  shell.answer({ ...owner, changed }, `${changed.length} changed. They hold from now on.`)
+  shell.answer({ ...owner, changed }, `${changed.length} changed, effective immediately.`)
 }
 
 const fields = { user: 'user', client: 'clientId', ip: 'ip' } as const
@@ -105,9 +107,12 @@ function ownerIn(words: readonly string[]): {
     if (word === undefined || type === undefined) return { owner, rest: words.slice(at) }
     const name = word === type ? words[at + 1] : ''
     if (name === undefined || (name === '' && word === type))
-      throw new CommandError('USAGE', `Name the ${type}, or say ${type}s for all others.`)
+      throw new CommandError(
+        'USAGE',
+        `Specify the ${type} by name, or use ${type}s for the default.`,
+      )
     if (owner[fields[type]] !== undefined)
-      throw new CommandError('USAGE', `Say ${type} once: each has its own quotas.`)
+      throw new CommandError('USAGE', `Specify ${type} only once per command.`)
     owner = { ...owner, [fields[type]]: name }
     at += word === type ? 2 : 1
   }

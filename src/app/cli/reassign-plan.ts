@@ -107,12 +107,12 @@ function tooFew(
   )
   const count = most.replicas.length
   const machineCount = countMachines(brokers)
-  const unit = machineCount < brokers.length ? 'machine' : 'broker'
+  const unit = machineCount < brokers.length ? 'host' : 'broker'
   const need = `${nameOf(most)} has ${count} replicas, which need ${count} ${unit}s`
-  const advice = down.length > 0 ? `. ${areDown(down)}: start what is down, or` : ':'
+  const advice = down.length > 0 ? `. ${areDown(down)}: restart the stopped brokers, or` : ':'
   return new CommandError(
     'FAILED',
-    `${need}, and only ${machineCount} may have some${advice} add a ${unit}.`,
+    `${need}, but only ${machineCount} can host replicas${advice} add a ${unit}.`,
   )
 }
 
@@ -128,7 +128,7 @@ export async function readPlan(
   const where = path === '-' ? 'stdin' : path
   const bytes = await (path === '-' ? buffer(process.stdin) : readFile(path)).catch(
     (cause: unknown) => {
-      throw new CommandError('FAILED', `${where} cannot be read: ${describeFailure(cause).message}`)
+      throw new CommandError('FAILED', `Cannot read ${where}: ${describeFailure(cause).message}`)
     },
   )
   const decoded = decodeText(bytes)
@@ -140,13 +140,13 @@ export async function readPlan(
   if (!decoded.ok) note(`${where} ${decoded.reason}.`)
   const moves = entries.map((entry, index) => moveOf(entry, index, where))
   if (entries.some(namesDirectories))
-    note('Brokers choose log_dirs here: those of the plan do not count.')
+    note("The plan's log_dirs are ignored: brokers choose the log directory.")
   return moves
 }
 
 function noPlan(where: string, why: string): CommandError {
   const form = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}'
-  return new CommandError('USAGE', `${where} is no plan: it has to look like ${form}. ${why}.`)
+  return new CommandError('USAGE', `${where} is not a valid plan. Expected ${form}. ${why}.`)
 }
 
 function entriesIn(text: string, where: string): readonly unknown[] {
@@ -159,28 +159,28 @@ function entriesIn(text: string, where: string): readonly unknown[] {
     const [place] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
     throw noPlan(
       where,
-      `It is not JSON: ${place === undefined ? 'it has a stray word or comma, or ends early' : `look at ${place}`}`,
+      `It is not JSON: ${place === undefined ? 'it has a stray token or ends early' : `see ${place}`}`,
     )
   }
   if (isObject(plan) && Array.isArray(plan['partitions'])) return plan['partitions']
-  throw noPlan(where, 'It has no list "partitions"')
+  throw noPlan(where, 'It has no "partitions" array')
 }
 
 function moveOf(entry: unknown, index: number, where: string): PartitionMove {
   const name = `Entry ${index + 1} of "partitions"`
-  if (!isObject(entry)) throw noPlan(where, `${name} is no object`)
+  if (!isObject(entry)) throw noPlan(where, `${name} is not an object`)
   const wrong = (field: string, expected: string): CommandError =>
     noPlan(
       where,
       entry[field] === undefined
         ? `${name} has no "${field}"`
-        : `${name} has "${field}": ${JSON.stringify(entry[field])}, which is no ${expected}`,
+        : `${name} has "${field}": ${JSON.stringify(entry[field])}, which is not a ${expected}`,
     )
   const { topic, partition, replicas } = entry
-  if (typeof topic !== 'string') throw wrong('topic', 'text')
-  if (!isIndex(partition)) throw wrong('partition', 'whole number from 0 on')
+  if (typeof topic !== 'string') throw wrong('topic', 'string')
+  if (!isIndex(partition)) throw wrong('partition', 'non-negative integer')
   if (!Array.isArray(replicas) || !replicas.every(isIndex))
-    throw wrong('replicas', 'list of broker ids')
+    throw wrong('replicas', 'list of broker IDs')
   return { topic, partition, replicas }
 }
 
@@ -205,7 +205,7 @@ function placedIn(
 ): readonly PlacedReplicas[] {
   const wanted = topics === undefined ? undefined : wordsOf(topics)
   const missing = wanted?.find((name) => !cluster.topics.some((topic) => topic.name === name))
-  if (missing !== undefined) throw new CommandError('FAILED', `There is no topic ${missing}.`)
+  if (missing !== undefined) throw new CommandError('FAILED', `Topic ${missing} does not exist.`)
   return cluster.topics
     .filter(({ name }) => wanted?.includes(name) ?? true)
     .flatMap(({ name: topic, partitions }) =>
@@ -226,7 +226,10 @@ function brokersNamed(
   const missing = ids.find((id) => !brokers.some((broker) => broker.id === id))
   if (missing === undefined) return ids
   const known = brokers.map(({ id }) => id).join(', ')
-  throw new CommandError('FAILED', `There is no broker ${missing}: the cluster has ${known}.`)
+  throw new CommandError(
+    'FAILED',
+    `Broker ${missing} does not exist. Registered brokers: ${known}.`,
+  )
 }
 
 function wordsOf(list: string): readonly string[] {

@@ -81,7 +81,7 @@ async function plan(options: PlanOptions, command: Command): Promise<void> {
   const made = await withState(shell, async (client) => {
     const down = brokersDown(await client.admin.describeCluster())
     if (down.length > 0 && options.brokers === undefined)
-      shell.note(`${areDown(down)}: the plan moves nothing from there, and nothing there.`)
+      shell.note(`${areDown(down)}: the plan moves no replicas to or from a broker that is down.`)
     return planFor(client, options)
   })
   await show(shell, made)
@@ -89,7 +89,8 @@ async function plan(options: PlanOptions, command: Command): Promise<void> {
     topics: options.topics,
     brokers: options.brokers,
   })
-  if (made.partitions.length > 0) shell.note(`Nothing has moved yet. This does it: ${applying}`)
+  if (made.partitions.length > 0)
+    shell.note(`Nothing has moved yet. To apply the plan: ${applying}`)
 }
 
 async function show(shell: Shell, made: Plan): Promise<void> {
@@ -109,10 +110,10 @@ async function show(shell: Shell, made: Plan): Promise<void> {
   )
   const shares = made.brokers.map(
     ({ id, replicas, leaders }) =>
-      `  broker ${id}: ${replicas.now} → ${replicas.then} replicas, leads ${leaders.now} → ${leaders.then}`,
+      `  broker ${id}: ${replicas.now} → ${replicas.then} replicas, ${leaders.now} → ${leaders.then} leaders`,
   )
   const copies = copyCount === 1 ? '1 replica is' : `${copyCount} replicas are`
-  shell.note([`${copies} to be copied. Then`, ...shares].join('\n'))
+  shell.note([`${copies} to be copied. Result:`, ...shares].join('\n'))
 }
 
 async function apply(
@@ -122,10 +123,7 @@ async function apply(
 ): Promise<void> {
   const shell = Shell.of(command)
   if (file !== undefined && (options.topics ?? options.brokers) !== undefined)
-    throw new CommandError(
-      'USAGE',
-      'A plan from a file is applied as it is: leave --topics and --brokers out.',
-    )
+    throw new CommandError('USAGE', '--topics and --brokers cannot be used with a plan file.')
   const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
   const given =
     file === undefined
@@ -141,7 +139,7 @@ async function apply(
     noteAwaitedBrokers(shell, before, moves)
     const begunCount = moves.length - failures.length
     if (options.wait === true) await untilArrived(shell, client, moves)
-    const done = options.wait === true ? 'have moved' : 'are on their way'
+    const done = options.wait === true ? 'have moved' : 'are being reassigned'
     shell.answer(
       { begunCount, failures },
       moves.length === 0
@@ -153,7 +151,7 @@ async function apply(
     )
     if (failures.length > 0) process.exitCode = 1
     else if (options.wait !== true && begunCount > 0)
-      shell.note('How far they are shows: sluice reassign status')
+      shell.note('To see the progress: sluice reassign status')
   })
 }
 
@@ -178,7 +176,7 @@ export async function beginMoves(
 }
 
 const movesAreLate =
-  'The moves take longer than --timeout: they go on, and how far they are shows: sluice reassign status'
+  'The reassignments did not finish within --timeout, and continue in the background. To see the progress: sluice reassign status'
 
 /** Pauses between two looks at moves. Ends the command by Ctrl-C, or with `late` when `--timeout` is over; the moves go on. */
 export async function pauseLooking(
@@ -221,18 +219,18 @@ async function throttle(
   const rate = text === undefined ? undefined : throttleRate(text)
   if (rate !== undefined) {
     await withClient(shell, async (client) => setThrottle(shell, client, rate))
-    const limit = rate === null ? 'as fast as they can' : `at ${rateText(rate)} each at most`
-    shell.answer({ bytesPerSecondMax: rate }, `Brokers copy partitions on the move ${limit}.`)
+    const limit = rate === null ? 'not throttled' : `throttled to ${rateText(rate)} per broker`
+    shell.answer({ bytesPerSecondMax: rate }, `Reassignments are ${limit}.`)
     return
   }
   const throttles = await withState(shell, async (client) => {
     const cluster = await client.admin.describeCluster()
     const down = brokersDown(cluster)
-    if (down.length > 0) shell.note(`${areDown(down)}, and left out here.`)
+    if (down.length > 0) shell.note(`${areDown(down)}, and omitted from this list.`)
     const serving = cluster.brokers.map(({ id }) => id).filter((id) => !down.includes(id))
     const found = await throttlesOf(client, serving)
     for (const id of serving.filter((one) => !found.some(({ broker }) => broker === one)))
-      shell.note(`Broker ${id} does not answer, and is left out here.`)
+      shell.note(`Broker ${id} is not responding, and is omitted from this list.`)
     return found
   })
   await shell.answerTable(throttles, {
@@ -246,7 +244,7 @@ async function throttle(
 async function status(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const moves = await withState(shell, movesUnderWay)
-  if (moves.length === 0) shell.answer(moves, 'No partition is on its way.')
+  if (moves.length === 0) shell.answer(moves, 'No reassignment is in progress.')
   else
     await shell.answerTable(moves, {
       head: ['PARTITION', 'FROM', 'TO', 'COPIED'],
@@ -260,7 +258,7 @@ async function status(_: object, command: Command): Promise<void> {
 function copyText(copy: MoveUnderWay['copies'][number]): string {
   const { broker, isInSync, share, bytesPerSecondMax: rate } = copy
   if (isInSync) return `${broker}: in sync`
-  if (copy.isDown) return `${broker}: is down`
+  if (copy.isDown) return `${broker}: down`
   const limit = rate === null ? '' : ` (at most ${rateText(rate)})`
   return `${broker}: ${share === null ? '?' : Math.floor(share * 100)} %${limit}`
 }
@@ -276,9 +274,9 @@ async function cancel(names: readonly string[], _: object, command: Command): Pr
   shell.answer(
     answers.map((one) => ({ ...one, error: one.error ?? null })),
     answers.length === 0
-      ? 'No partition is on its way.'
+      ? 'No reassignment is in progress.'
       : [
-          `${answers.length - failed.length} of ${answers.length} partitions go back to where they were.`,
+          `Cancelled ${answers.length - failed.length} of ${answers.length} reassignments.`,
           ...failed.map((one) => one.error?.message ?? ''),
         ].join('\n'),
   )
@@ -289,6 +287,6 @@ function partitionNamed(name: string): { readonly topic: string; readonly partit
   const [, topic = '', index = ''] = /^(.+)-(\d+)$/.exec(name) ?? []
   if (topic !== '')
     return { topic, partition: wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 }) }
-  const message = `The partition is named TOPIC-PARTITION, as in orders-0, not '${name}'.`
+  const message = `Specify the partition as TOPIC-PARTITION, such as orders-0, not '${name}'.`
   throw new CommandError('USAGE', message)
 }

@@ -59,7 +59,10 @@ export class RecordInput {
     }
     const [stray] = Object.entries(ofLines).filter(([, value]) => value !== undefined)
     if (format !== 'lines' && stray !== undefined)
-      throw new CommandError('USAGE', `${stray[0]} is for --format lines, not for ${format}.`)
+      throw new CommandError(
+        'USAGE',
+        `${stray[0]} applies only to --format lines, not to ${format}.`,
+      )
     if (keySeparator === '')
       throw new CommandError('USAGE', '--key-separator takes at least one character.')
     this.#format = format
@@ -104,7 +107,7 @@ export class RecordInput {
     if (this.#keySeparator === undefined || this.#lineCount === 0 || this.#keyedCount > 0)
       return remarks
     const separator = JSON.stringify(Buffer.from(this.#keySeparator).toString())
-    return [...remarks, `No line has the key separator ${separator}: no record got a key.`]
+    return [...remarks, `No line contains the key separator ${separator}, so no record has a key.`]
   }
 
   #linesOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncIterable<Uint8Array | undefined> {
@@ -121,7 +124,7 @@ export class RecordInput {
     if (bytes === undefined)
       return new SluiceError(
         'MESSAGE_TOO_LARGE',
-        `no topic takes records of more than ${recordBytesMax} bytes`,
+        `the record exceeds the maximum of ${recordBytesMax} bytes for any topic`,
       )
     if (this.#format === 'json' && isBlank(bytes)) return undefined
     try {

@@ -33,7 +33,7 @@ export async function checkInputs(files: readonly string[]): Promise<void> {
   for (const file of inputs) {
     const isDirectory = file === stdin ? fstatSync(0).isDirectory() : await check(file)
     if (!isDirectory) continue
-    throw new CommandError('USAGE', `The input ${nameOf(file)} is a directory: name files.`)
+    throw new CommandError('USAGE', `The input ${nameOf(file)} is a directory: specify files.`)
   }
 }
 
@@ -136,7 +136,7 @@ function opened(
   if ('refused' in encoding)
     throw new CommandError(
       'USAGE',
-      `The input ${name} is ${encoding.refused}: convert it to UTF-8, or send its bytes as they are with --format file.`,
+      `The input ${name} is ${encoding.refused}: convert it to UTF-8, or send its raw bytes with --format file.`,
     )
   const bytes = start.subarray(encoding.markBytes)
   if (encoding.name === 'utf-8') return { bytes, decoder: undefined }
@@ -166,6 +166,6 @@ function reasonOf(cause: unknown): string {
   const code = 'code' in cause ? cause.code : undefined
   if (code === 'ENOENT') return 'it does not exist'
   if (code === 'ERR_ENCODING_INVALID_ENCODED_DATA')
-    return 'its byte-order mark says UTF-16, and it is not'
-  return code === 'EACCES' ? 'permission is denied' : cause.message
+    return 'it has a UTF-16 byte-order mark but is not valid UTF-16'
+  return code === 'EACCES' ? 'permission denied' : cause.message
 }

@@ -51,7 +51,7 @@ export class SchemaLines {
     for (const bytes of [key, value]) await this.#records.read(bytes)
     const { failure } = this.#records
     if (failure !== undefined && failure.code !== 'SCHEMA_REGISTRY_OFF')
-      this.#parts.shell.note(`Records of schemas are printed as bytes: ${failure.message}`)
+      this.#parts.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
   }
 
   /** Undefined for a record that no schema reads. */
@@ -93,7 +93,7 @@ export class SchemaLines {
         const named = typeof message === 'string' && { message }
         encoded[side] = await this.#records.write({ schemaId, json: printJson(json), ...named })
       } catch (cause) {
-        const error = sluiceErrorOf(cause, 'asking the schema registry')
+        const error = sluiceErrorOf(cause, 'querying the schema registry')
         if (error.code !== 'INVALID_RECORD') throw error
         return new SluiceError(error.code, `the ${side}: ${error.message}`)
       }
@@ -109,7 +109,7 @@ export class SchemaLines {
     )
       return Number(given.text)
     if (given !== undefined)
-      throw new SluiceError('INVALID_RECORD', `${side}SchemaId is no id of a schema`)
+      throw new SluiceError('INVALID_RECORD', `${side}SchemaId is not a valid schema ID`)
     const isBytes =
       json === null ||
       typeof json === 'string' ||

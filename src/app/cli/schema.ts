@@ -115,13 +115,16 @@ async function takeOver({ undo }: { readonly undo?: boolean }, command: Command)
   const shell = Shell.of(command)
   if (undo === true) {
     await withClient(shell, async ({ admin }) => admin.schemas.undoTakeOver())
-    shell.answer({ isOn: false }, 'The schema registry is off. _schemas is a topic like any other.')
+    shell.answer(
+      { isOn: false },
+      'The schema registry is disabled. _schemas is now an ordinary topic.',
+    )
     return
   }
   const { subjectCount, schemaCount, findings } = await withClient(shell, async ({ admin }) =>
     admin.schemas.takeOver(),
   )
-  const text = `The schema registry is on. Subjects: ${subjectCount}, schemas: ${schemaCount}. The HTTP port of each broker serves it.`
+  const text = `The schema registry is enabled. Subjects: ${subjectCount}, schemas: ${schemaCount}. Each broker serves it on its HTTP port.`
   shell.answer({ isOn: true, subjectCount, schemaCount, findings }, [text, ...findings].join('\n'))
 }
 
@@ -159,7 +162,7 @@ async function show(
       ? undefined
       : wholeNumber(options.id, { what: '--id', max: schemaNumberMax })
   if ((subject === undefined) === (id === undefined))
-    throw new CommandError('USAGE', 'Name either a subject or an --id.')
+    throw new CommandError('USAGE', 'Specify either a subject or --id.')
   const version = versionOf(options.at, '--at')
   const { schema, ...place } = await withState(shell, async ({ admin: { schemas } }) =>
     id === undefined
@@ -168,7 +171,7 @@ async function show(
   )
   shell.answer({ ...place, ...schema }, schema.text.trimEnd())
   for (const one of schema.references)
-    shell.note(`It refers to ${one.name}: version ${one.version} of ${one.subject}.`)
+    shell.note(`It references ${one.name}: version ${one.version} of ${one.subject}.`)
 }
 
 async function check(
@@ -183,12 +186,14 @@ async function check(
     admin.schemas.check(subject, schema),
   )
   const isCompatible = problems.length === 0
-  const text = isCompatible ? `${subject} would take it (${compatibility}).` : problems.join('\n')
+  const text = isCompatible
+    ? `The schema is compatible with ${subject} (${compatibility}).`
+    : problems.join('\n')
   shell.answer({ subject, compatibility, isCompatible, problems }, text)
   if (!isCompatible)
     throw new SluiceError(
       'INCOMPATIBLE_SCHEMA',
-      `${subject} would refuse it: its compatibility is ${compatibility}.`,
+      `The schema is incompatible with ${subject}, whose compatibility level is ${compatibility}.`,
     )
 }
 
@@ -206,7 +211,7 @@ async function add(
   )
   shell.answer(
     jsonOf(added),
-    `It is version ${added.version} of ${subject}, with the id ${added.id}.`,
+    `The schema is version ${added.version} of ${subject}, with ID ${added.id}.`,
   )
 }
 
@@ -224,7 +229,9 @@ async function remove(
   if (
     permanent &&
     !yes &&
-    (await confirm(`Records of ${subject} could never be read again. Delete it?`)) !== true
+    (await confirm(
+      `Records that use ${subject} will become permanently unreadable. Delete it?`,
+    )) !== true
   )
     throw new CommandError(
       'USAGE',
@@ -298,7 +305,7 @@ function typeOf(file: string, text: string, given: string | undefined): SchemaTy
   if (type !== undefined) return type
   throw new CommandError(
     'USAGE',
-    `Say what ${file === '-' ? 'stdin' : file} holds: --type takes avro, json or protobuf.`,
+    `Cannot infer the schema type of ${file === '-' ? 'stdin' : file}: --type takes avro, json or protobuf.`,
   )
 }
 

@@ -77,7 +77,7 @@ export class Shell {
   endWithReader(): void {
     watchReader(() => {
       this.#hasReader = false
-      this.#abort.abort(new CommandError('INTERRUPTED', 'Nobody reads the output any more'))
+      this.#abort.abort(new CommandError('INTERRUPTED', 'The output pipe was closed'))
     })
   }
 
@@ -136,7 +136,7 @@ export function durationMs(text: string, what: string): number {
   if (digits === '' || factor === undefined)
     throw new CommandError('USAGE', `${what} takes a duration such as 500ms or 30s, not '${text}'.`)
   const ms = Number(digits) * factor
-  if (ms <= 0) throw new CommandError('USAGE', `${what} takes more than 0, not '${text}'.`)
+  if (ms <= 0) throw new CommandError('USAGE', `${what} must be greater than 0, not '${text}'.`)
   return ms
 }
 
@@ -148,8 +148,8 @@ export function wholeNumber(
   const value = /^-?\d+$/.test(text) ? Number(text) : NaN
   const { min = 0, max = Number.MAX_SAFE_INTEGER } = of
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value
-  const range = max === Number.MAX_SAFE_INTEGER ? `from ${min} on` : `from ${min} to ${max}`
-  throw new CommandError('USAGE', `${of.what} takes a whole number ${range}, not '${text}'.`)
+  const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
+  throw new CommandError('USAGE', `${of.what} takes an integer ${range}, not '${text}'.`)
 }
 
 /** Replaces `\\t` and `\\n` by a tab and a line end, which are hard to type in a shell. */

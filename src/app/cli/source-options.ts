@@ -48,7 +48,7 @@ export function sourceAccessOf(
   for (const remark of remarksOnEscapes(text, fromConfig ?? '')) shell.note(remark)
   const properties = withoutQuotes(readProperties(text), shell)
   const addresses = given ?? properties['bootstrap.servers']
-  if (addresses === undefined) throw usage('Name the source: --from HOST:PORT.')
+  if (addresses === undefined) throw usage('Specify the source cluster: --from HOST:PORT.')
   const from = addresses
     .split(',')
     .map((one) => unquoted(one).replace(/^\w+:\/\//, ''))
@@ -57,12 +57,12 @@ export function sourceAccessOf(
     .join()
   const protocol = (properties['security.protocol'] ?? 'PLAINTEXT').trim().toUpperCase()
   if (!protocols.includes(protocol))
-    throw usage(`security.protocol is one of ${protocols.join(', ')}.`)
+    throw usage(`security.protocol must be one of ${protocols.join(', ')}.`)
   const isPlain = properties['security.protocol'] === undefined
   const stray = Object.keys(properties).find((key) => /^(sasl|ssl)\./.test(key))
   if (isPlain && stray !== undefined)
     throw usage(
-      `${fromConfig ?? ''} has ${stray}, which counts only with security.protocol: add that.`,
+      `${fromConfig ?? ''} sets ${stray}, which has no effect without security.protocol. Add that setting.`,
     )
   return {
     from,
@@ -82,7 +82,7 @@ function withoutQuotes(properties: Properties, shell: Pick<Shell, 'note'>): Prop
     Object.entries(properties).map(([key, value = '']) => {
       if (!isQuoted(value)) return [key, value]
       if (quotesAll || !/\.(password|secret)$/.test(key)) return [key, unquoted(value)]
-      shell.note(`The quotes around ${key} count as part of it, as for Kafka's clients.`)
+      shell.note(`The quotes around ${key} are part of its value, as in Kafka clients.`)
       return [key, value]
     }),
   )
@@ -94,14 +94,14 @@ function loginOf(properties: Properties): SourceLogin {
   const mechanism = sourceMechanisms.find((one) => one === named.toUpperCase())
   if (mechanism === undefined)
     throw usage(
-      `A mirror cannot log in by ${named}: set sasl.mechanism to one of ${sourceMechanisms.join(', ')}, or use a listener that knows clients by their certificates.`,
+      `A mirror cannot authenticate with ${named}: set sasl.mechanism to one of ${sourceMechanisms.join(', ')}, or use a listener with mutual TLS.`,
     )
   if (parseSecretReference(properties['sasl.jaas.config']?.trim()) !== undefined)
     throw usage(
       'sasl.jaas.config cannot be a reference as a whole: use one for its password or clientSecret.',
     )
   const options = readLoginOptions(properties['sasl.jaas.config'] ?? '')
-  if (options === undefined) throw usage('sasl.jaas.config is malformed: look at its quotes.')
+  if (options === undefined) throw usage('sasl.jaas.config is malformed: check its quotes.')
   const first = (option: string, ...keys: readonly string[]): string | undefined =>
     options.get(option) ??
     keys.map((key) => properties[`sasl.${key}`]).find((one) => one !== undefined)
@@ -109,7 +109,7 @@ function loginOf(properties: Properties): SourceLogin {
     const [username, password] = [first('username', 'username'), first('password', 'password')]
     if (isGiven(username) && isGiven(password)) return { mechanism, username, password }
     throw usage(
-      `A login by ${mechanism} needs username and password in sasl.jaas.config, or sasl.username and sasl.password. Neither may be empty.`,
+      `${mechanism} authentication needs username and password in sasl.jaas.config, or sasl.username and sasl.password. Neither may be empty.`,
     )
   }
   const ofClient = (option: string, key: string): string | undefined =>
@@ -122,7 +122,7 @@ function loginOf(properties: Properties): SourceLogin {
   const scope = first('scope', 'oauthbearer.scope')
   if (!isGiven(username) || !isGiven(password) || !isGiven(tokenUrl))
     throw usage(
-      'A login by OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
+      'OAUTHBEARER authentication needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
     )
   return { mechanism, username, password, tokenUrl, ...(scope !== undefined && { scope }) }
 }
@@ -225,7 +225,7 @@ function bytesIn(path: string): Uint8Array {
     return readFileSync(path === '-' ? 0 : path)
   } catch (cause) {
     throw usage(
-      `The file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}.`,
+      `Cannot read the file ${path}: ${cause instanceof Error ? cause.message : String(cause)}.`,
     )
   }
 }

@@ -77,10 +77,10 @@ async function find(client: Client, id: string, options: ListOptions = {}): Prom
       partitions: [],
     } as const
     if (topics.length > 0) return { group, topics }
-    const message = `There is no application ${id}. Those that have run are listed by: sluice group list`
+    const message = `Application ${id} does not exist. To list the applications that have run: sluice group list`
     throw new SluiceError('GROUP_ID_NOT_FOUND', message)
   }
-  const message = `Group ${id} has consumers, and is no application that processes streams: sluice group describe ${id}`
+  const message = `Group ${id} is a consumer group, not a stream-processing application. To inspect it: sluice group describe ${id}`
   throw new SluiceError('INCONSISTENT_GROUP_PROTOCOL', message)
 }
 
@@ -120,13 +120,13 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   )
   if (shell.options.json) return
   const lag = partitions.reduce((sum, one) => sum + one.lag, 0)
-  shell.note(`${id} is ${group.state}, with ${lag} records to read.`)
+  shell.note(`${id} is ${group.state}, with a lag of ${lag} records.`)
   for (const { clientId, host, tasks, taskIds, copies } of members) {
     const which = taskIds.length === 0 ? '' : `: ${taskIds.join(', ')}`
-    const kept = copies.length === 0 ? '' : `, and keeps copies of ${copies.join(', ')}`
+    const kept = copies.length === 0 ? '' : `, and standby replicas of ${copies.join(', ')}`
     shell.note(`  ${clientId} at ${host} runs ${tasks.length} tasks${which}${kept}`)
   }
-  shell.note(`Its own topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
+  shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
 }
 
 /** The running tasks in the application's order: by partition, then by subtopology. */
@@ -163,11 +163,11 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
   const rows = [
     ...offsets.map(({ topic, partition, from, to }) => [
       `${topic}-${partition}`,
-      `reads on at ${to}, was at ${from ?? 'its beginning'}`,
+      `reset to offset ${to} from ${from ?? 'the beginning'}`,
     ]),
-    ...topics.map((topic) => [topic, 'is deleted']),
-    ...subjects.map((subject) => [`subject ${subject}`, 'is deleted']),
-    ...(hasFolder ? [[folder, 'is deleted']] : []),
+    ...topics.map((topic) => [topic, 'delete']),
+    ...subjects.map((subject) => [`subject ${subject}`, 'delete']),
+    ...(hasFolder ? [[folder, 'delete']] : []),
   ]
   const json = {
     applicationId: id,
@@ -177,9 +177,12 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     ...(subjects.length > 0 && { deletedSubjects: subjects }),
     deletedFolder: hasFolder ? folder : null,
   }
-  await shell.answerTable(json, { head: ['WHAT', 'BECOMES'], rows })
-  if (dryRun) shell.note('Nothing was changed: leave --dry-run out to do it.')
-  else shell.note('Topics that it has written to are as they were: its results come again.')
+  await shell.answerTable(json, { head: ['RESOURCE', 'ACTION'], rows })
+  if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')
+  else
+    shell.note(
+      'Output topics are unchanged, so the application will write its results to them again.',
+    )
 }
 
 /** Deletes the subjects of the application's own topics softly: a changed program would be held against them. */
@@ -222,6 +225,6 @@ async function isState(folder: string): Promise<boolean> {
   })
   const stranger = names?.find((name) => !/^(\d+_\d+|owner)$/.test(name))
   if (stranger === undefined) return names !== undefined
-  const message = `${folder} holds ${stranger}, which is no store: is --state-dir the folder that the application was given?`
+  const message = `${folder} contains ${stranger}, which is not a state store. Check that --state-dir is the application's state directory.`
   throw new CommandError('USAGE', message)
 }

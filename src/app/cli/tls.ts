@@ -37,6 +37,6 @@ function pemIn(path: string): string {
   if (text.includes('-----BEGIN ')) return text
   throw new CommandError(
     'USAGE',
-    `The file ${path} is no PEM. If it is PKCS12, openssl pkcs12 -in ${path} -out user.pem makes one, whose password goes into SLUICE_TLS_KEY_PASSWORD.`,
+    `The file ${path} is not PEM. To convert PKCS12, run openssl pkcs12 -in ${path} -out user.pem, and put the new file's password in SLUICE_TLS_KEY_PASSWORD.`,
   )
 }

@@ -99,7 +99,7 @@ async function create(name: string, options: CreateOptions, command: Command): P
   })
   shell.answer(
     { name, id: made.id ?? null, created: made.isNew },
-    made.isNew ? `Topic ${name} created.` : `Topic ${name} exists.`,
+    made.isNew ? `Topic ${name} created.` : `Topic ${name} already exists.`,
   )
 }
 
@@ -205,7 +205,7 @@ async function alter(
   const shell = Shell.of(command)
   const { partitions, config = [] } = options
   if (partitions === undefined && config.length === 0)
-    throw new CommandError('USAGE', 'Say what to change: --partitions N or --config key=value.')
+    throw new CommandError('USAGE', 'Specify what to change: --partitions N or --config key=value.')
   const settings = Object.fromEntries(config.map(pairOf))
   const partitionCount = partitions === undefined ? undefined : count(partitions, '--partitions')
   await withClient(shell, async (client) => {
@@ -217,13 +217,13 @@ async function alter(
     await admin.createPartitions(name, partitionCount)
     await noteAbsentReplicas(shell, client, name)
   })
-  shell.answer({ name, altered: true }, `Topic ${name} is altered.`)
+  shell.answer({ name, altered: true }, `Topic ${name} altered.`)
 }
 
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async (client) => client.admin.deleteTopic(name))
-  shell.answer({ name, deleted: true }, `Topic ${name} is deleted.`)
+  shell.answer({ name, deleted: true }, `Topic ${name} deleted.`)
 }
 
 async function removeRecords(
@@ -233,7 +233,7 @@ async function removeRecords(
 ): Promise<void> {
   const shell = Shell.of(command)
   if (options.before === undefined)
-    throw new CommandError('USAGE', 'Say what to delete: --before OFFSET, end or a time.')
+    throw new CommandError('USAGE', 'Specify what to delete: --before OFFSET, end or a time.')
   const position = positionOf(options.before, '--before')
   remarkOnPosition(shell, position, '--before')
   if (typeof position === 'object' && 'timestampMs' in position && !shell.options.json)

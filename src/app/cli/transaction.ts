@@ -64,7 +64,7 @@ async function findHanging(
   const [first] = await printAll(shell, { states: ['ongoing'], runsLongerThanMs })
   if (first === undefined) return
   const aborting = commandLine('transaction abort', [first])
-  shell.note(`Readers of committed records wait for them. This ends the first: ${aborting}`)
+  shell.note(`These transactions block read_committed consumers. To abort the first: ${aborting}`)
 }
 
 /** Prints the transactions that match, and returns their ids. */

@@ -54,7 +54,7 @@ async function set(
   if (command.args.length > 1)
     throw new CommandError(
       'USAGE',
-      'A password is no argument, where others on this machine could read it. Leave it out: the command asks for it, or reads standard input.',
+      'Do not pass a password as an argument, where other users of this host could read it. The command prompts for it, or reads standard input.',
     )
   const { newPasswordFile, iterations } = options
   const how =
@@ -71,7 +71,7 @@ async function set(
   await withClient(shell, async ({ admin }) => admin.users.set(name, password, how))
   shell.answer(
     { user: name },
-    `${name} can log in. What it may do is said with: sluice acl add --help`,
+    `User ${name} can now authenticate. To grant permissions: sluice acl add --help`,
   )
 }
 
@@ -80,6 +80,6 @@ async function remove(name: string, _: object, command: Command): Promise<void> 
   await withClient(shell, async ({ admin }) => admin.users.remove(name))
   shell.answer(
     { user: name },
-    `${name} cannot log in any more. Its rights stay, which this ends: ${commandLine('acl remove', [], { principal: `User:${name}` })}`,
+    `User ${name} deleted. Its ACLs remain. To remove them: ${commandLine('acl remove', [], { principal: `User:${name}` })}`,
   )
 }

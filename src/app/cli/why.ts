@@ -49,7 +49,7 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
   const { last }: { last?: string } = command.opts()
   const count = wholeNumber(last ?? shownCount, { what: '--last', min: 1 })
   if (subject.type === 'broker')
-    wholeNumber(subject.name, { what: 'The broker id', max: 0x7fffffff })
+    wholeNumber(subject.name, { what: 'The broker ID', max: 0x7fffffff })
   const events = await withState(shell, async ({ admin }) => admin.explain(subject))
   const shown = events.slice(-count)
   const lines = shown.flatMap(({ atMs, what, why }) => {
@@ -68,6 +68,8 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
   )
   const hiddenCount = events.length - shown.length
   if (hiddenCount > 0)
-    shell.note(`${hiddenCount} older events are left out: --last ${events.length}.`)
-  if (events.length === 0) shell.note('Nothing happened since its coordinator began.')
+    shell.note(
+      `${hiddenCount} older events are not shown. To see all, use --last ${events.length}.`,
+    )
+  if (events.length === 0) shell.note('No events since its coordinator took over.')
 }
