@@ -161,7 +161,7 @@ async function expectSaid(line: string, said: RegExp): Promise<void> {
 
 async function expectSteps(column: 1 | 2 | 3): Promise<void> {
   const said = {
-    names: /broker 3\b|\b3: (is down|\S+ %)/i,
+    names: /broker 3\b|\b3: (down|\S+ %)/i,
     refused: /^status 1\n[^]*sluice features upgrade$/m,
     done: /^status 0\n/,
   }

@@ -94,7 +94,7 @@ test('Kafka’s client reads committed records from the store, and from the topi
   expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
     status: 0,
     stdout:
-      'Topic again restored: 6 offsets in 1 partition, and the positions of billing. Settings that name brokers of the old cluster are left out: leader.replication.throttled.replicas.\n',
+      'Topic again restored: 6 offsets in 1 partition, and the committed offsets of billing. Skipped settings that refer to brokers of the old cluster: leader.replication.throttled.replicas.\n',
   })
   await client.producer().send('again', { value: 'new' })
   expect((await readByKafka(kafka, 'again')).slice(0, 2)).toEqual(['first', 'last'])
@@ -124,11 +124,11 @@ test('list and restore name the partitions that a copy lacks, and restore says w
   await createCopied()
   await rm(join(folder, second))
   expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
-    /halved .*no copy of partition 1/,
+    /halved .*no backup of partition 1/,
   )
   const { stderr } = await on('backup', 'restore', 'halved', '--store', url, '--as', 'half')
   expect(stderr).toContain('These partitions have no backup and are empty: half-1.')
-  expect(stderr).toMatch(/several topics halved, and this was .*, which was deleted/)
+  expect(stderr).toMatch(/several topics named halved\. Restored .*, which was deleted/)
 })
 
 test('list says how old the newest records of the partitions are, however recent their upload is', async () => {
@@ -203,7 +203,7 @@ test('a damaged topic does not keep the next from its restore, and is finished w
     stdout: 'Topic whole restored: 1 offsets in 1 partition.\n',
   })
   expect(stopped.stderr).toMatch(
-    /torn is restored only in part.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-damaged/,
+    /torn is only partly restored.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-damaged/,
   )
   const finished = await on(...restore, '--skip-damaged')
   expect(finished.stderr).toContain('The backup of torn has lost offsets 0 to 0 of partition 0')
@@ -245,7 +245,7 @@ test('a new cluster gets the schemas with the topic, and a registry with other i
 
   await other.admin.schemas.undoTakeOver()
   await other.admin.deleteTopic('_schemas')
-  expect((await there(...restore)).stderr).toContain('restored with their ids: 1 version.')
+  expect((await there(...restore)).stderr).toContain('restored with their IDs: 1 version.')
   const read = await there(
     'consume',
     'counts',
@@ -260,7 +260,7 @@ test('a new cluster gets the schemas with the topic, and a registry with other i
 })
 
 test.each([
-  [['list'], 2, /Say where the store is/],
+  [['list'], 2, /Specify the object store/],
   [
     ['list', '--store', 'records/main'],
     2,
@@ -276,7 +276,7 @@ test.each([
     2,
     /object store endpoint must be https:/,
   ],
-  [['restore', '--store', 'URL'], 2, /Name the topics to restore, or say --all/],
+  [['restore', '--store', 'URL'], 2, /Specify either the topics to restore or --all/],
   [['restore', '--all', '--as', 'x', '--store', 'URL'], 2, /--as needs exactly one topic/],
   [['restore', 'absent', '--store', 'URL'], 1, /The store has no topic absent/],
 ])('sluice backup %j is refused', async (args, status, said) => {

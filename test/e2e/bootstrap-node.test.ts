@@ -47,11 +47,11 @@ test('a node says what it does, joins by its seed, and is left alone when it run
 test('nodes of a cluster with encryption and logins are set up by its settings, with certificates of sluice cert', async () => {
   const cert = async (...args: readonly string[]): Promise<Ended> =>
     sluice(['cert', ...args, '--dir', dir])
-  expect((await cert('issue', 'first')).stderr).toContain('make them: sluice cert authority')
+  expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert authority')
   await cert('authority')
-  expect((await cert('authority')).stderr).toContain('is there already')
+  expect((await cert('authority')).stderr).toContain('already exists')
   for (const name of ['first', 'second']) await cert('issue', name, '--host', '127.0.0.1')
-  expect((await cert('issue', 'second')).stdout).toContain('It is for 127.0.0.1.')
+  expect((await cert('issue', 'second')).stdout).toContain('It is valid for 127.0.0.1.')
   const shared = join(dir, 'shared.properties')
   const lines = [
     'listener.security.protocol.map=SECURE:SASL_SSL,QUORUM:SSL',

@@ -396,12 +396,12 @@ test('the cluster command knows its nodes, and kills, pauses and restarts them',
   ])
   expect(tree).toMatchObject({ status: 0, stdout: expect.stringMatching(/topics\//) as unknown })
   expect(tree.stderr).toMatch(
-    /^(Still waiting: .*\n)*Broker 2 does not answer: its settings are left out\.\n$/,
+    /^(Still waiting: .*\n)*Broker 2 is not responding, so its settings are omitted\.\n$/,
   )
   expect(logdirs.status).toBe(1)
   expect(logdirs.stdout).toMatch(/^1 .*online[\s\S]*^3 .*online/m)
   expect(logdirs.stderr).toMatch(
-    /^(Still waiting: .*\n)*Broker 2 does not answer: .*ECONNREFUSED.*\n$/,
+    /^(Still waiting: .*\n)*Broker 2 is not responding: .*ECONNREFUSED.*\n$/,
   )
   expect(groups).toMatchObject({ status: 0 })
   const again = await at('kill', '2')

@@ -79,7 +79,7 @@ test('records that were cut off or exchanged are told by name, and nobody gets t
   for (const topic of ['one', 'two'])
     expect(found).toMatch(new RegExp(`${topic}-0 offsets .* its batch headers do not match`))
   expect(found).toMatch(/cut-0 offsets .* ends after/)
-  expect(found).toMatch(/\n4 logs, .* 3 wrong\n$/)
+  expect(found).toMatch(/\n4 logs, .* problems found: 3\n$/)
 
   await running.cluster.start(1)
   expect((await on(['consume', 'whole'])).stdout).toBe(linesOf('whole'))
@@ -110,7 +110,7 @@ test('a damaged journal leaves the only replica without a leader, and people are
   await running.cluster.start(1)
   const waiting = await on(['consume', 'held', '--timeout', '8s'])
   expect(waiting.stderr).toContain(
-    'held-0 has no leader, so its records are missing here: sluice topic describe held',
+    'held-0 has no leader, so its records are missing from the output: sluice topic describe held',
   )
   const described = await on(['topic', 'describe', 'held'])
   const [, wayOut = ''] = /once there is a leader: sluice (.*)$/m.exec(described.stderr) ?? []

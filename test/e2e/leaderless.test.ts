@@ -29,7 +29,9 @@ test('consume reads the partitions that have a leader, names the others and fail
   const { status, stdout, stderr } = await on('consume', 'solo')
   expect(stdout).toBe('a record\na record\n')
   expect(status).toBe(1)
-  expect(stderr).toContain(`solo-${partition} has no leader, so its records are missing here`)
+  expect(stderr).toContain(
+    `solo-${partition} has no leader, so its records are missing from the output`,
+  )
 
   const waiting = await on(
     'consume',
@@ -41,5 +43,5 @@ test('consume reads the partitions that have a leader, names the others and fail
     '8s',
   )
   expect(waiting).toMatchObject({ status: 3, stdout: '' })
-  expect(waiting.stderr).toContain(`solo-${partition} has no leader, so this waits for it`)
+  expect(waiting.stderr).toContain(`solo-${partition} has no leader, so the command waits for one`)
 }, 120_000)

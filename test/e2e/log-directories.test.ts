@@ -82,7 +82,7 @@ test('a log moves between directories there and back, its records stay', async (
   const to = from === first ? second : first
   const told = await move(to)
   expect(told).toMatchObject({ status: 0, stderr: '' })
-  expect(told.stdout).toMatch(`Moving orders-0 of broker 1 to ${to};`)
+  expect(told.stdout).toMatch(`Moving orders-0 of broker 1 to ${to}.`)
   await moved(to)
   expect((await on(['consume', 'orders'])).stdout).toBe(lines)
 
@@ -94,7 +94,7 @@ test('a log moves between directories there and back, its records stay', async (
 
   const table = (await on(['logdirs', '--broker', '1', '--topic', 'orders'])).stdout
   expect(table).toMatch(
-    /^BROKER +PATH +STATE +FREE MB +TOTAL MB +CHECKED +ROUND BEFORE +DAMAGED +LOG +MB +LAG\n/,
+    /^BROKER +PATH +STATE +FREE MB +TOTAL MB +SCRUBBED +LAST SCRUB +CORRUPT +LOG +MB +LAG\n/,
   )
   expect(table).toMatch(/ online +\d+\.\d +\d+\.\d +\d+ % +- +[-0]/)
   for (const { scrub } of await describe()) expect(scrub).toMatchObject({ damagedCount: 0 })
@@ -102,15 +102,15 @@ test('a log moves between directories there and back, its records stay', async (
 }, 60_000)
 
 test.each([
-  { args: ['--broker', '9'], status: 1, says: /no broker 9/i },
+  { args: ['--broker', '9'], status: 1, says: /Broker 9 does not exist/ },
   { args: ['--broker', 'one'], status: 2, says: /--broker.*'one'/ },
-  { args: ['--topic', 'nobody'], status: 1, says: /no topic nobody/ },
+  { args: ['--topic', 'nobody'], status: 1, says: /Topic nobody does not exist/ },
   { args: ['move', 'orders-0', '--broker', '9', '--to', first], status: 1, says: /broker 9/i },
   { args: ['move', 'orders-0', '--broker', '1', '--to', '/none'], status: 1, says: /\/none is not an open log directory of broker 1: it has \S+one, \S+two/ }, // prettier-ignore
   { args: ['move', 'nobody-0', '--broker', '1', '--to', first], status: 1, says: /no replica of nobody-0/ }, // prettier-ignore
   { args: ['move', 'orders-7', '--broker', '1', '--to', first], status: 1, says: /no replica of orders-7/ }, // prettier-ignore
   { args: ['move', 'orders-99999999999', '--broker', '1', '--to', first], status: 2, says: /99999999999/ }, // prettier-ignore
-  { args: ['move', 'orders', '--broker', '1', '--to', first], status: 2, says: /TOPIC-PARTITION, as in orders-0, not 'orders'/ }, // prettier-ignore
+  { args: ['move', 'orders', '--broker', '1', '--to', first], status: 2, says: /TOPIC-PARTITION, such as orders-0, not 'orders'/ }, // prettier-ignore
 ])('logdirs $args is refused in a sentence', async ({ args, status, says }) => {
   const refused = await on(['logdirs', ...args])
   expect(refused).toMatchObject({ status, stdout: '' })

@@ -37,7 +37,7 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   const { clusterId, voters } = await quorum()
   const lost = voters.find(({ id }) => id === 3)?.directoryId
   const unnamed = await sluice(['format', ...config, '--no-initial-controllers'])
-  expect(unnamed.stderr).toContain('was applied, run: sluice quorum status')
+  expect(unnamed.stderr).toContain('To see it: sluice quorum status')
   const joining = ['--cluster-id', clusterId, '--no-initial-controllers']
   expect(await sluice(['format', ...config, ...joining])).toMatchObject({ status: 0 })
   expect(await running.cluster.start(3)).toBe(true)
@@ -107,11 +107,11 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   const unasked = await sluice(recover)
   expect(unasked.status).toBe(1)
   expect(unasked.stderr).toMatch(/up to offset \d+, epoch \d+.* The voters were 1, 2, 3\./)
-  expect(unasked.stderr).toContain('What the cluster decided later is lost')
+  expect(unasked.stderr).toContain('Later metadata changes are lost')
   expect(unasked.stdout).toMatch(/^Nothing was changed\..*--yes/)
   const declined = await sluice(recover, { input: 'n\n', isTyped: true })
   expect(declined).toMatchObject({ status: 1, stdout: unasked.stdout })
-  expect(declined.stderr).toContain('Go on with node 2 alone? [y/N]')
+  expect(declined.stderr).toContain('Continue with node 2 as the only voter? [y/N]')
   const agreed = await sluice([...recover, '--json'], { input: 'y\n', isTyped: true })
   expect(JSON.parse(agreed.stdout)).toMatchObject({ voters: [1, 2, 3], isRecovered: true })
   const forced = await sluice([...recover, '--yes'], { isTyped: true })

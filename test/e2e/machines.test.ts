@@ -82,7 +82,7 @@ test('log verify reads the directories of both', async () => {
   const path = join(nodeDirOf(running.dir, 1), 'data')
   const { status, stdout } = await sluice(['log', 'verify', path])
   expect(status).toBe(0)
-  expect(stdout).toMatch(/^4 logs, .*, with broker-1001: all as it should be$/m)
+  expect(stdout).toMatch(/^4 logs, .*, with broker-1001: no problems found$/m)
 })
 
 test('the metrics of the node have those of both', async () => {
@@ -108,7 +108,7 @@ test('no broker outlives its node, whether that is killed or stopped', async () 
   expect(await countRecords()).toBe(recordCount)
 
   expect((await on('broker', 'drain', '1001')).stdout).toContain(
-    'Broker 1001 has no partitions any more',
+    'Broker 1001 is drained: it has no replicas',
   )
   expect(await countRecords()).toBe(recordCount)
   const second = await furtherPid()

@@ -135,7 +135,7 @@ test('a source that cannot be reached as it is described is refused with what to
       byToken('MARKED not'),
       /token endpoint of the source rejected the client admin \(status 401\)/,
     ],
-    [{ 'sasl.mechanism': 'GSSAPI' }, /cannot log in by GSSAPI/],
+    [{ 'sasl.mechanism': 'GSSAPI' }, /cannot authenticate with GSSAPI/],
     [{ 'security.protocol': 'PLAINTEXT' }, /if it expects TLS, set security.protocol/],
     [{ 'security.protocol': 'SSL' }, /if it requires authentication, set security.protocol/],
     [{ 'ssl.keystore.location': '' }, /requires a client certificate/],

@@ -129,9 +129,7 @@ test('an audit log that cannot be is refused, one that fails is named', async ()
   if (!existsSync('/dev/full')) return
   const full = await on([...args, '/dev/full'], 'a\n')
   expect(full.status).toBe(1)
-  expect(full.stderr).toMatch(
-    /^1 acknowledged.*\nsluice: The file \/dev\/full cannot be written: .*\n$/,
-  )
+  expect(full.stderr).toMatch(/^1 acknowledged.*\nsluice: Cannot write the file \/dev\/full: .*\n$/)
 })
 
 test('sluice dev and cluster up leave directories alone that are not theirs', async () => {
@@ -206,7 +204,7 @@ test('a header may come twice, in the order given', async () => {
   expect(stdout.match(/[xy]\W+\d/g)).toHaveLength(3)
   const beyond = await on(['consume', 'headed', '--from', '5'])
   expect(beyond).toMatchObject({ status: 0, stdout: '' })
-  expect(beyond.stderr).toContain('There is nothing between --from 5 and the end')
+  expect(beyond.stderr).toContain('There are no records between --from 5 and the end')
 })
 
 test('with a transactional id all records count, or none when one of them fails', async () => {
@@ -215,7 +213,9 @@ test('with a transactional id all records count, or none when one of them fails'
   const input = `lost\n${'x'.repeat(1_100_000)}\n`
   const refused = await on(produce, input)
   expect(refused.status).toBe(1)
-  expect(refused.stderr).toMatch(/The transaction is aborted, so none of its records count\.$/m)
+  expect(refused.stderr).toMatch(
+    /The transaction was aborted, so none of its records are committed\.$/m,
+  )
   expect((await on(produce, 'a\nb\n')).status).toBe(0)
   // A commit is answered while its marker is still on its way.
   await expect

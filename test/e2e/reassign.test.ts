@@ -71,7 +71,7 @@ test('a throttle holds for all brokers, in place of their own ones, until it is 
     [1, 2, 3, 4].map((broker) => ({ broker, sends: rate, fetches: rate }))
   await expect.poll(rates, soon).toEqual(all(50_000_000))
   const lifted = await on(['reassign', 'throttle', 'none'])
-  expect(lifted.stdout).toBe('Brokers copy partitions on the move as fast as they can.\n')
+  expect(lifted.stdout).toBe('Reassignments are not throttled.\n')
   await expect.poll(rates, soon).toEqual(all(null))
 }, 100_000)
 
@@ -94,7 +94,7 @@ test('a partition on its way to a broker that is down is shown, and cancelled', 
   await running.kill(4)
   const plan = { partitions: [{ topic: 'parcels', partition: 0, replicas: [4, 2, 3] }] }
   const begun = await on(['reassign', 'apply', '-'], JSON.stringify(plan))
-  expect(begun).toMatchObject({ status: 0, stdout: '1 of 1 partitions are on their way.\n' })
+  expect(begun).toMatchObject({ status: 0, stdout: '1 of 1 partitions are being reassigned.\n' })
   const late = await on(
     ['reassign', 'apply', '-', '--wait', '--timeout', '1s'],
     JSON.stringify(plan),
@@ -105,7 +105,7 @@ test('a partition on its way to a broker that is down is shown, and cancelled', 
     { topic: 'parcels', partition: 0, from: [1, 2, 3], to: [4, 2, 3], copies: [{ broker: 4 }] },
   ])
   expect((await on(['reassign', 'cancel', 'parcels-0'])).status).toBe(0)
-  expect((await on(['reassign', 'status'])).stdout).toBe('No partition is on its way.\n')
+  expect((await on(['reassign', 'status'])).stdout).toBe('No reassignment is in progress.\n')
   await expect.poll(async () => placesOf('parcels'), soon).toEqual([[1, 2, 3]])
   const again = await on(['reassign', 'cancel', 'parcels-0'])
   expect(again).toMatchObject({ status: 1 })
@@ -115,16 +115,26 @@ test('a partition on its way to a broker that is down is shown, and cancelled', 
 
 test('mistakes are named: files that are no plan, brokers and topics that are not there', async () => {
   const mistakes: readonly (readonly [readonly string[], string, number, RegExp])[] = [
-    [['apply', '-'], 'no plan', 2, /Stdin is no plan: it has to look like/],
-    [['apply', 'nowhere.json'], '', 1, /nowhere\.json cannot be read/],
-    [['apply', '-', '--topics', 'orders'], '{}', 2, /leave --topics and --brokers out/],
-    [['plan', '--brokers', '1,9'], '', 1, /There is no broker 9: the cluster has 1, 2, 3, 4/],
-    [['plan', '--topics', 'none'], '', 1, /There is no topic none/],
+    [['apply', '-'], 'no plan', 2, /Stdin is not a valid plan\. Expected/],
+    [['apply', 'nowhere.json'], '', 1, /Cannot read nowhere\.json/],
+    [
+      ['apply', '-', '--topics', 'orders'],
+      '{}',
+      2,
+      /--topics and --brokers cannot be used with a plan file/,
+    ],
+    [
+      ['plan', '--brokers', '1,9'],
+      '',
+      1,
+      /Broker 9 does not exist\. Registered brokers: 1, 2, 3, 4/,
+    ],
+    [['plan', '--topics', 'none'], '', 1, /Topic none does not exist/],
     [
       ['plan', '--topics', 'orders', '--brokers', '1'],
       '',
       1,
-      /has 3 replicas, which need 3 brokers, and only 1 may/,
+      /has 3 replicas, which need 3 brokers, but only 1 can host/,
     ],
     [['cancel', 'orders'], '', 2, /TOPIC-PARTITION/],
     [['throttle', 'fast'], '', 2, /such as 50MB, or none, not 'fast'/],
@@ -139,13 +149,13 @@ test('mistakes are named: files that are no plan, brokers and topics that are no
 test('a broker is drained, gets nothing new, stops, and is forgotten', async () => {
   await client.admin.createTopic('stamps', { assignments: [[4, 1, 2]] })
   const drained = await on(['broker', 'drain', '4'])
-  expect(drained.stdout).toBe('Broker 4 has no partitions any more, and gets no new ones.\n')
+  expect(drained.stdout).toBe('Broker 4 is drained: it has no replicas and gets no new ones.\n')
   await client.admin.createTopic('coins', { partitions: 4, replicationFactor: 3 })
   await expect.poll(async () => (await placesOf('coins')).flat(), soon).not.toContain(4)
   expect((await on(['broker', 'list'])).stdout).toMatch(/^4 +draining .* 0 +0 /m)
   const tooMany = await on(['broker', 'drain', '3'])
   expect(tooMany).toMatchObject({ status: 1, stdout: '' })
-  expect(tooMany.stderr).toMatch(/3 replicas, which need 3 brokers, and only 2 may have some/)
+  expect(tooMany.stderr).toMatch(/3 replicas, which need 3 brokers, but only 2 can host replicas/)
   const leaving = on(['broker', 'decommission', '4'])
   await running.kill(4)
   expect((await leaving).stdout).toBe('Broker 4 has left the cluster.\n')

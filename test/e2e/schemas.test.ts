@@ -27,9 +27,9 @@ test('schemas are added, checked and shown, and their records go in and out as J
     status: 1,
     stderr: expect.stringMatching(/sluice schema takeover\n$/) as unknown,
   })
-  expect((await run('schema takeover')).stdout).toContain('The schema registry is on.')
+  expect((await run('schema takeover')).stdout).toContain('The schema registry is enabled.')
   expect((await run('schema add orders-value order.avsc')).stdout).toBe(
-    'It is version 1 of orders-value, with the id 1.\n',
+    'The schema is version 1 of orders-value, with ID 1.\n',
   )
   expect(JSON.parse((await run('schema add orders-key key.proto --json')).stdout)).toMatchObject({
     id: 2,
@@ -86,7 +86,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
 
   // A copy of `_schemas` that lacks its last id comes back, as in docs/guides/schema-registry.md.
   const copy = (await run('consume _schemas --format json')).stdout
-  expect((await run('schema add lost-value new.json')).stdout).toContain('with the id 3.')
+  expect((await run('schema add lost-value new.json')).stdout).toContain('with ID 3.')
   for (const step of [
     'schema takeover --undo',
     'topic delete _schemas',
@@ -96,7 +96,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
   ])
     expect(await run(step, step.startsWith('produce') ? copy : '')).toMatchObject({ status: 0 })
   expect((await run('consume orders --format json --max 1')).stdout).toBe(line)
-  expect((await run('schema add other-value new.json')).stdout).toMatch(/with the id \d{7,}\./)
+  expect((await run('schema add other-value new.json')).stdout).toMatch(/with ID \d{7,}\./)
 
   expect((await run('schema delete orders-value')).stdout).toContain('can still be read')
   expect((await run('schema delete orders-value --permanent')).status).toBe(2)

@@ -73,7 +73,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('beside Apache Kafka', () => {
       ])
       expect([started.status, started.stderr]).toEqual([
         0,
-        expect.stringMatching(/^The copies are read-only/),
+        expect.stringMatching(/^Mirror topics are read-only/),
       ])
       await round(kafka.bootstrap, 21)
       expect((await run(['mirror', 'promote'])).stdout).toContain('Nothing was left behind')

@@ -63,15 +63,15 @@ test('headers without repeats are an object that programs read by name', () => {
 test('a line that is no such record is refused with what is wrong', () => {
   const refused = {
     'not JSON': '{"value":',
-    'no JSON object': '[1]',
+    'not a JSON object': '[1]',
     'no value': '{"key":"a"}',
     'did you mean value\\?': '{"valeu":"a"}',
-    'has no field "id".*--format lines': '{"id":1,"value":"a"}',
-    'neither text, null nor': '{"value":{"total":1}}',
+    'unknown record field "id".*--format lines': '{"id":1,"value":"a"}',
+    'must be a string, null or': '{"value":{"total":1}}',
     'value is not base64': '{"value":{"base64":"?"}}',
     'lone surrogate': '{"value":"\\ud800"}',
-    'timestampMs is no whole number': '{"value":"a","timestampMs":"now"}',
-    'headerOrder names "b"': '{"value":"a","headers":{"a":"1"},"headerOrder":["b"]}',
+    'timestampMs is not an integer': '{"value":"a","timestampMs":"now"}',
+    'headerOrder lists "b"': '{"value":"a","headers":{"a":"1"},"headerOrder":["b"]}',
   }
   for (const [what, line] of Object.entries(refused))
     expect(() => recordOfJson(utf8(line))).toThrow(new RegExp(what))

@@ -3,7 +3,7 @@ import { withNameHere } from '../../../../src/app/cli/kafka-options.ts'
 
 test("an option of Kafka's tools is refused with what to write here", () => {
   expect(withNameHere("error: unknown option '--from-beginning'\n")).toBe(
-    "error: unknown option '--from-beginning', here it is --from earliest\n",
+    "error: unknown option '--from-beginning'; instead use --from earliest\n",
   )
   expect(withNameHere("error: unknown option '--bootstrap-server=a:1'")).toMatch(/ --bootstrap$/)
   const misspelt = "error: unknown option '--fromm'\n(Did you mean --from?)"

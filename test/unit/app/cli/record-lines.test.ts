@@ -124,7 +124,7 @@ test('a separator is what people mean by it, and one that never occurs is told',
   writeFileSync(file, 'ann\ttea\n')
   for (const [keySeparator, remark] of [
     ['\\t', []],
-    [';', ['No line has the key separator ";": no record got a key.']],
+    [';', ['No line contains the key separator ";", so no record has a key.']],
   ] as const) {
     const input = new RecordInput({ format: 'lines', keySeparator })
     for await (const { record } of input.read([file], new AbortController().signal))
@@ -148,34 +148,42 @@ test.each([
   [
     'old Macs end lines otherwise',
     'a\rb\rc',
-    ['carriage returns and no line feed: it became one record'],
+    ['carriage returns but no line feed, so it was sent as one record'],
   ],
   [
     'the code page of an editor',
     Buffer.from('caf\xe9\ntea\n', 'latin1'),
     ['Not UTF-8, and stored byte for byte: line 1.'],
   ],
-  ['blank lines at the end', 'tea\n\n  \n', ['Blank, and records too: line 2 and 1 more.']],
+  [
+    'blank lines at the end',
+    'tea\n\n  \n',
+    ['Blank lines were sent as records: line 2 and 1 more.'],
+  ],
   [
     'JSON over several lines',
     '{\n  "a": 1,\n  "b": 2\n}\n',
-    ['JSON that goes on in the next line: line 1'],
+    ['JSON that continues on the next line: line 1'],
   ],
   [
     'an array of JSON',
     '[\n  { "a": 1 },\n  { "a": 2 }\n]\n',
-    ['JSON that goes on in the next line: line 1'],
+    ['JSON that continues on the next line: line 1'],
   ],
   [
     'a comment among JSON',
     '// made today\n{"a":1}\n{"a":2}\n',
-    ['No JSON objects, as others are: line 1.'],
+    ['Not JSON objects, unlike the other lines: line 1.'],
   ],
-  ['a comma too many', '{"a":1}\n{"a":2,}\n', ['No JSON objects, as others are: line 2.']],
+  [
+    'a comma too many',
+    '{"a":1}\n{"a":2,}\n',
+    ['Not JSON objects, unlike the other lines: line 2.'],
+  ],
   [
     'plain lines',
     'tea\n{coffee}\r\n[milk]',
-    ['No JSON objects, as others are: line 1 and 1 more.'],
+    ['Not JSON objects, unlike the other lines: line 1 and 1 more.'],
   ],
   ['lines of JSON', '{"a":[1,2]}\n {"a":"é"}\r\n', []],
   ['text', 'ann\nbob, carl\n', []],

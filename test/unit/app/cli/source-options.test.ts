@@ -51,11 +51,14 @@ test.each([
 })
 
 test.each([
-  [java.replace('security.protocol', 'security.protocl'), /counts only with security.protocol/],
+  [
+    java.replace('security.protocol', 'security.protocl'),
+    /has no effect without security.protocol/,
+  ],
   [java.replace(' password="p;w"', ''), /needs username and password/],
   [`${head}sasl.mechanism=PLAIN\nsasl.username=\nsasl.password=p`, /Neither may be empty/],
-  [`${head}sasl.mechanism=AWS_MSK_IAM`, /cannot log in by AWS_MSK_IAM/],
-  ['security.protocol=SSL', /Name the source/],
+  [`${head}sasl.mechanism=AWS_MSK_IAM`, /cannot authenticate with AWS_MSK_IAM/],
+  ['security.protocol=SSL', /Specify the source/],
 ])('properties that would connect in another way than meant are refused', (content, why) => {
   expect(() => accessOf(content)).toThrow(why)
 })

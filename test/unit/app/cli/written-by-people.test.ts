@@ -51,17 +51,20 @@ test.each<[string | Uint8Array, string, string?]>([
 test('a plan may have a comment that is not UTF-8, and PKCS12 is told from PEM', async () => {
   const plan = JSON.stringify({ by: 'René', partitions: [move] })
   expect(await planIn(Buffer.from(plan, 'latin1'))).toEqual([move])
-  expect(() => clientTls({ ca: fileWith(Buffer.from('3082ff00', 'hex')) })).toThrow('is no PEM')
+  expect(() => clientTls({ ca: fileWith(Buffer.from('3082ff00', 'hex')) })).toThrow('is not PEM')
 })
 
 test.each([
   ['', 'It is empty.'],
   ['{"partitions": [\n],}', /It is not JSON: .*position 19/],
-  ['{"topics": []}', 'It has no list "partitions".'],
-  [planWith(null), 'Entry 2 of "partitions" is no object.'],
+  ['{"topics": []}', 'It has no "partitions" array.'],
+  [planWith(null), 'Entry 2 of "partitions" is not an object.'],
   [planWith({ ...move, topic: undefined }), 'Entry 2 of "partitions" has no "topic".'],
-  [planWith({ ...move, partition: '1' }), 'has "partition": "1", which is no whole number'],
-  [planWith({ ...move, replicas: '1,2' }), 'has "replicas": "1,2", which is no list of'],
+  [
+    planWith({ ...move, partition: '1' }),
+    'has "partition": "1", which is not a non-negative integer',
+  ],
+  [planWith({ ...move, replicas: '1,2' }), 'has "replicas": "1,2", which is not a list of'],
 ])('a file that is no plan is refused with the place: %s', async (content, words) => {
   await expect(planIn(content)).rejects.toThrow(words)
 })
@@ -84,7 +87,7 @@ test.each([
   const notes: string[] = []
   const text = `SCRAM-SHA-256=[name=ann,password=secret,iterations=${count}]`
   expect(firstUserIn(text, (note) => notes.push(note))).toMatchObject({ iterations })
-  expect(notes).toEqual([expect.stringContaining(`${iterations} are taken`)])
+  expect(notes).toEqual([expect.stringContaining(`Using ${iterations}.`)])
 })
 
 test.each([
