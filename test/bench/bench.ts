@@ -8,7 +8,7 @@ import { cases, type Case, ownRates } from './cases/cases.ts'
 import { startReleased } from './cases/released-side.ts'
 import { versus } from './cases/versus.ts'
 import { setup } from '../processes/bundled.ts'
-import { lastRelease } from '../rolling/releases.ts'
+import { lastRelease, releases } from '../rolling/releases.ts'
 import { cleanUpOnSignals, removeLeftovers } from './leftovers.ts'
 import { humanTable, markdownTable } from './report.ts'
 import { plot } from './plot.ts'
@@ -169,12 +169,14 @@ async function against(): Promise<readonly Row[]> {
     const forJvm = { brokerWarmUpSeconds: isQuick ? 0 : 40, floorSeconds: isQuick ? 0.5 : 4 }
     return versus(chosenCases(), { ...runs, ...forJvm })
   }
-  if (values.against !== lastRelease.name)
-    usage(`--against takes kafka or ${lastRelease.name}, not ${values.against ?? ''}`)
+  const names = releases.map(({ name }) => name).join(', ')
+  const release =
+    releases.find(({ name }) => name === values.against) ??
+    usage(`--against takes kafka or one of ${names}, not ${values.against ?? ''}`)
   const rows = await versus(chosenCases(), {
     ...runs,
     brokerWarmUpSeconds: 8,
-    startTheirs: async (nodeCount) => startReleased(lastRelease, nodeCount),
+    startTheirs: async (nodeCount) => startReleased(release, nodeCount),
   })
   return rows.map((row) => ({ ...row, goal: 1 }))
 }

@@ -111,7 +111,7 @@ const withoutRow = Object.values({
       'queue retry',
       'queue delete',
     ],
-    ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete'],
+    ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
   ],

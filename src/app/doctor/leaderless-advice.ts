@@ -2,6 +2,7 @@
  * The next step for partitions without a leader, for `sluice doctor` and `sluice topic describe`. An unclean election is
  * advised only when every replica is online, so that no replica that could still return has more records.
  */
+import { commandLine } from '../../core/web/command-line.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 
 /** The replication state that the advice depends on. */
@@ -40,6 +41,6 @@ export function adviseLeaderless(
     return `Repair or replace the log directories of broker ${faulty.join(', ')}: sluice logdirs list`
   if (partitions.some(({ elr }) => elr.length > 0))
     return 'A replica with all acknowledged records is starting. If no leader follows, see: sluice logdirs list'
-  const command = `sluice elect unclean${topic === undefined ? '' : ` --topic ${topic}`}`
+  const command = commandLine('elect unclean', [], { topic })
   return `All replicas are online, but none is known to have all acknowledged records. To continue with the most complete one: ${command}`
 }

@@ -107,7 +107,7 @@ export class LogDirectory {
     // The root of every ext4 volume has this directory.
     const [foreign] = names.filter((name) => name !== 'lost+found')
     if (foreign === undefined) return
-    const message = `${path} is not empty and was not created by sluice format: it contains ${foreign}. Empty it, or use a subdirectory of it`
+    const message = `${path} is not empty: it contains ${foreign}. Empty it or configure a subdirectory of it, then run: sluice format`
     throw new StorageFault('denied', message)
   }
 
