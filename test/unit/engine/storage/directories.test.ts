@@ -30,7 +30,7 @@ test('format refuses a directory that is formatted, and one that holds anything 
     const file = await ports.files.open('/b/letters', { mode: 'create' })
     await file.write(0, [utf8('dear')])
     await expect(LogDirectory.format({ ...ports, ...owner, path: '/b' })).rejects.toThrow(
-      /^\/b is not empty .* it contains letters/,
+      /^\/b is not empty: it contains letters/,
     )
     expect(await ports.files.list('/b')).toEqual(['letters'])
     for (const path of ['/ext4', '/ext4/lost+found']) await ports.files.makeDirectory(path)
