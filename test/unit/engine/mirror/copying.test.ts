@@ -209,7 +209,7 @@ test('new topics, partitions and settings come along; a setting changed here sta
       const { topics, problems } = await stage.start({ topics: 'orders.*,__own', except: '.*left' })
       expect(topics).toEqual(['orders'])
       expect(problems.join()).toMatch(
-        /confluent.tier=x of orders is not copied.*settings of orders.secret.*DescribeConfigs/,
+        /confluent.tier=x of orders is not copied.*configuration of orders.secret.*DescribeConfigs/,
       )
       const configs = async (): Promise<unknown> => {
         const entries = await client.admin.describeConfig({ type: 'topic', name: 'orders' })

@@ -27,7 +27,7 @@ function refusalOf(changes: Partial<Settings>, said: unknown[] = []): string | u
 
 test('a node whose requests others would refuse does not start, and says what to change', () => {
   expect(refusalOf({})).toBeUndefined()
-  expect(refusalOf(authorizer)).toMatch(/CLIENT \(PLAINTEXT\) they are User:ANONYMOUS: give it/)
+  expect(refusalOf(authorizer)).toMatch(/CLIENT \(PLAINTEXT\) they are User:ANONYMOUS: map it/)
   expect(refusalOf({ ...authorizer, ...sasl })).toMatch(/add User:node to super.users/)
   const superUsers = { 'super.users': 'User:admin; User:node' }
   expect(refusalOf({ ...authorizer, ...sasl, ...superUsers })).toBeUndefined()
