@@ -92,7 +92,7 @@ export type CreatePartitionsResponse = Value<typeof createPartitions.response>
 export const configResource = shape({
   type: word(['topic', 'broker', 'cluster', 'client', 'user', 'ip', 'group']),
   name: text,
-  /** Only of a user: the quotas hold for this user together with this client id ('': with any). */
+  /** Only with a user: the quotas apply to this user with this client ID ('' for any). */
   clientId: optional(text),
 })
 /**

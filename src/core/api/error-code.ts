@@ -207,7 +207,7 @@ const facts = {
 /** Why a request failed. */
 export type ErrorCode = keyof typeof facts
 
-/** Why one item of a request was not done. */
+/** The error for one item of a request. */
 export interface ItemError {
   readonly code: ErrorCode
   readonly message: string

@@ -22,7 +22,7 @@ export const explain = {
   /** The thing to explain. */
   request: shape({
     type: word(explainedTypes),
-    /** Name of a topic or group; id of a broker; a transactional id; '' for the controller. */
+    /** A topic name, group ID, broker ID or transactional ID; '' for the controller. */
     name: text,
   }),
   /** The newest events, in order; none for a topic or broker that neither exists nor appears in the retained metadata log. */

@@ -47,7 +47,7 @@ export const partitionDescription = shape({
   replicas: list(nodeId),
   isr: list(nodeId),
   elr: list(nodeId),
-  /** Those of `replicas` that are on their way in, and out; absent where none is. */
+  /** The replicas being added and removed by a reassignment. Absent if there are none. */
   addingReplicas: some(nodeId),
   removingReplicas: some(nodeId),
 })

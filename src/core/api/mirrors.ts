@@ -65,7 +65,7 @@ const mirrorChoice = {
   copiesAcls: flag,
   /** For all brokers together. */
   bytesPerSecondMax: optional(count),
-  /** The pause between two looks at the source's topics, groups and access entries. */
+  /** Interval between scans of the source's topics, groups and ACLs, in ms. */
   syncMs: count,
 }
 
@@ -216,11 +216,11 @@ const mirrorStatus = shape({
   phase: mirrorPhase,
   bytesPerSecondMax: optional(count),
   topics: list(topicStatus),
-  /** Topics and partitions of the source that are to be copied and are not here. */
+  /** Source topics and partitions that should be mirrored but do not exist in this cluster. */
   missing: list(text),
-  /** A sentence for each thing that is not copied, or cannot be told. */
+  /** One message for each item that is not mirrored or could not be checked. */
   problems: list(text),
-  /** Users of the source who cannot log in here: Kafka tells no passwords. */
+  /** Source users who cannot authenticate to this cluster, because Kafka does not export passwords. */
   usersWithoutPassword: list(text),
   torn: list(tornTransaction),
 })

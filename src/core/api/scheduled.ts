@@ -85,7 +85,7 @@ const scheduledEntry = shape({
   principal: text,
   /** Why it is a dead letter. */
   reason: optional(text),
-  /** Key and value are cut after 1024 bytes. */
+  /** The key and value are truncated to 1024 bytes. */
   key: optional(ownBytes),
   value: optional(ownBytes),
   valueBytes: count,

@@ -53,7 +53,7 @@ const id = number('a schema ID', 0, schemaNumberMax)
 const version = number('a version', latestVersion, schemaNumberMax)
 
 const reference = shape({
-  /** As the schema calls it: the full name of an Avro type, the address in a `$ref`, the path in an `import`. */
+  /** The name used in the schema: an Avro type's full name, a `$ref` URL or an `import` path. */
   name: text,
   subject: text,
   version,
@@ -81,9 +81,9 @@ const subjectVersion = shape({
   subject: text,
   version,
   id,
-  /** Deleted softly: records with its id can still be read. */
+  /** Soft-deleted: records with its schema ID can still be read. */
   isDeleted: flag,
-  /** Its text is empty unless texts were asked for. */
+  /** The schema text is empty unless it was requested. */
   schema: schemaText,
 })
 /**
@@ -95,7 +95,7 @@ export type SubjectVersion = Value<typeof subjectVersion>
 
 const settings = shape({
   compatibility: optional(word(compatibilityLevels)),
-  /** Whether every request is treated as if it said `normalize`. */
+  /** Whether every request is treated as if it set `normalize`. */
   normalize: optional(flag),
   mode: optional(word(schemaModes)),
 })

@@ -140,9 +140,9 @@ export const listTransactions = {
   request: shape({
     states: some(transactionState),
     producerIds: some(count),
-    /** Only those that are under way for longer. */
+    /** Selects only transactions that have been open for longer than this, in ms. */
     runsLongerThanMs: optional(count),
-    /** A regular expression that matches the whole transactional id. */
+    /** A regular expression that must match the whole transactional ID. */
     idPattern: optional(text),
   }),
   /** The transactions that this broker coordinates. */

@@ -9,7 +9,7 @@ import {
 
 /** The status of the promoted topics, and how they differ from the source. */
 export interface PromotionResult extends MirrorStatus {
-  /** Empty only if both sides were compared after the cut and found equal. */
+  /** Empty only if both sides were compared after mirroring ended and found equal. */
   readonly differences: readonly MirrorDifference[]
 }
 

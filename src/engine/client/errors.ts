@@ -18,11 +18,11 @@ export type ClientErrorCode = keyof typeof clientCodes
 /** Every code a `SluiceError` can carry: the cluster's and the SDK's own. */
 export type SluiceErrorCode = ErrorCode | ClientErrorCode
 
-/** More about an error than its code says. */
+/** Optional details of a `SluiceError`. */
 export interface SluiceErrorFacts {
-  /** Default: what the code says; `refused` for the SDK's own codes. */
+  /** Default: determined by the code; `refused` for the SDK's own codes. */
   readonly outcome?: 'refused' | 'unknown'
-  /** Default: what the code says; for the SDK's own codes, true for those that may pass by themselves. */
+  /** Default: determined by the code; for the SDK's own codes, true if the error is transient. */
   readonly isRetriable?: boolean
   readonly cause?: unknown
 }

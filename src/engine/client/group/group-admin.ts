@@ -59,11 +59,11 @@ export interface GroupMember extends Pick<
   readonly tasks?: readonly GroupTask[]
 }
 
-/** A task of an application that processes streams. */
+/** A task of a stream-processing application. */
 export interface GroupTask {
   /** Subtopology and partition: `0_3`. */
   readonly task: string
-  /** `standby`: it keeps a copy of the stores; `warmup`: it fills one, to run the task next. */
+  /** `standby`: maintains a replica of the state stores. `warmup`: restores them in order to take over the task. */
   readonly role: 'active' | 'standby' | 'warmup'
 }
 
