@@ -350,7 +350,7 @@ test('a log is dumped as a segment of Kafka beside its running node', async () =
   const again = await dump('--topic', 'for-kafka', '--kafka-segment', target)
   expect(again).toMatchObject({
     status: 1,
-    stderr: expect.stringMatching(/is there already; name another/) as unknown,
+    stderr: expect.stringMatching(/it already exists; specify another/) as unknown,
   })
   const made = await dump('--topic', 'for-kafka', '--kafka-segment', join(target, 'new/'))
   expect(made).toMatchObject({ status: 0, stdout: expect.stringContaining('new/0000') as unknown })
