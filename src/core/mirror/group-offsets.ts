@@ -46,7 +46,7 @@ export function offsetDifference(
   const isCapped = local?.offset === endOffset && (source?.offset ?? 0) > endOffset
   const advice = isCapped
     ? ' The mirrored records end there.'
-    : `${reason} To change it, use sluice group reset-offsets.`
+    : `${reason} To change it, see: sluice group reset-offsets --help`
   const message = `The ${subject} is ${local?.offset ?? 'not set'} here and ${source?.offset ?? 'not set'} at the source.${advice}`
   return { ...about, message }
 }

@@ -158,7 +158,7 @@ export async function clusterDifferences(
       'In a restored topic, client.queue handles every record again, and Kafka share consumers start at share.auto.offset.reset.',
     )
   const message =
-    'Records and commits after the last upload are not in the backup. `sluice backup list` shows the time of that upload.'
+    'Records and commits after the last upload are not in the backup. To see the time of that upload: sluice backup list'
   return [
     ...(await orUnchecked('what else the source cluster had', async () =>
       inventoryDifferences(sides, source),
@@ -177,7 +177,7 @@ async function inventoryDifferences(
 ): Promise<readonly NotRestored[]> {
   const inventory = await backups.inventory(clusterId)
   if (inventory === undefined) {
-    const message = `The backup of cluster ${clusterId} has no readable inventory, so what it lacks cannot be listed. Topics without tiered storage, compacted topics, Streams changelogs, queue state, scheduled records, users, ACLs, quotas and cluster configuration are never restored. Run \`sluice streams reset\` for each Streams application before you start it.`
+    const message = `The backup of cluster ${clusterId} has no readable inventory, so what it lacks cannot be listed. Topics without tiered storage, compacted topics, Streams changelogs, queue state, scheduled records, users, ACLs, quotas and cluster configuration are never restored. Reset each Streams application before you start it: sluice streams reset APPLICATION`
     return [{ kind: 'unchecked', names: [], message }]
   }
   const isSameCluster = (await admin.describeCluster()).clusterId === clusterId
@@ -215,7 +215,7 @@ function absentTopics(
         'streams-state',
         `Streams application ${group} has its offsets back, but not the state in`,
         own.filter((name) => name !== `${group}-tasks`),
-        `Run \`sluice streams reset ${group}\` before you start it, so that it rebuilds its state from its input.`,
+        `Before you start it, make it rebuild its state from its input: sluice streams reset ${group}`,
       ),
     )
   }
@@ -240,7 +240,7 @@ function absentTopics(
       'topics',
       'This run did not restore these topics of the source cluster',
       namesOf(false),
-      'Only those that `sluice backup list` shows have a backup.',
+      'To see which topics have a backup: sluice backup list',
     ),
   ]
 }

@@ -258,7 +258,7 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
       topics.some((topic) => topic.name === name && topic.phase !== 'copying')
     const awaited = phase === 'running' ? missing.filter((name) => !isCut(name)) : []
     if (awaited.length > 0)
-      return `topics or partitions of ${someOf(awaited)} are still missing. If this persists, sluice mirror status shows why.`
+      return `topics or partitions of ${someOf(awaited)} are still missing. If this persists, see: sluice mirror status`
     const behind = copies.filter(({ state }) => state === 'behind').map(({ name }) => name)
     if (behind.length > 0) return `not all records of ${someOf(behind)} are mirrored yet.`
     const open = copies.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)

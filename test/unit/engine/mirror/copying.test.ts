@@ -167,7 +167,7 @@ test('a source that is away, gone, damaged or another cluster is said, and the c
     await stage.start()
     const spells: readonly (readonly [RegExp, () => unknown, () => unknown])[] = [
       [/refuses connections/, () => kafka.away.set(1, 'down'), () => kafka.away.delete(1)],
-      [/does not answer/, () => kafka.away.set(1, 'silent'), () => kafka.away.delete(1)],
+      [/did not respond/, () => kafka.away.set(1, 'silent'), () => kafka.away.delete(1)],
       [
         /topic no longer exists/,
         () => kafka.topics.delete('orders'),

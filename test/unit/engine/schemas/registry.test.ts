@@ -80,7 +80,9 @@ test('another registry goes on until the takeover; then its schemas are served, 
   await expect(producer.send(log, { key: 'k', value: 'v' })).rejects.toMatchObject(
     failing('INVALID_TOPIC_EXCEPTION', 'schema registry only'),
   )
-  await expect(admin.schemas.get(9)).rejects.toMatchObject(failing('INVALID_SCHEMA', 'circle'))
+  await expect(admin.schemas.get(9)).rejects.toMatchObject(
+    failing('INVALID_SCHEMA', 'form a cycle'),
+  )
   expect(await admin.schemas.register('other', recordOf())).toMatchObject({ id: 7 })
   expect(await admin.schemas.register('c', { text: '"string"' })).toMatchObject({ id: 1010 })
 

@@ -393,7 +393,7 @@ test('a store that ends below the local start keeps its records while those betw
       await stage.on.sleep(6000)
       expect(stage.manifest()?.objects.at(-1)?.next).toBe(5)
       expect(stage.keys('')).toEqual(expect.arrayContaining([...right.keys()]))
-      expect((await doctor(stage))[0]?.message).toMatch(/lacks offsets 5 to 9 of t-0/)
+      expect((await doctor(stage))[0]?.message).toMatch(/is missing offsets 5 to 9 of t-0/)
       restartOn(stage, new Map([...right, ...wrong]))
       await stage.leftBrokers([1], 11)
       expect(await stage.values()).toEqual(numbers(0, 11))
