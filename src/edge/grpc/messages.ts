@@ -9,31 +9,31 @@ export type Written<T> = T extends Buffer
       ? { readonly [K in keyof T]?: Written<T[K]> }
       : T
 
-/** When a produce is acknowledged. */
+/** When a produce request is acknowledged. */
 export type Acks = 'ACKS_ALL' | 'ACKS_NONE' | 'ACKS_LEADER'
 
-/** Answer to Authenticate. */
+/** The result of Authenticate. */
 export interface AuthenticateAnswer {
   readonly response?: AuthenticateResponse
   readonly refusal?: Refusal
   readonly outcome?: 'response' | 'refusal'
 }
 
-/** A message of the caller. */
+/** A SASL message from the client. */
 export interface AuthenticateRequest {
   readonly mechanism: string
   readonly session: string
   readonly authBytes: Buffer
 }
 
-/** A message of the server. */
+/** A SASL message from the server. */
 export interface AuthenticateResponse {
   readonly authBytes: Buffer
   readonly session: string
   readonly lifetimeMs: number
 }
 
-/** Where a group goes on in a partition. */
+/** A group's committed offset in one partition. */
 export interface CommittedPartition {
   readonly topicId: string
   readonly partition: number
@@ -42,7 +42,7 @@ export interface CommittedPartition {
   readonly metadata: string
 }
 
-/** Every reason. The number is Kafka's where Kafka has the reason; from 1000 on they are ours. */
+/** Error codes. Codes that Kafka defines have Kafka's numbers. Codes from 1000 up are specific to Sluice. */
 export type ErrorCode =
   | 'NO_ERROR'
   | 'OFFSET_OUT_OF_RANGE'
@@ -179,7 +179,7 @@ export interface FetchOffsetsRequest {
   readonly isStableRequired: boolean
 }
 
-/** Where a group goes on in a partition. */
+/** A group's committed offset in one partition. */
 export interface FetchedOffset {
   readonly topicId: string
   readonly partition: number
@@ -194,7 +194,7 @@ export interface FileDescriptorResponse {
   readonly fileDescriptorProto: readonly Buffer[]
 }
 
-/** The member that commits or asks. */
+/** The member that commits or fetches offsets. */
 export interface GroupMemberClaim {
   readonly memberId: string
   readonly memberEpoch: number
@@ -211,7 +211,7 @@ export interface HealthCheckResponse {
   readonly status: ServingStatus
 }
 
-/** How far a reader sees. */
+/** The isolation level of a consumer. */
 export type Isolation = 'ISOLATION_COMMITTED' | 'ISOLATION_UNCOMMITTED'
 
 /** Services. */
@@ -219,21 +219,21 @@ export interface ListServiceResponse {
   readonly service: readonly ServiceResponse[]
 }
 
-/** Asks for a description. */
+/** Requests cluster metadata. */
 export interface MetadataRequest {
   readonly scope: TopicScope
   readonly names: readonly string[]
   readonly createsNothing: boolean
 }
 
-/** A position that a question may name. */
+/** A named position in a log. */
 export type OffsetPosition =
   | 'OFFSET_POSITION_UNSPECIFIED'
   | 'OFFSET_POSITION_EARLIEST'
   | 'OFFSET_POSITION_LATEST'
   | 'OFFSET_POSITION_MAX_TIMESTAMP'
 
-/** Which offset is wanted of one partition. */
+/** An offset query for one partition. */
 export interface OffsetQuestion {
   readonly topicId: string
   readonly partition: number
@@ -243,7 +243,7 @@ export interface OffsetQuestion {
   readonly question?: 'position' | 'atTimeMs'
 }
 
-/** Whether a request without success may have had an effect. */
+/** Whether a failed request may have taken effect. */
 export type Outcome = 'OUTCOME_UNSPECIFIED' | 'OUTCOME_REFUSED' | 'OUTCOME_UNKNOWN'
 
 /** How much to delete of one partition. */
@@ -267,7 +267,7 @@ export interface PlainHeader {
   readonly value?: 'valueBytes' | 'valueText'
 }
 
-/** A record as people write it. */
+/** An individual record, outside any batch. */
 export interface PlainRecord {
   readonly keyBytes?: Buffer
   readonly keyText?: string
@@ -279,14 +279,14 @@ export interface PlainRecord {
   readonly value?: 'valueBytes' | 'valueText'
 }
 
-/** Answer to Publish. */
+/** The result of Publish. */
 export interface PublishAnswer {
   readonly response?: PublishResponse
   readonly refusal?: Refusal
   readonly outcome?: 'response' | 'refusal'
 }
 
-/** Records for one topic. Without a partition, a record with a key goes where Kafka's partitioner puts its key, and all records without one go together to a partition chosen at random. */
+/** Records for one topic. If no partition is given, keyed records are partitioned with Kafka's partitioner, and all records without a key go to one random partition. */
 export interface PublishRequest {
   readonly topic: string
   readonly partition?: number
@@ -294,18 +294,18 @@ export interface PublishRequest {
   readonly acks: Acks
 }
 
-/** Where the records are. */
+/** The partitions and offsets of the published records. */
 export interface PublishResponse {
   readonly records: readonly PublishedRecord[]
 }
 
-/** Where one record is. */
+/** The partition and offset of one record. */
 export interface PublishedRecord {
   readonly partition: number
   readonly offset: number
 }
 
-/** Where one partition is to go. It takes the place of an earlier wish that is under way. */
+/** The target replicas of one partition. Replaces any reassignment in progress. */
 export interface ReassignmentWish {
   readonly topic: string
   readonly partition: number
@@ -313,7 +313,7 @@ export interface ReassignmentWish {
   readonly cancels: boolean
 }
 
-/** A request, or one item of it, that was not done or may not have been. */
+/** An error response: a request, or one item of it, failed or has an unknown outcome. */
 export interface Refusal {
   readonly code: ErrorCode
   readonly outcome: Outcome
@@ -377,14 +377,14 @@ export interface StreamsStatus {
   readonly detail: string
 }
 
-/** An item of the stream that Subscribe answers with. */
+/** One item of the Subscribe response stream. */
 export interface SubscribeAnswer {
   readonly record?: SubscribedRecord
   readonly refusal?: Refusal
   readonly item?: 'record' | 'refusal'
 }
 
-/** The partitions to read, from where and until when. Without a start it begins at the end, with what comes next. */
+/** The partitions and range to read. Without a start position, reading begins at the end of each partition. */
 export interface SubscribeRequest {
   readonly topic: string
   readonly partitions: readonly number[]
@@ -398,7 +398,7 @@ export interface SubscribeRequest {
   readonly start?: 'from' | 'fromOffset' | 'fromTimeMs'
 }
 
-/** A record with its place. */
+/** A record with its partition and offset. */
 export interface SubscribedRecord {
   readonly partition: number
   readonly offset: number
@@ -411,7 +411,7 @@ export interface TaskList {
   readonly partitions: readonly number[]
 }
 
-/** Tasks by what a member does with them. */
+/** A member's tasks, by role. */
 export interface TaskSets {
   readonly active: readonly TaskList[]
   readonly standby: readonly TaskList[]
