@@ -148,7 +148,7 @@ test('a source that cannot be reached as it is described is refused with what to
   const impossible = await run('doctor', 'migrate', ...from(), '--except', 'a;b')
   expect(impossible.stderr).toContain('No topic can match a;b')
   const itself = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
-  expect(itself.stderr).toContain('are the same cluster')
+  expect(itself.stderr).toContain('is this cluster itself')
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
 })
 

@@ -81,7 +81,7 @@ function awaitedIn(
   answers: readonly Apis[ListApi]['response'][],
 ): readonly SilentBroker[] {
   const topic = api === 'list-groups' ? offsetsTopic : transactionsTopic
-  const message = `a partition of ${topic} has no leader now: sluice topic describe ${topic}`
+  const message = `a partition of ${topic} has no leader: sluice topic describe ${topic}`
   const ids = new Set(answers.flatMap(({ awaitedBrokers = [] }) => awaitedBrokers))
   return [...ids].map((id) => ({
     id,

@@ -121,6 +121,6 @@ async function askOne<I, T>(
 }
 
 function noLeader({ topic, partition }: Inquiry): Refusal {
-  const message = `${topic}-${partition} has no leader now: sluice topic describe ${topic}`
+  const message = `${topic}-${partition} has no leader: sluice topic describe ${topic}`
   return refuse('LEADER_NOT_AVAILABLE', message)
 }

@@ -226,7 +226,7 @@ export class Fetcher {
     if (found !== undefined) reader.topicId = found.topicId
     if (found?.leader !== undefined) return found.leader
     const why = this.#cluster.cache.topic(reader.topic)?.error
-    const message = `it has no leader now: sluice topic describe ${reader.topic}`
+    const message = `it has no leader: sluice topic describe ${reader.topic}`
     this.#refused(reader, why ?? { code: 'LEADER_NOT_AVAILABLE', message })
     return undefined
   }

@@ -144,7 +144,7 @@ export class SchemaRegistry {
     if (leader === undefined || request.isPassedOn === true)
       return refuse(
         'COORDINATOR_NOT_AVAILABLE',
-        `${schemasTopic} has no leader now: sluice topic describe ${schemasTopic}`,
+        `${schemasTopic} has no leader: sluice topic describe ${schemasTopic}`,
       )
     return (
       (await this.#passOn(leader, { api, request: { ...request, isPassedOn: true } }, caller)) ??

@@ -367,5 +367,5 @@ function partitionKey({
 }
 
 function noLeader(name: string): ItemError {
-  return { code: 'LEADER_NOT_AVAILABLE', message: `${name} has no leader now` }
+  return { code: 'LEADER_NOT_AVAILABLE', message: `${name} has no leader` }
 }
