@@ -113,9 +113,9 @@ test('a damaged journal leaves the only replica without a leader, and people are
     'held-0 has no leader, so its records are missing from the output: sluice topic describe held',
   )
   const described = await on(['topic', 'describe', 'held'])
-  const [, wayOut = ''] = /once there is a leader: sluice (.*)$/m.exec(described.stderr) ?? []
-  expect(wayOut).toBe('config set topic held unclean.leader.election.enable=true')
-  expect((await on(wayOut.split(' '))).status).toBe(0)
+  const [, wayOut = ''] = /most complete one: sluice (.*)$/m.exec(described.stderr) ?? []
+  expect(wayOut).toBe('elect unclean --topic held')
+  expect((await on([...wayOut.split(' '), '--yes'])).status).toBe(0)
   expect((await on(['produce', 'held'], 'fifth\n')).status).toBe(0)
   expect((await on(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
 })

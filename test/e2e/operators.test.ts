@@ -78,7 +78,7 @@ test('a group is read in, looked at, explained and deleted, and none of it distu
   ]) {
     const refused = await on('group', ...change)
     expect(refused).toMatchObject({ status: 1, stdout: '' })
-    expect(refused.stderr).toMatch(/Stop them/)
+    expect(refused.stderr).toMatch(/[Ss]top them first/)
   }
   await member.close()
   expect(await lag()).toEqual([{ ...place, end: 3, lag: 1, member: null }])
