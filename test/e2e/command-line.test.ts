@@ -122,7 +122,7 @@ test('records are deleted from the start of a partition, and what is left is con
   expect((await on('consume', 'cut')).stdout).toBe('')
   await on('topic', 'create', 'keyed', '--config', 'cleanup.policy=compact')
   const refused = await on('topic', 'delete-records', 'keyed', '--before', 'end')
-  expect(refused.stderr).toMatch(/must have cleanup.policy=compact/)
+  expect(refused.stderr).toMatch(/cleanup.policy is compact/)
 })
 
 test('what is produced is consumed, with keys, headers and the audit log', async () => {
