@@ -63,9 +63,11 @@ test('the example of the README writes a record and reads it back', async () => 
 })
 
 test('the late flights that the Streams guide shows are those of the data', async () => {
-  const flights = blockOf('docs/guides/stream-processing.md', 'flights-20k')
+  const shown = blockOf('docs/guides/stream-processing.md', 'interface Flight')
   const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
-  expect(example('flights')).toContain(flights)
+  const flights = example('flights')
+  // The guide shows only the topology, which needs fewer imports.
+  expect(flights).toContain(shown.slice(shown.indexOf('interface Flight')))
   const data = readFileSync(`${root}/node_modules/vega-datasets/data/flights-20k.json`, 'utf8')
   const weeks = new Map<string, number[]>()
   for (const { date, origin, delay } of JSON.parse(data) as readonly Flight[]) {
