@@ -61,8 +61,8 @@ export function planCompaction(
     if (minLagMs > 0 && ageOf(`newest/${segment.next}`, newestMs) < minLagMs) break
     dirtyBytes += segment.bytes
     upTo = segment.next
-    if (maxLagMs < Infinity)
-      isOverdue ||= ageOf(`first/${segment.base}`, segment.firstTimestampMs) >= maxLagMs
+    const firstMs = storedTimeOf(segment.firstTimestampMs)
+    if (maxLagMs < Infinity) isOverdue ||= ageOf(`first/${segment.base}`, firstMs) >= maxLagMs
   }
   if (upTo <= cleanedTo) return undefined
   const dirtyRatio = dirtyBytes / Math.max(1, cleanBytes + dirtyBytes)

@@ -31,6 +31,12 @@ const topics = {
   'local.retention.ms': { ...remote, 'retention.ms': '-1', 'local.retention.ms': period },
   'segment.ms': { 'retention.ms': '-1', 'segment.ms': period },
   'min.compaction.lag.ms': { ...compacted, 'min.compaction.lag.ms': period },
+  // Once a part of the log is clean, the dirty ratio stays below 1 and only the lag starts a compaction.
+  'max.compaction.lag.ms': {
+    ...compacted,
+    'max.compaction.lag.ms': period,
+    'min.cleanable.dirty.ratio': '1',
+  },
   'delete.retention.ms': {
     ...compacted,
     'delete.retention.ms': period,
@@ -53,7 +59,7 @@ const cases: readonly Case[] = [
   {
     name: 'timestamps of 0',
     timestampOf: () => 0,
-    expired: ['retention.ms', 'remote-retention.ms', 'local.retention.ms', 'min.compaction.lag.ms'],
+    expired: ['retention.ms', 'remote-retention.ms', 'local.retention.ms', 'min.compaction.lag.ms', 'max.compaction.lag.ms'],
   },
   { name: 'timestamps of -1', timestampOf: () => -1 },
   { name: 'timestamps in the future', timestampOf: (nowMs) => nowMs + 3_000_000 },
@@ -66,13 +72,14 @@ const cases: readonly Case[] = [
 async function retained(stage: TieredStage, deletedId: string): Promise<readonly string[]> {
   const { admin } = stage
   const replica = (name: string) => present(stage.replica(1, name), name)
-  const holds = async (name: string) => (await offsetsIn(stage.client, name)).includes(0)
+  const holds = async (name: string, at = 0) => (await offsetsIn(stage.client, name)).includes(at)
   const found = {
     'retention.ms': replica('retention.ms').firstOffset() === 0,
     'remote-retention.ms': replica('remote-retention.ms').firstOffset() === 0,
     'local.retention.ms': replica('local.retention.ms').log.startOffset() === 0,
     'segment.ms': replica('segment.ms').log.segments().length <= 1,
     'min.compaction.lag.ms': await holds('min.compaction.lag.ms'),
+    'max.compaction.lag.ms': await holds('max.compaction.lag.ms', 2),
     'delete.retention.ms': await holds('delete.retention.ms'),
     'offsets.retention.minutes': (await admin.groups.list()).length > 0,
     'transactional.id.expiration.ms': (await admin.transactions.list()).length > 0,
@@ -164,13 +171,23 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
       timestampMs: timestampMs(),
     })
     stage.replica(1, 'segment.ms')?.log.settleSoon()
-    await on.sleep(5000)
+    const lagging = present(stage.replica(1, 'max.compaction.lag.ms'), 'a replica')
+    const writeLagging = async (key: string): Promise<void> => {
+      await write(stage, lagging.topicName, { key, value: 'x', timestampMs: timestampMs() })
+      lagging.log.settleSoon()
+    }
+    lagging.log.settleSoon()
+    await on.sleep(1500)
+    await writeLagging('other')
+    await on.sleep(3500)
+    expect(lagging.log.cleanedTo()).toBeGreaterThan(0)
+    for (const key of ['replaced', 'replaced']) await writeLagging(key)
     const { id } = await admin.describeTopic('deleted')
     await admin.deleteTopic('deleted')
     /** Segments roll, and logs are compacted, only when more records follow. */
     const pass = async (ms: number): Promise<void> => {
       for (let step = 0; step < 3; step++) {
-        for (const name of ['segment.ms', 'min.compaction.lag.ms', 'delete.retention.ms']) {
+        for (const name of ['segment.ms', 'min.compaction.lag.ms', 'max.compaction.lag.ms', 'delete.retention.ms']) {
           const stampMs = jump === undefined ? timestampMs() : -1
           await write(stage, name, { key: 'other', value: 'x'.repeat(100), timestampMs: stampMs })
           stage.replica(1, name)?.log.settleSoon()
