@@ -157,7 +157,7 @@ async function readAll(
   for (const entry of request.partitions) {
     const surelyFits = wanted.bytes + entry.bytesMax <= room.bytesLeft
     if (wanted.count === readsTogetherMax || (wanted.count > 0 && !surelyFits)) {
-      fetched.push(...(await readTogether(parts, request, { looks, room })))
+      for (const one of await readTogether(parts, request, { looks, room })) fetched.push(one)
       looks = []
       wanted = { count: 0, bytes: 0 }
     }
@@ -168,7 +168,7 @@ async function readAll(
     wanted.count += 1
     wanted.bytes += entry.bytesMax
   }
-  fetched.push(...(await readTogether(parts, request, { looks, room })))
+  for (const one of await readTogether(parts, request, { looks, room })) fetched.push(one)
   return fetched
 }
 

@@ -70,7 +70,9 @@ test('a stored group and transactional ID of 40,000 bytes load, hide no others, 
     const step = listGroups.plan({ statesFilter: [], typesFilter: [] } as never, {} as never)
     if (!('next' in step)) throw new Error('no operation')
     const next: (outcome: never) => unknown = step.next
-    const listed = await client.connection().request(nodeId(1), 'list-groups', {}, { timeoutMs: 5000 })
+    const listed = await client
+      .connection()
+      .request(nodeId(1), 'list-groups', {}, { timeoutMs: 5000 })
     expect(next(listed as never)).toMatchObject({ response: { groups: [{ groupId: 'billing' }] } })
 
     await admin.groups.delete(name)

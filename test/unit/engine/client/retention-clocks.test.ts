@@ -59,7 +59,13 @@ const cases: readonly Case[] = [
   {
     name: 'timestamps of 0',
     timestampOf: () => 0,
-    expired: ['retention.ms', 'remote-retention.ms', 'local.retention.ms', 'min.compaction.lag.ms', 'max.compaction.lag.ms'],
+    expired: [
+      'retention.ms',
+      'remote-retention.ms',
+      'local.retention.ms',
+      'min.compaction.lag.ms',
+      'max.compaction.lag.ms',
+    ],
   },
   { name: 'timestamps of -1', timestampOf: () => -1 },
   { name: 'timestamps in the future', timestampOf: (nowMs) => nowMs + 3_000_000 },
@@ -187,7 +193,12 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
     /** Segments roll, and logs are compacted, only when more records follow. */
     const pass = async (ms: number): Promise<void> => {
       for (let step = 0; step < 3; step++) {
-        for (const name of ['segment.ms', 'min.compaction.lag.ms', 'max.compaction.lag.ms', 'delete.retention.ms']) {
+        for (const name of [
+          'segment.ms',
+          'min.compaction.lag.ms',
+          'max.compaction.lag.ms',
+          'delete.retention.ms',
+        ]) {
           const stampMs = jump === undefined ? timestampMs() : -1
           await write(stage, name, { key: 'other', value: 'x'.repeat(100), timestampMs: stampMs })
           stage.replica(1, name)?.log.settleSoon()
