@@ -127,7 +127,7 @@ function wantedOf(key: string, value: Json): string | undefined {
   }
   if (numbers.includes(key)) return value instanceof JsonNumber ? undefined : 'a number'
   if (schemaMaps.includes(key)) return isObject(value) ? undefined : 'an object'
-  if (key === 'pattern' || key === '$ref') return typeof value === 'string' ? undefined : 'a text'
+  if (key === 'pattern' || key === '$ref') return typeof value === 'string' ? undefined : 'a string'
   if (key === 'required' || key === 'enum' || schemaLists.includes(key))
     return isList(value) ? undefined : 'a list'
   return undefined
