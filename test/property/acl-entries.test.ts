@@ -90,7 +90,7 @@ test.each<[Partial<Acl>, string]>([
   [{ principal: 'user:eve' }, 'User:eve'],
   [{ principal: 'User:eve*' }, 'User:* for all users'],
   [{ principal: 'User:C = DE, O = Example, CN = eve' }, 'User:CN=ann,O=Example,C=DE'],
-  [{ operation: 'cluster-action' }, 'there are read, write,'],
+  [{ operation: 'cluster-action' }, 'Valid operations: read, write,'],
   [{ name: 'a b' }, 'not a valid topic name'],
 ])('%j is refused, with what was meant', (wrong, meant) => {
   expect(refuseEntry({ ...entry, ...wrong })?.message).toContain(meant)

@@ -94,7 +94,7 @@ test('the number of replicas follows machines: by default, and as a limit', () =
   const clerk = clusterOf([3, 1])
   clerk.create('usual', {})
   expect(clerk.partition('usual', 0).replicas).toHaveLength(2)
-  const message = expect.stringContaining('4 brokers are registered, on 2 machines') as unknown
+  const message = expect.stringContaining('4 brokers are registered, on 2 hosts') as unknown
   expect(clerk.create('three', { replication: 3 })).toMatchObject({
     value: { topics: [{ error: { code: 'INVALID_REPLICATION_FACTOR', message } }] },
   })

@@ -139,7 +139,7 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
       open({}, { maxProperties: 2 }),
       'maxProperties',
     ],
-    ['a dependency less', open({}, { dependencies: { a: ['b'] } }), open({}), '$.a needs b'],
+    ['a dependency less', open({}, { dependencies: { a: ['b'] } }), open({}), '$.a depends on b'],
     ['wider items', { type: 'array', items: whole }, { type: 'array', items: number }, '$[]'],
     ['no uniqueItems', { type: 'array', uniqueItems: true }, { type: 'array' }, 'uniqueItems'],
     ['a lower minItems', { type: 'array', minItems: 1 }, { type: 'array' }, 'minItems'],
