@@ -22,7 +22,7 @@ test('a map that leaves a protocol open is refused', () => {
   expect(wrongProtocolMap(mapped('client:SSL', 'SSL:SSL'), ['CLIENT', 'SSL'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
   expect(wrongProtocolMap(mapped('A:PLAINTEXT:SSL'), [])).toContain("not 'A:PLAINTEXT:SSL'")
-  expect(wrongProtocolMap(mapped('A:SSL', 'a:SSL'), [])).toContain('names A twice')
+  expect(wrongProtocolMap(mapped('A:SSL', 'a:SSL'), [])).toContain('lists A twice')
   expect(wrongProtocolMap(mapped('CLEINT:SSL'), ['CLIENT'])).toContain('add CLIENT:PLAINTEXT')
   const controllers = { ...mapped('CLIENT:SSL'), 'controller.listener.names': ['CONTROLLER'] }
   expect(wrongProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')

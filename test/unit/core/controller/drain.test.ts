@@ -42,7 +42,7 @@ test('a broker is forgotten once it has no replicas and has stopped, and its set
     return outcome.ok ? 'gone' : outcome.message
   }
   expect(leave(9)).toMatch(/not registered/)
-  expect(leave(2)).toMatch(/still has a replica of 1 partition, .*: sluice broker drain 2$/)
+  expect(leave(2)).toMatch(/still has a replica of 1 partition\. .*: sluice broker drain 2$/)
   clerk.move('t', 0, [1])
   clerk.alter('t', 0, { isr: [2, 1] })
   expect(leave(2)).toMatch(/still running. Stop its process/)
