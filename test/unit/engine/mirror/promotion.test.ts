@@ -140,7 +140,7 @@ test('a torn transaction is listed though its commit has left the broker for an 
       )
       const { lines } = promotionLines(await stage.mirrors.promote({ now: true }))
       expect(lines.at(-1)).toMatch(
-        /^Torn: .* of orders-0 is aborted there, and committed in audit-0/,
+        /^Partial commit: .* of orders-0 is aborted there, and committed in audit-0/,
       )
     },
     storeSettings,
