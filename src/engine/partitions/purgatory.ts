@@ -218,7 +218,8 @@ function settleFront(hosted: HostedPartition, entries: ParkedEntry[]): void {
   }
   if (settledCount === 0) return
   if (!isUnsure) entries.splice(0, settledCount)
-  else entries.splice(0, entries.length, ...entries.filter((entry) => !entry.isSettled))
+  // Not spread into one call: the list can be longer than the stack allows.
+  else for (const entry of entries.splice(0)) if (!entry.isSettled) entries.push(entry)
 }
 
 function verdictOf(hosted: HostedPartition, waiting: WaitingAppend): AppendVerdict {
