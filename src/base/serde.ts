@@ -91,7 +91,7 @@ export interface Windowed<K> {
 const int64: Serde<number> = {
   serialize: (value) => {
     if (!Number.isSafeInteger(value)) {
-      const what = typeof value === 'number' ? 'a whole number below 2^53' : 'of type number'
+      const what = typeof value === 'number' ? 'an integer below 2^53' : 'of type number'
       throw new MalformedBytesError(`not ${what}: ${String(value)}`)
     }
     const bytes = new Uint8Array(8)

@@ -1,7 +1,7 @@
 /** Which topics and groups of a source a mirror takes. */
 import { refuse, type Refusal } from '../api/error-code.ts'
 import { type MirrorSettings } from '../api/mirrors.ts'
-import { parseTopicPattern } from '../coordinator/group/topic-pattern.ts'
+import { parseTopicPattern } from '../../base/topic-pattern.ts'
 
 export type Matches = (name: string) => boolean
 

@@ -31,7 +31,7 @@ import {
   type NextTransaction,
 } from '../../core/coordinator/transaction/transactions.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { parseTopicPattern } from '../../core/coordinator/group/topic-pattern.ts'
+import { parseTopicPattern } from '../../base/topic-pattern.ts'
 import { decided, type Decision } from '../../core/term/machine.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Bell } from '../runtime/bell.ts'

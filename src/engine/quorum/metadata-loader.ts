@@ -62,7 +62,7 @@ export async function loadMetadata(
 /** Records that are missing would make a wrong image, on this node alone. */
 function assertNoGap([first]: readonly Uint8Array[], after: Offset): void {
   const start = first === undefined ? after : baseOffset(first, 0)
-  assert(start <= after, `the metadata log goes on at ${start}, the image ends at ${after}`)
+  assert(start <= after, `the metadata log resumes at ${start}, the image ends at ${after}`)
 }
 
 /** Records of one epoch without a gap; a control batch is a run without records that ends at its end. */

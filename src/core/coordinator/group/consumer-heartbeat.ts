@@ -16,7 +16,7 @@ import { type ConsumerDraft, serverAssignors } from './consumer-draft.ts'
 import { type ConsumerMember, joiningProgress, staticMember } from './consumer-group.ts'
 import { type MemberProgress } from './member-progress.ts'
 import { type MemberMetadata } from './records.ts'
-import { parseTopicPattern } from './topic-pattern.ts'
+import { parseTopicPattern } from '../../../base/topic-pattern.ts'
 import { areSame, fromList, noPartitions, toList, without } from './topic-partitions.ts'
 
 /** The client that sends the request, and an id for a member that has none. */

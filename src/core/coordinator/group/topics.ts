@@ -8,7 +8,7 @@ import { topicId, type TopicId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { type MetadataImage, type TopicImage } from '../../metadata/image/image.ts'
 import { type MemberMetadata } from './records.ts'
-import { parseTopicPattern } from './topic-pattern.ts'
+import { parseTopicPattern } from '../../../base/topic-pattern.ts'
 
 type TopicsImage = Pick<MetadataImage, 'topics' | 'topicIds'> &
   Partial<Pick<MetadataImage, 'mirrors'>>

@@ -96,7 +96,7 @@ test('what is refused behind the door is refused at the door', async () => {
     message: 'There is no topic nothing.',
   })
   expect((await house.publish({ topic: 'flights', partition: 9, records })).refusal?.message).toBe(
-    'The topic flights has partitions 0 to 0, no 9.',
+    'The topic flights has partitions 0 to 0, not 9.',
   )
   expect((await house.publish({ topic: 'flights', records: [] })).refusal?.code).toBe(
     'INVALID_REQUEST',

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
+import { WireWriter } from '../../../../src/core/wire/writer.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { apiVersionsApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { produceApi } from '../../../../src/core/wire/schemas/log.ts'
@@ -89,8 +90,8 @@ test('callers that stop within a long message before their login take no memory 
   }
   const known = await KafkaPeer.connect(port)
   await logIn(known)
-  const long = { clientSoftwareName: 'x'.repeat(900_000), clientSoftwareVersion: '1' }
-  known.send(apiVersionsApi, 3, 3, long)
+  const long = longRequest(900_000)
+  known.socket.write(long)
   expect((await known.next()).number).toBe(3)
   // Had it waited for room, it would have got that of strangers who were ended.
   expect(strangers.filter(({ socket }) => socket.destroyed)).toEqual([])
@@ -100,13 +101,13 @@ test('callers that stop within a long message before their login take no memory 
 
 test('a caller that has not logged in may send short messages only', async () => {
   const listener = await serve({}, { logins, topics })
-  const long = { clientSoftwareName: 'x'.repeat(600_000), clientSoftwareVersion: '1' }
+  const long = longRequest(600_000)
   const stranger = await KafkaPeer.connect(listener.endpoint.port)
-  stranger.send(apiVersionsApi, 3, 1, long)
+  stranger.socket.write(long)
   await closed(stranger.socket)
   const known = await KafkaPeer.connect(listener.endpoint.port)
   await logIn(known)
-  known.send(apiVersionsApi, 3, 3, long)
+  known.socket.write(long)
   expect((await known.next()).number).toBe(3)
   await known[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
@@ -182,3 +183,17 @@ test('when the room is full, the address with the most strangers loses its oldes
   expect(strangers.has('rare:1')).toBe(true)
   expect(strangers.has('busy:2')).toBe(false)
 })
+
+/** An ApiVersions request with correlation ID 3. A string cannot be this long, so its header has an unknown tagged field. */
+function longRequest(tagBytes: number): Buffer {
+  const to = new WireWriter()
+  to.int16(apiVersionsApi.key)
+  to.int16(3)
+  to.int32(3)
+  to.text('test', false)
+  for (const value of [1, 0, tagBytes]) to.uvarint(value)
+  const body = Buffer.from([2, 120, 2, 49, 0]) // software name "x", version "1", no tags
+  const frame = Buffer.concat([Buffer.alloc(4), ...to.finish(), Buffer.alloc(tagBytes), body])
+  frame.writeInt32BE(frame.length - 4)
+  return frame
+}

@@ -55,7 +55,7 @@ test('versions and ciphers of TLS are those of the settings', () => {
   })
   expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1' })).toThrow('needs TLSv1.2')
   expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1.2,TLS1.3' })).toThrow('not TLS1.3')
-  expect(() => allowedBy({ 'ssl.cipher.suites': `${suites},x` })).toThrow('names x, which')
+  expect(() => allowedBy({ 'ssl.cipher.suites': `${suites},x` })).toThrow('unknown cipher suite x:')
   const older = { 'ssl.cipher.suites': 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' }
   expect(allowedBy(older)).toMatchObject({ maxVersion: 'TLSv1.2' })
   expect(() => allowedBy({ ...older, 'ssl.enabled.protocols': 'TLSv1.3' })).toThrow(

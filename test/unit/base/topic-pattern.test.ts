@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseTopicPattern } from '../../../../src/core/coordinator/group/topic-pattern.ts'
+import { parseTopicPattern } from '../../../src/base/topic-pattern.ts'
 
 function matches(pattern: string, name: string): boolean {
   const parsed = parseTopicPattern(pattern)
