@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import {
   Application,
   Converter,
+  DeclarationReflection,
   LogLevel,
   type ProjectReflection,
   ReflectionKind,
@@ -112,6 +113,7 @@ export async function sdkPages(): Promise<readonly Page[]> {
   }
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     removeInternalConstructors(project)
+    removeInheritance(project)
   })
   const project = await app.convert()
   if (project === undefined) throw new Error(`TypeDoc failed: ${warnings.join('\n')}`)
@@ -138,6 +140,12 @@ function removeInternalConstructors(project: ProjectReflection): void {
     const isTypeOnly = new RegExp(`\\btype ${constructor.parent?.name ?? ''}\\b`).test(sources)
     if (isTypeOnly) project.removeReflection(constructor)
   }
+}
+
+/** An interface lists its inherited members itself, and the one that it extends may not be public. */
+function removeInheritance(project: ProjectReflection): void {
+  for (const reflection of project.getReflectionsByKind(ReflectionKind.Interface))
+    if (reflection instanceof DeclarationReflection) delete reflection.extendedTypes
 }
 
 /** TypeDoc's page without its title, and with links to our names of the other pages. */

@@ -187,7 +187,7 @@ async function print(shell: Shell, state: LocalClusterStatus): Promise<void> {
   for (const sentence of await fullDisks(running)) shell.note(sentence)
   shell.note(`cluster ${state.clusterId}, bootstrap ${state.bootstrap}`)
   await shell.answerTable(state, {
-    head: ['ID', 'ROLES', 'STATE', 'PID', 'GRPC', 'QUORUM', 'HTTP', 'DIR'],
+    head: ['ID', 'ROLES', 'STATE', 'PID', 'CLIENT', 'QUORUM', 'HTTP', 'DIR'],
     rows: state.nodes.map((node) => [
       String(node.id),
       node.roles.join(','),
