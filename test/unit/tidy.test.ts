@@ -63,9 +63,29 @@ test('no test is skipped or runs alone', () => {
   expect(holding(/\b(it|test|describe)\.(skip|only|todo|fails)\b/, tests)).toEqual([])
 })
 
-test('no file has more than 500 lines', () => {
-  const long = sources.filter((file) => textOf(file).split('\n').length > 501)
-  expect(long).toEqual([])
+/** The files that the lint configuration allows more than 500 lines. */
+const sizeExceptions = [
+  ...textOf('scripts/lint/oxlint.json').matchAll(
+    /^(.*)\n +\{\s*"files": \["\*\*\/([^"*]+)"\],\s*"rules": \{\s*"max-lines": \["error", (\d+)\]/gm,
+  ),
+].map(([, above = '', file = '', ceiling]) => ({ above, file, ceiling: Number(ceiling) }))
+
+function lineCount(file: string): number {
+  return textOf(file).split('\n').length - 1
+}
+
+test('no file has more than 500 lines, or more than the ceiling of its exception', () => {
+  const ceilings = new Map(sizeExceptions.map(({ file, ceiling }) => [file, ceiling]))
+  expect(sources.filter((file) => lineCount(file) > (ceilings.get(file) ?? 500))).toEqual([])
+})
+
+test('a size exception has a reason, and its ceiling comes down as the file shrinks', () => {
+  expect(sizeExceptions.filter(({ above }) => !/^ *\/\/ \w/.test(above))).toEqual([])
+  const loose = sizeExceptions.filter(
+    ({ file, ceiling }) =>
+      !sources.includes(file) || lineCount(file) <= 500 || ceiling > lineCount(file) + 50,
+  )
+  expect(loose).toEqual([])
 })
 
 test('every source file opens with a paragraph that says what it owns', () => {
