@@ -1,6 +1,6 @@
 /** Builds the CLI reference from the command tree, so that it says what `--help` says. */
 import { type Command } from 'commander'
-import { addCommand as addCompletion } from '../../src/app/cli/completion.ts'
+import { addCommand as addCompletion } from '../../src/app/cli/commands/completion.ts'
 import { fullNameOf, loadProgram, trailingHelp } from '../../src/app/cli/program.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
 

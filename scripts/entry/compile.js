@@ -2,6 +2,6 @@
 import { enableCompileCache } from 'node:module'
 
 enableCompileCache()
-for (const name of ['cli/start', 'server/serve'])
+for (const name of ['cli/commands/node/start', 'server/serve'])
   await import(new URL(`../../src/app/${name}.ts`, import.meta.url).href)
 process.exit(0)

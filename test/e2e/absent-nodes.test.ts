@@ -5,7 +5,7 @@
  */
 import { Command } from 'commander'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { commands } from '../../src/app/cli/commands.ts'
+import { commands } from '../../src/app/cli/command-table.ts'
 import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { TransportFault } from '../../src/engine/ports/fault.ts'

@@ -95,6 +95,11 @@ test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
   },
 )
 
+test('an invalid reset target is reported by its JSON key, not by a command-line flag', async () => {
+  const reset = api.ask('POST /groups/{group}/reset', { name: 'any', asked: { to: 'yesterday' } })
+  await expect(reset).rejects.toThrow(/ to takes earliest, .* not 'yesterday'/)
+})
+
 test('an offset reset with the snapshot of its dry run skips no record that arrived since', async () => {
   await fail('skipped', ['a', 'b'])
   const [name, asked] = ['readers', { to: 'latest', topic: 'skipped' }]

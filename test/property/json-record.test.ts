@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../src/base/bytes.ts'
-import { jsonOf, type PrintableRecord, recordOfJson } from '../../src/app/cli/json-record.ts'
+import { jsonOf, type PrintableRecord, recordOfJson } from '../../src/app/operations/json-record.ts'
 
 const text = fc.oneof(
   fc.string({ unit: 'binary' }),

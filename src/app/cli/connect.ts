@@ -5,7 +5,7 @@
 import { type SilentBroker } from '../../engine/client/ask-every-broker.ts'
 import type { UsedResources } from '../../engine/client/missing-rights.ts'
 import { type Client, type Logger } from '../sdk/client.ts'
-import { CommandError, describeFailure } from './failure.ts'
+import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 import { clientTls } from './tls.ts'
 
@@ -22,11 +22,6 @@ const oneOfManyMs = 5000
 /** Options of a question to one broker of many: one that is down holds up the list only for a short time. */
 export function askedAsOneOfMany(shell: Shell): { readonly timeoutMs: number } {
   return { timeoutMs: shell.options.timeoutMs ?? oneOfManyMs }
-}
-
-/** True when one of the brokers did not answer: the others still may. */
-export function isUnreachable(cause: unknown): boolean {
-  return ['BROKER_UNREACHABLE', 'TIMED_OUT'].includes(describeFailure(cause).code)
 }
 
 /**

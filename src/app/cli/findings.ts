@@ -1,6 +1,6 @@
 /** Prints findings of the doctor: a line each, and status 1 when something is wrong. */
 import { type Finding } from '../doctor/finding.ts'
-import { exitStatus } from './failure.ts'
+import { exitStatus } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 
 /** Prints the findings, each once: two addresses of one cluster lead to the same findings on its brokers. */

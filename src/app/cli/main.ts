@@ -4,18 +4,18 @@
  * sentence on stderr (JSON with --json) and the exit status.
  */
 import { CommanderError } from 'commander'
-import { commands as described } from './commands.ts'
-import { CommandError, describeFailure, exitStatus } from './failure.ts'
+import { commands as described } from './command-table.ts'
+import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
 import { withNameHere } from './kafka-options.ts'
 import { createProgram } from './program.ts'
-import { visible } from './visible.ts'
+import { visible } from './terminal-escape.ts'
 import { warningOf } from './warning.ts'
 
 const commands = {
   ...described,
   completion: {
     summary: 'Print a shell completion script',
-    load: async () => import('./completion.ts'),
+    load: async () => import('./commands/completion.ts'),
   },
 }
 

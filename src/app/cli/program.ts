@@ -1,6 +1,6 @@
 /** The root command `sluice` with its global options. `main.ts` runs it; completion and the CLI reference describe it. */
 import { Command } from 'commander'
-import { commands } from './commands.ts'
+import { commands } from './command-table.ts'
 
 const help = `
 Examples:

@@ -4,12 +4,12 @@
  */
 import { styleText } from 'node:util'
 import { type Command } from 'commander'
-import { CommandError, exitStatus } from './failure.ts'
+import { CommandError, exitStatus } from '../operations/failure.ts'
 import { type TlsFiles, tlsFilesOf } from './tls.ts'
-import { type CommandLogin, loginOf } from './password.ts'
-import { visible } from './visible.ts'
+import { type CommandLogin, loginOf } from './credentials.ts'
+import { visible } from './terminal-escape.ts'
 import { keepWarning, type Warning } from './warning.ts'
-import { watchReader } from './watch-reader.ts'
+import { watchReader } from './closed-output.ts'
 
 /** The options that may come before or after any command. */
 export interface GlobalOptions {
@@ -138,18 +138,6 @@ export function durationMs(text: string, what: string): number {
   const ms = Number(digits) * factor
   if (ms <= 0) throw new CommandError('USAGE', `${what} must be greater than 0, not '${text}'.`)
   return ms
-}
-
-/** A whole number within bounds; throws for any other text of the option or argument. */
-export function wholeNumber(
-  text: string,
-  of: { readonly what: string; readonly min?: number; readonly max?: number },
-): number {
-  const value = /^-?\d+$/.test(text) ? Number(text) : NaN
-  const { min = 0, max = Number.MAX_SAFE_INTEGER } = of
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return value
-  const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
-  throw new CommandError('USAGE', `${of.what} takes an integer ${range}, not '${text}'.`)
 }
 
 /** Replaces `\\t` and `\\n` by a tab and a line end, which are hard to type in a shell. */

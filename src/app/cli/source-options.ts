@@ -18,7 +18,7 @@ import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
 import { decodeText } from '../../base/encoding.ts'
-import { CommandError } from './failure.ts'
+import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 
 export interface SourceOptions {

@@ -1,8 +1,8 @@
 /** The options with which every command encrypts its connections: the files of `--tls-ca`, `--tls-cert` and `--tls-key`. */
 import { decodeLoosely } from '../../base/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
-import { CommandError } from './failure.ts'
-import { secretIn } from './password.ts'
+import { CommandError } from '../operations/failure.ts'
+import { secretIn } from './credentials.ts'
 
 /** Paths of PEM files. */
 export interface TlsFiles {

@@ -8,11 +8,9 @@ import { openApiDocument } from '../../../core/web/openapi.ts'
 import { type EventView } from '../../../core/web/views.ts'
 import { HttpRefusal } from '../../../edge/http/routes.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { describeFailure } from '../../cli/failure.ts'
-import { readLiveTree } from '../../cli/live-tree.ts'
-import { print } from '../../cli/quorum.ts'
-import { wholeNumber } from '../../cli/shell.ts'
-import { listNames } from '../../cli/tree.ts'
+import { describeFailure } from '../../operations/failure.ts'
+import { readLiveTree } from '../../operations/live-metadata-tree.ts'
+import { listNames } from '../../operations/metadata-tree.ts'
 import { checkCluster } from '../../doctor/check-cluster.ts'
 import { gatherCluster } from '../../doctor/gather-cluster.ts'
 import { topicOf, valueOf } from '../known-topics.ts'
@@ -20,6 +18,8 @@ import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
 import { seriesName, subjectOfSeries, Surveyor } from '../survey/surveyor.ts'
+import { replicaStatusOf } from '../../operations/node-status.ts'
+import { wholeNumber } from '../../operations/integers.ts'
 import { type Handlers } from './handlers.ts'
 
 /** Each topic of a timeline costs a pass over the metadata log, each group a request: beyond these they are asked one by one. */
@@ -119,8 +119,8 @@ export const clusterHandlers = {
     }
     const quorum = valueOf(outcome)
     const { leaderId, epoch, highWatermark, logStartOffset, snapshot = null } = quorum
-    const voters = quorum.voters.map((one) => print(one, quorum))
-    const observers = quorum.observers.map((one) => print(one, quorum))
+    const voters = quorum.voters.map((one) => replicaStatusOf(one, quorum))
+    const observers = quorum.observers.map((one) => replicaStatusOf(one, quorum))
     return {
       clusterId,
       leaderId,

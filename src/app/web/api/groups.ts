@@ -6,11 +6,11 @@ import { type GroupView, type TransactionView } from '../../../core/web/views.ts
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { type GroupDetail, type ResetOffset } from '../../../engine/client/group/group-admin.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { targetOf } from '../../cli/group.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
 import { type Reach } from '../reach.ts'
 import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
 import { Surveyor } from '../survey/surveyor.ts'
+import { resetTargetOf } from '../../operations/positions.ts'
 import { doing, type Handlers } from './handlers.ts'
 
 export const groupHandlers = {
@@ -35,9 +35,7 @@ export const groupHandlers = {
     const { to, shift, topic, partition } = asked
     if (partition !== undefined && topic === undefined)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify a topic together with the partition.')
-    if ((to === undefined) === (shift === undefined))
-      throw new SluiceError('INVALID_ARGUMENT', 'Specify exactly one reset target: to or shift.')
-    const target = targetOf(to === undefined ? { shift: String(shift) } : { to })
+    const target = resetTargetOf({ to, shift: shift?.toString() }, '')
     await requireRight(reach, 'read', 'group', [name])
     await emptyGroupOf(reach, name)
     const { groups } = reach.client().admin

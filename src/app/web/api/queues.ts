@@ -6,7 +6,7 @@ import {
   type DeadLetterList,
 } from '../../../engine/client/dead-letter-admin.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
-import { jsonBytes } from '../../cli/json-record.ts'
+import { jsonBytes } from '../../operations/json-record.ts'
 import { type Reach } from '../reach.ts'
 import { type Call, type Handlers, type PlannedChange } from './handlers.ts'
 

@@ -5,7 +5,7 @@
 import { type RecordView as Read } from '../../../core/record/batch-reader.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type RecordView } from '../../../core/web/views.ts'
-import { jsonOf } from '../../cli/json-record.ts'
+import { jsonOf } from '../../operations/json-record.ts'
 
 /** Bytes of key, value and headers that are shown of one record: twice the default `max.message.bytes`. */
 export const shownBytesMax = 2 * 1024 * 1024

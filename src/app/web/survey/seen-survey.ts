@@ -15,9 +15,9 @@ import {
   type TopicView,
 } from '../../../core/web/views.ts'
 import { tasksOf } from '../../../engine/client/group/group-admin.ts'
-import { stateOf } from '../../cli/broker.ts'
 import { clusterOf, type SeenTopic, valueOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
+import { brokerStateOf } from '../../operations/node-status.ts'
 import { type GroupPlace, type Survey, type SurveyedGroup } from './surveyed.ts'
 import { seriesName, Surveyor } from './surveyor.ts'
 
@@ -84,7 +84,7 @@ export class SeenSurvey {
         this.#seesDisks && !broker.isFenced ? this.#survey.directories.get(id) : undefined
       return {
         id,
-        state: stateOf(broker),
+        state: brokerStateOf(broker),
         epoch,
         rack,
         endpoints,

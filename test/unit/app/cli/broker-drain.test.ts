@@ -1,6 +1,6 @@
 /** What `sluice broker decommission` tells the operator to stop. */
 import { expect, test } from 'vitest'
-import { howToStop } from '../../../../src/app/cli/broker-drain.ts'
+import { howToStop } from '../../../../src/app/cli/commands/cluster/broker-drain.ts'
 
 /** Node 7 runs three processes, and node 8 was started beside it by hand. Node 2 runs two, and node 3 one. */
 const brokers = [

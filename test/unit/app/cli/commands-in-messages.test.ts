@@ -7,7 +7,7 @@ import { Command } from 'commander'
 import ts from 'typescript'
 import { expect, test } from 'vitest'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
-import { commands } from '../../../../src/app/cli/commands.ts'
+import { commands } from '../../../../src/app/cli/command-table.ts'
 
 const program = new Command('sluice')
 for (const { load } of Object.values(commands)) (await load()).addCommand(program)

@@ -1,6 +1,6 @@
 /** The sentences of `sluice produce` about the records that failed. */
 import { expect, test } from 'vitest'
-import { ProduceReport } from '../../../../src/app/cli/produce-report.ts'
+import { ProduceReport } from '../../../../src/app/cli/records/produce-report.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 
 test('each reason is a sentence of its own', () => {

@@ -1,7 +1,7 @@
 /** The formats of `sluice consume`. */
 import { expect, test } from 'vitest'
-import { type PrintableRecord } from '../../../../src/app/cli/json-record.ts'
-import { recordPrinter } from '../../../../src/app/cli/record-format.ts'
+import { type PrintableRecord } from '../../../../src/app/operations/json-record.ts'
+import { recordPrinter } from '../../../../src/app/cli/records/record-format.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const print = (format: string, record: PrintableRecord): string =>

@@ -3,8 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { type InputRecord, RecordInput, splitLine } from '../../../../src/app/cli/record-input.ts'
-import { checkInputs, plainText, splitLines } from '../../../../src/app/cli/record-lines.ts'
+import {
+  type InputRecord,
+  RecordInput,
+  splitLine,
+} from '../../../../src/app/cli/records/record-input.ts'
+import { checkInputs, plainText, splitLines } from '../../../../src/app/cli/records/record-lines.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-lines-'))
 

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { firstUserIn } from '../../../../src/app/cli/add-scram.ts'
-import { loginOf, passwordIn } from '../../../../src/app/cli/password.ts'
-import { readPlan } from '../../../../src/app/cli/reassign-plan.ts'
+import { firstUserIn } from '../../../../src/app/cli/commands/node/add-scram.ts'
+import { loginOf, passwordIn } from '../../../../src/app/cli/credentials.ts'
+import { readPlan } from '../../../../src/app/cli/commands/cluster/reassign-plan.ts'
 import { clientTls } from '../../../../src/app/cli/tls.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-written-'))

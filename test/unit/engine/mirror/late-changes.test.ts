@@ -1,6 +1,6 @@
 /** Whatever changes on either side, and whenever it does: after a promotion both sides are equal, or the result names the difference. */
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { type SimTopic } from '../../../../src/sim/mirror/kafka-answers.ts'

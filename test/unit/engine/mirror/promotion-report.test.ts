@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { besideKafka } from './stage.ts'
 
 test('a promotion without differences says that nothing was left behind, and repeats no problem that has passed', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/app/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'

@@ -1,0 +1,202 @@
+/** `sluice broker drain|undrain|decommission`: takes everything off a broker, or off all of a machine, and in the end takes them out of the cluster. */
+import { type Command } from 'commander'
+import { type MetadataResponse } from '../../../../core/api/metadata.ts'
+import { brokersMeant, type OnMachine, processIndexOf } from '../../../../core/metadata/machines.ts'
+import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { noteAwaitedBrokers } from '../../unavailable-nodes.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { setThrottle, throttleOption, throttleRate } from './reassign-throttle.ts'
+import { planAway } from './reassign-plan.ts'
+import { beginMoves, pauseLooking } from './reassign.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface DrainOptions {
+  readonly wait: boolean
+  readonly throttle?: string
+}
+
+const markKey = 'cordoned.log.dirs'
+
+export function addDrainCommands(broker: Command): void {
+  broker
+    .command('drain <id>')
+    .description('Move all replicas off a broker, and assign it no new ones')
+    .option('--no-wait', 'do not wait until the broker is empty')
+    .option(...throttleOption)
+    .action(drain)
+  broker
+    .command('undrain <id>')
+    .description('Allow replicas on a drained broker again')
+    .action(undrain)
+  broker
+    .command('decommission <id>')
+    .description('Drain a broker, wait until it stops, and unregister it')
+    .option(...throttleOption)
+    .action(decommission)
+}
+
+async function drain(id: string, options: DrainOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const broker = wholeNumber(id, { what: 'sluice broker drain' })
+  const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
+  await withClient(shell, async (client) => {
+    const leftCount = await empty(shell, client, { broker, wait: options.wait, rate })
+    const text =
+      leftCount === 0
+        ? `Broker ${broker} is drained: it has no replicas and gets no new ones.`
+        : `Moving ${leftCount} partitions off broker ${broker}. To see the progress: sluice reassign status`
+    shell.answer({ broker, leftCount }, text)
+  })
+}
+
+async function undrain(id: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const broker = wholeNumber(id, { what: 'sluice broker undrain' })
+  await withClient(shell, async (client) => {
+    const { brokers } = await client.admin.describeCluster()
+    await mark(client, brokersMeant(brokers, broker), undefined)
+  })
+  shell.answer({ broker }, `Broker ${broker} accepts replicas again.`)
+  shell.note('To move existing partitions onto it: sluice reassign apply')
+}
+
+async function decommission(
+  id: string,
+  options: Pick<DrainOptions, 'throttle'>,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const broker = wholeNumber(id, { what: 'sluice broker decommission' })
+  const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
+  const voterIds = await withClient(shell, async (client) => {
+    const stop = howToStop((await client.admin.describeCluster()).brokers, broker)
+    await empty(shell, client, { broker, wait: true, rate })
+    const sinceMs = performance.now()
+    const { brokers } = await client.admin.describeCluster()
+    const meant = brokersMeant(brokers, broker)
+    let isTold = false
+    while (isInService(await client.admin.describeCluster(), meant)) {
+      if (!isTold) shell.note(`Broker ${broker} is empty. ${stop}. Waiting for it to stop.`)
+      isTold = true
+      const late = `Broker ${broker} is empty but still running. ${stop}, then run this command again.`
+      await pauseLooking(shell, sinceMs, late)
+    }
+    // The first broker goes last: a command that is cut off finds the others by it.
+    for (const id of meant.toReversed()) await client.admin.unregisterBroker(id)
+    const { voters } = await client.admin.describeQuorum()
+    return meant.filter((id) => voters.some(({ nodeId }) => nodeId === id))
+  })
+  shell.answer({ broker }, `Broker ${broker} has left the cluster.`)
+  for (const id of voterIds)
+    shell.note(
+      `Node ${id} is still a voter of the metadata quorum. To remove it: sluice quorum remove-voter ${id}`,
+    )
+}
+
+/**
+ * Tells the operator how to stop the brokers that `id` means, and no others. Throws `CommandError` for a further process that is
+ * not the last of its node: a lower `broker.processes` would stop the last one, which still has its partitions.
+ */
+export function howToStop(brokers: readonly OnMachine[], id: number): string {
+  const broker = brokers.find((one) => one.id === id) ?? { id }
+  const index = processIndexOf(broker)
+  if (broker.machine === undefined || index === 0) {
+    const byHand = brokers.filter((one) => one.machine === id && processIndexOf(one) === 0)
+    const ids = byHand.map((one) => one.id).join(', ')
+    return ids === '' ? 'Stop its process now' : `Stop its process now, and that of node ${ids}`
+  }
+  const processes = brokers.filter(
+    (one) => one.machine === broker.machine && processIndexOf(one) > 0,
+  )
+  const last = Math.max(...processes.map((one) => one.id))
+  if (last === id) return `Restart node ${broker.machine} with broker.processes=${index} now`
+  throw new CommandError(
+    'FAILED',
+    `Broker ${id} is not the last process of node ${broker.machine}, and lowering broker.processes stops the last one. Start with: sluice broker decommission ${last}`,
+  )
+}
+
+/**
+ * Marks a broker and moves its partitions away; returns how many are left. It looks again and again, since a topic
+ * may have been made just before the mark.
+ */
+async function empty(
+  shell: Shell,
+  client: Client,
+  how: {
+    readonly broker: number
+    readonly wait: boolean
+    /** The throttle to set first; null: none, undefined: as it is. */
+    readonly rate: number | null | undefined
+  },
+): Promise<number> {
+  const { admin } = client
+  const { broker, wait, rate } = how
+  const before = await admin.describeCluster({ topics: 'all' })
+  const ids = before.brokers.map((one) => one.id)
+  if (!ids.some((one) => one === broker))
+    throw new CommandError(
+      'FAILED',
+      `Broker ${broker} does not exist. Registered brokers: ${ids.join(', ')}.`,
+    )
+  const meant = brokersMeant(before.brokers, broker)
+  // Throws when they have nowhere to go: then nothing is marked.
+  const planned = planAway(before, meant)
+  noteAwaitedBrokers(shell, before, [...planned, ...leavingAlready(before, meant)])
+  if (rate !== undefined) await setThrottle(shell, client, rate)
+  await mark(client, meant, '*')
+  shell.catchInterrupt()
+  const sinceMs = performance.now()
+  const wholeCount = countOn(before, meant)
+  for (;;) {
+    const cluster = await admin.describeCluster({ topics: 'all' })
+    const [refused] = await beginMoves(client, planAway(cluster, meant))
+    if (refused !== undefined) throw new CommandError('FAILED', refused.message)
+    const leftCount = countOn(cluster, meant)
+    // A broker that has not heard of the mark yet may not know of the newest topic either.
+    const isKnown = meant.every((one) =>
+      cluster.brokers.some(({ id, isDraining }) => id === one && isDraining === true),
+    )
+    if (isKnown && (leftCount === 0 || !wait)) {
+      shell.endProgress()
+      return leftCount
+    }
+    shell.progress(`${leftCount} of ${wholeCount} partitions are left on broker ${broker}`)
+    await pauseLooking(shell, sinceMs)
+  }
+}
+
+async function mark(
+  { admin }: Client,
+  ids: readonly number[],
+  value: '*' | undefined,
+): Promise<void> {
+  for (const id of ids)
+    await admin.alterConfig({ type: 'broker', name: String(id) }, { [markKey]: value })
+}
+
+/** The moves that an earlier command has begun, and that take partitions off these brokers. */
+function leavingAlready(
+  { topics }: MetadataResponse,
+  ids: readonly number[],
+): readonly PartitionMove[] {
+  return topics.flatMap(({ name: topic, partitions }) =>
+    partitions.flatMap(({ partition, replicas, removingReplicas = [] }) =>
+      removingReplicas.some((id) => ids.includes(id))
+        ? { topic, partition, replicas: replicas.filter((id) => !removingReplicas.includes(id)) }
+        : [],
+    ),
+  )
+}
+
+function countOn({ topics }: MetadataResponse, ids: readonly number[]): number {
+  const partitions = topics.flatMap((topic) => topic.partitions)
+  return partitions.filter(({ replicas }) => replicas.some((id) => ids.includes(id))).length
+}
+
+function isInService({ brokers }: MetadataResponse, ids: readonly number[]): boolean {
+  return brokers.some(({ id, isFenced }) => ids.includes(id) && !isFenced)
+}

@@ -1,0 +1,139 @@
+/** `sluice broker …`. */
+import { type Command } from 'commander'
+import { type BrokerDescription, type MetadataResponse } from '../../../../core/api/metadata.ts'
+import { addressText } from '../../../../core/client/address.ts'
+import { machineOf } from '../../../../core/metadata/machines.ts'
+import { checkStop } from '../../../doctor/check-stop.ts'
+import { gatherStop } from '../../../doctor/gather-stop.ts'
+import { addDrainCommands } from './broker-drain.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { tell } from '../../findings.ts'
+import { Shell } from '../../shell.ts'
+import { type BrokerState, brokerStateOf } from '../../../operations/node-status.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+const help = `
+If a node runs several brokers (broker.processes), safe-to-stop, drain, undrain and decommission with its ID apply to all of them.
+
+Examples:
+  sluice broker list
+  sluice broker describe 2 --json
+  sluice broker safe-to-stop 2 && systemctl restart sluice
+  sluice broker drain 2           # before long maintenance
+  sluice broker undrain 2
+  sluice broker decommission 2    # before permanent removal`
+
+export function addCommand(program: Command): void {
+  const broker = program
+    .command('broker')
+    .description('Inspect, drain or decommission brokers.')
+    .addHelpText('after', help)
+  broker.command('list').description('List the registered brokers').action(list)
+  broker
+    .command('describe <id>')
+    .description('Show the endpoints, state and partitions of a broker')
+    .action(describe)
+  broker
+    .command('safe-to-stop <id>')
+    .description('Check whether a broker can stop without an outage; exit status 1 if not')
+    .action(safeToStop)
+  addDrainCommands(broker)
+}
+
+async function list(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const cluster = await withState(shell, async (client) =>
+    client.admin.describeCluster({ topics: 'all' }),
+  )
+  const brokers = cluster.brokers.map((broker) => print(broker, cluster))
+  const isShared = brokers.some(({ id, machine }) => machine !== id)
+  await shell.answerTable(brokers, {
+    head: [
+      'ID',
+      'STATE',
+      'ADDRESS',
+      'RACK',
+      'LEADERS',
+      'REPLICAS',
+      'CONTROLLER',
+      ...(isShared ? ['HOST'] : []),
+    ],
+    rows: brokers.map((one) => [
+      String(one.id),
+      one.state,
+      one.endpoints.map(addressText).join(','),
+      one.rack ?? '-',
+      String(one.leads.length),
+      String(one.holds.length),
+      one.isController ? 'active' : '-',
+      ...(isShared ? [String(one.machine)] : []),
+    ]),
+  })
+}
+
+async function describe(id: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const wanted = wholeNumber(id, { what: 'sluice broker describe' })
+  const cluster = await withState(shell, async (client) =>
+    client.admin.describeCluster({ topics: 'all' }),
+  )
+  const printed = print(brokerOf(cluster, wanted), cluster)
+  await shell.answerTable(printed, {
+    head: ['FIELD', 'VALUE'],
+    rows: Object.entries(printed).map(([key, value]) => [
+      key,
+      typeof value === 'string' ? value : JSON.stringify(value),
+    ]),
+  })
+}
+
+async function safeToStop(id: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const wanted = wholeNumber(id, { what: 'sluice broker safe-to-stop' })
+  const facts = await withClient(shell, async (client) => {
+    const known = await client.admin.describeCluster({ topics: 'all' })
+    brokerOf(known, wanted)
+    return gatherStop(client, { id: wanted, known, ...askedAsOneOfMany(shell) })
+  })
+  tell(shell, checkStop(wanted, facts))
+}
+
+/** The broker with this id. Throws `CommandError` when there is none. */
+function brokerOf({ brokers }: MetadataResponse, id: number): BrokerDescription {
+  const found = brokers.find((broker) => broker.id === id)
+  if (found !== undefined) return found
+  const ids = brokers.map((one) => one.id).join(', ')
+  throw new CommandError('FAILED', `Broker ${id} does not exist. Registered brokers: ${ids}.`)
+}
+
+interface PrintedBroker {
+  readonly id: number
+  readonly state: BrokerState
+  readonly epoch: number
+  readonly rack: string | null
+  /** The first broker of its machine. */
+  readonly machine: number
+  readonly endpoints: BrokerDescription['endpoints']
+  readonly isController: boolean
+  readonly leads: readonly string[]
+  readonly holds: readonly string[]
+}
+
+function print(broker: BrokerDescription, cluster: MetadataResponse): PrintedBroker {
+  const partitions = cluster.topics.flatMap((topic) =>
+    topic.partitions.map((one) => ({ ...one, name: `${topic.name}-${one.partition}` })),
+  )
+  return {
+    id: broker.id,
+    state: brokerStateOf(broker),
+    epoch: broker.epoch,
+    rack: broker.rack ?? null,
+    machine: machineOf(broker),
+    endpoints: broker.endpoints,
+    isController: cluster.controllerId === broker.id,
+    leads: partitions.filter((one) => one.leader === broker.id).map((one) => one.name),
+    holds: partitions.filter((one) => one.replicas.includes(broker.id)).map((one) => one.name),
+  }
+}

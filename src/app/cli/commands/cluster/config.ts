@@ -1,0 +1,195 @@
+/** `sluice config …`: the settings of a node from its sources, and those of a running cluster. */
+import { type Command } from 'commander'
+import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
+import { declarationOf } from '../../../../core/config/parse.ts'
+import { hidden, isSecret, shownSettingValue } from '../../../../core/config/value.ts'
+import { remarksOnSuperUsers } from '../../../../core/controller/security/check-entry.ts'
+import { pairOf, readConfig } from '../../../config/read-config.ts'
+import { areDown, brokersDown, withState } from '../../unavailable-nodes.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { noteIdleSettings } from '../../config-warnings.ts'
+import { collect, Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+const help = `
+show reads the configuration of a node without a cluster. get, set and unset act on a running cluster.
+
+Examples:
+  sluice config show --source --config cluster/three-node/node-1.properties
+  sluice config get topic orders
+  sluice config set topic orders segment.bytes=1048576
+  sluice config set group resize share.partition.max.record.locks=5000
+  sluice config unset broker 2 fetch.max.bytes
+  sluice config set cluster min.insync.replicas=2
+  sluice config set client billing producer_byte_rate=1048576
+  sluice config set clients consumer_byte_rate=10485760`
+
+export function addCommand(program: Command): void {
+  const config = program
+    .command('config')
+    .description('Show and change settings.')
+    .addHelpText('after', help)
+  config
+    .command('show')
+    .description('Show the settings that a node would start with')
+    .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+    .option('--set <key=value>', 'override a setting (repeatable)', collect)
+    .option('--source', 'show the source of each value')
+    .action(show)
+  config
+    .command('get <type> [name] [key]')
+    .description(
+      'Show the effective settings of topic NAME, group NAME, broker ID, cluster, client ID or clients',
+    )
+    .action(get)
+  config
+    .command('set <type> [words...]')
+    .description(
+      'Set key=value pairs on topic NAME, group NAME, broker ID, cluster, client ID (quotas) or clients',
+    )
+    .action(set)
+  config
+    .command('unset <type> [words...]')
+    .description('Unset keys on topic NAME, group NAME, broker ID, cluster, client ID or clients')
+    .action(unset)
+}
+
+async function show(
+  options: { config?: string; set?: readonly string[]; source?: boolean },
+  command: Command,
+): Promise<void> {
+  const { settings, sourced, remarks } = await readConfig({
+    file: options.config,
+    set: options.set ?? [],
+  })
+  const withSource = options.source === true
+  const shell = Shell.of(command)
+  for (const remark of [...remarks, ...remarksOnSuperUsers(settings['super.users'])])
+    shell.note(remark)
+  await shell.answerTable(
+    sourced.map(({ key, value, source, where }) => ({
+      key,
+      value: isSecret(declarationOf(key)) && value !== '' ? hidden : value,
+      ...(withSource && { source, where }),
+    })),
+    {
+      head: withSource ? ['KEY', 'VALUE', 'SOURCE'] : ['KEY', 'VALUE'],
+      rows: sourced.map(({ key, value, source, where }) => [
+        key,
+        shownSettingValue(declarationOf(key), value),
+        ...(withSource ? [source === 'file' ? `file ${where}` : source] : []),
+      ]),
+    },
+  )
+}
+
+async function get(
+  type: string,
+  name: string | undefined,
+  key: string | undefined,
+  ...[, command]: [object, Command]
+): Promise<void> {
+  const shell = Shell.of(command)
+  if (type === 'clients') return getClients(shell)
+  const { resource, rest } = resourceOf(
+    type,
+    [name, key].flatMap((word) => word ?? []),
+  )
+  const entries = await withState(shell, async (client) => client.admin.describeConfig(resource))
+  const wanted = rest[0] === undefined ? entries : entries.filter((entry) => entry.key === rest[0])
+  if (wanted.length === 0 && rest[0] !== undefined)
+    throw new CommandError(
+      'FAILED',
+      `Unknown setting ${rest[0]} on ${`${type} ${resource.name}`.trim()}.`,
+    )
+  if (wanted.length === 0) {
+    shell.answer([], '')
+    return
+  }
+  await shell.answerTable(wanted, {
+    head: ['KEY', 'VALUE', 'SOURCE'],
+    rows: wanted.map((entry) => [entry.key, entry.value, entry.source]),
+  })
+}
+
+/** The quotas of every client that has some. */
+async function getClients(shell: Shell): Promise<void> {
+  const quotas = await withState(shell, async (client) => client.admin.describeClientQuotas())
+  const own = [...quotas].flatMap(([clientId, entries]) =>
+    entries
+      .filter(({ source }) => source === 'client')
+      .map(({ key, value }) => ({ clientId, key, value })),
+  )
+  await shell.answerTable(own, {
+    head: ['CLIENT', 'KEY', 'VALUE'],
+    rows: own.map(({ clientId, key, value }) => [
+      clientId === '' ? '(default)' : clientId,
+      key,
+      value,
+    ]),
+  })
+}
+
+async function set(
+  type: string,
+  words: readonly string[],
+  _: object,
+  command: Command,
+): Promise<void> {
+  const { resource, rest } = resourceOf(type, words)
+  await alter(resource, Object.fromEntries(rest.map(pairOf)), Shell.of(command))
+}
+
+async function unset(
+  type: string,
+  words: readonly string[],
+  _: object,
+  command: Command,
+): Promise<void> {
+  const { resource, rest } = resourceOf(type, words)
+  await alter(resource, Object.fromEntries(rest.map((key) => [key, undefined])), Shell.of(command))
+}
+
+async function alter(
+  resource: ConfigResource,
+  changes: Readonly<Record<string, string | undefined>>,
+  shell: Shell,
+): Promise<void> {
+  const count = Object.keys(changes).length
+  if (count === 0)
+    throw new CommandError(
+      'USAGE',
+      `Specify at least one setting of ${resource.type} ${resource.name}.`,
+    )
+  await withClient(shell, async ({ admin }) => {
+    await admin.alterConfig(resource, changes)
+    noteIdleSettings(shell, resource.type, changes)
+    if (resource.type !== 'broker') return
+    const down = brokersDown(await admin.describeCluster()).filter(
+      (id) => `${id}` === resource.name,
+    )
+    if (down.length > 0) shell.note(`${areDown(down)}: it applies the change when it starts.`)
+  })
+  shell.answer(
+    { resource, changed: Object.keys(changes) },
+    `${count} changed on ${`${resource.type} ${resource.name}`.trim()}.`,
+  )
+}
+
+function resourceOf(
+  type: string,
+  words: readonly string[],
+): { readonly resource: ConfigResource; readonly rest: readonly string[] } {
+  if (type === 'cluster') return { resource: { type, name: '' }, rest: words }
+  // The quotas of all clients that have none of their own.
+  if (type === 'clients') return { resource: { type: 'client', name: '' }, rest: words }
+  const [name, ...rest] = words
+  if (type === 'broker' && name !== undefined) wholeNumber(name, { what: 'The broker ID' })
+  const isNamed = type === 'topic' || type === 'group' || type === 'broker' || type === 'client'
+  if (isNamed && name !== undefined) return { resource: { type, name }, rest }
+  throw new CommandError(
+    'USAGE',
+    `Specify topic NAME, group NAME, broker ID, cluster, client ID or clients, not '${[type, ...words].join(' ')}'.`,
+  )
+}

@@ -1,0 +1,160 @@
+/** `sluice console`: finds the HTTP port of a node, logs in there if the command has a login, and opens the page in the browser. */
+import { spawn } from 'node:child_process'
+import { request as plainRequest } from 'node:http'
+import { request as secureRequest } from 'node:https'
+import { text } from 'node:stream/consumers'
+import { type Command } from 'commander'
+import { addressText, parseAddresses } from '../../../../core/client/address.ts'
+import { readState } from '../../../local-cluster/state-file.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { type GlobalOptions, Shell } from '../../shell.ts'
+import { clientTls } from '../../tls.ts'
+
+interface ConsoleOptions {
+  readonly dir?: string
+  readonly open: boolean
+}
+
+const defaultPort = 7080
+const localDirs = ['.sluice/cluster', '.sluice/dev']
+const askMs = 3000
+
+const help = `
+The default address is a node of the local cluster, or else port ${defaultPort} on the hosts of --bootstrap.
+
+Examples:
+  sluice console
+  sluice console --no-open                                    # only print the URL
+  sluice console kafka-1.example.com:7080 --tls --user ann    # open it logged in as ann`
+
+export function addCommand(program: Command): void {
+  program
+    .command('console [address]')
+    .description('Open the web console in a browser.')
+    .option('--dir <dir>', 'directory of a local cluster')
+    .option('--no-open', 'print the URL without opening a browser')
+    .addHelpText('after', help)
+    .action(async (address: string | undefined, options: ConsoleOptions, command: Command) => {
+      const shell = Shell.of(command)
+      const isNamed = command.optsWithGlobals()['bootstrap'] !== undefined
+      const places =
+        address === undefined ? await placesOf(shell.options, options, isNamed) : [address]
+      const url = await linkTo(places, shell.options)
+      shell.answer({ url }, url)
+      if (options.open && !shell.options.json && !(await openBrowser(url)))
+        shell.note('Could not open a browser. Open the URL manually.')
+    })
+}
+
+/** Where consoles may be. A local cluster counts unless --bootstrap names another one. */
+async function placesOf(
+  { bootstrap }: GlobalOptions,
+  { dir }: ConsoleOptions,
+  isNamed: boolean,
+): Promise<readonly string[]> {
+  const parsed = parseAddresses(bootstrap)
+  if (!parsed.ok) throw new CommandError('USAGE', parsed.message)
+  const named = parsed.addresses
+    .map(addressText)
+    .map((each) => each.replace(/^localhost:/, '127.0.0.1:'))
+  const states = await Promise.all((dir === undefined ? localDirs : [dir]).map(readState))
+  if (dir !== undefined && states[0] === undefined)
+    throw new CommandError('FAILED', `There is no cluster in ${dir}.`)
+  const local = states.flatMap((state) => {
+    const brokers = state?.nodes.filter(({ ports }) => ports.grpc !== undefined) ?? []
+    const isMeant =
+      dir !== undefined ||
+      !isNamed ||
+      brokers.some(({ ports }) => named.includes(`127.0.0.1:${ports.grpc ?? 0}`))
+    return isMeant ? brokers.map(({ ports }) => `127.0.0.1:${ports.http}`) : []
+  })
+  return local.length > 0
+    ? local
+    : [...new Set(parsed.addresses.map(({ host }) => addressText({ host, port: defaultPort })))]
+}
+
+/** The link to the first place that answers, with a session if the command has a login. */
+async function linkTo(places: readonly string[], options: GlobalOptions): Promise<string> {
+  const { login, tls } = options
+  const authorization =
+    login &&
+    ('token' in login
+      ? `Bearer ${login.token()}`
+      : `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`)
+  let failure = ''
+  for (const place of places) {
+    const url = URL.parse(
+      `${/^https?:\/\//.test(place) ? '' : tls === undefined ? 'http://' : 'https://'}${place.replace(/\/?$/, '/')}`,
+    )
+    if (url === null)
+      throw new CommandError('USAGE', `The address must be host:port or a URL, not '${place}'.`)
+    // The node would refuse it, but only after it has travelled.
+    const isPrivate =
+      url.protocol === 'https:' || /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname)
+    if (authorization !== undefined && !isPrivate)
+      throw new CommandError(
+        'USAGE',
+        `Credentials are sent to ${url.host} only over TLS. Add --tls or --tls-ca FILE, or omit the credentials.`,
+      )
+    const answer = await ask(url, options, authorization).catch((cause: unknown) => {
+      failure = cause instanceof Error ? cause.message : String(cause)
+    })
+    if (answer === undefined) continue
+    if (authorization === undefined) return url.href
+    const { token, error } = (answer.startsWith('{') ? JSON.parse(answer) : {}) as {
+      token?: string
+      error?: { message: string }
+    }
+    if (token === undefined)
+      throw new CommandError('FAILED', error?.message ?? `${url.host} has no console yet.`)
+    return `${url.href}#session=${token}`
+  }
+  throw new CommandError(
+    'FAILED',
+    `No console responds at ${places.join(', ')} (${failure}). Specify the http.listener address of a node, or start a cluster: sluice cluster up`,
+  )
+}
+
+/** Begins a session, or without a login only looks whether somebody answers. */
+async function ask(
+  url: URL,
+  { tls, timeoutMs = askMs }: GlobalOptions,
+  authorization: string | undefined,
+): Promise<string> {
+  const send = url.protocol === 'https:' ? secureRequest : plainRequest
+  const how = {
+    ...(clientTls(tls) as { ca?: string }),
+    agent: false,
+    signal: AbortSignal.timeout(timeoutMs),
+  }
+  return new Promise((resolve, reject) => {
+    const asked =
+      authorization === undefined
+        ? send(new URL('livez', url), how)
+        : send(new URL('api/v1/session', url), {
+            ...how,
+            method: 'POST',
+            headers: { authorization },
+          })
+    asked.on('response', (response) => {
+      text(response).then(resolve, reject)
+    })
+    asked.on('error', reject).end()
+  })
+}
+
+/** False when there is no program for it. */
+async function openBrowser(url: string): Promise<boolean> {
+  const program = process.env['BROWSER'] ?? (process.platform === 'darwin' ? 'open' : 'xdg-open')
+  const child = spawn(program, [url], { stdio: 'ignore', detached: true })
+  child.unref()
+  return new Promise((resolve) => {
+    child
+      .once('spawn', () => {
+        resolve(true)
+      })
+      .once('error', () => {
+        resolve(false)
+      })
+  })
+}

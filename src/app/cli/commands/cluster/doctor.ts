@@ -1,0 +1,103 @@
+/** `sluice doctor …`: says what is wrong and which setting to change, a sentence each. Status 1 when something is. */
+import { type Command } from 'commander'
+import { parseAddresses } from '../../../../core/client/address.ts'
+import { systemClock } from '../../../../edge/system/system-clock.ts'
+import { askMs, gatherCluster } from '../../../doctor/gather-cluster.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { tell } from '../../findings.ts'
+import { Shell } from '../../shell.ts'
+import type { SourceOptions } from '../../source-options.ts'
+import { clientTls } from '../../tls.ts'
+
+const help = `
+Examples:
+  sluice doctor                                      # check the whole cluster
+  sluice doctor --no-loss orders --group billing     # check what could lose records
+  sluice doctor connect kafka.example.com:7092       # run this on the client's host
+  sluice doctor migrate --from kafka:9092            # run this before mirroring
+  sluice doctor connect localhost:9092 --json`
+
+export function addCommand(program: Command): void {
+  const doctor = program
+    .command('doctor')
+    .description('Diagnose problems and suggest fixes.')
+    .addHelpText('after', help)
+    .option('--no-loss <topic>', 'check a topic for settings that could lose records')
+    .option('--group <name>', 'with --no-loss: also check this consumer group')
+    .action(diagnose)
+  doctor
+    .command('connect [address]')
+    .description('Diagnose connections to a Sluice or Kafka cluster (default: --bootstrap)')
+    .action(connect)
+  doctor
+    .command('migrate')
+    .description('Check a Kafka cluster for anything that would not work or not migrate')
+    .option('--from <host:port,…>', 'bootstrap brokers of the source cluster')
+    .option('--from-config <file>', 'Kafka client properties for the source cluster')
+    .option('--topics <pattern>', 'topics to mirror', '.*')
+    .option('--except <pattern>', 'topics to exclude')
+    .action(migrate)
+}
+
+async function diagnose(
+  // A name that begins with `no-` is taken for the opposite of `--loss`, which is true without it.
+  { loss: topic, group }: { readonly loss: string | true; readonly group?: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  if (topic !== true) {
+    await noLoss(shell, topic, group)
+    return
+  }
+  if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
+  const { checkCluster } = await import('../../../doctor/check-cluster.ts')
+  tell(shell, checkCluster(await withClient(shell, async ({ admin }) => gatherCluster(admin))))
+}
+
+async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {
+  const { checkNoLoss } = await import('../../../doctor/check-no-loss.ts')
+  const { gatherNoLoss } = await import('../../../doctor/gather-no-loss.ts')
+  const facts = await withClient(shell, async ({ admin }) => gatherNoLoss(admin, topic, group))
+  tell(shell, checkNoLoss(facts))
+  shell.note(
+    'Producers lose no records with the defaults (acks=all and retries), if they wait for each acknowledgement or for flush().',
+  )
+}
+
+async function connect(address: string | undefined, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const parsed = parseAddresses(address ?? shell.options.bootstrap)
+  if (!parsed.ok) throw new CommandError('USAGE', parsed.message)
+  const { checkConnection } = await import('../../../doctor/check-connection.ts')
+  const { askPort } = await import('../../../doctor/ask-port.ts')
+  const { callerTlsOf } = await import('../../../sdk/client-tls.ts')
+  const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
+  const tls = callerTlsOf(clientTls(shell.options.tls), surroundings)
+  const timeoutMs = shell.options.timeoutMs ?? askMs
+  const ask: typeof askPort = async (one, ms) => askPort(one, ms, tls)
+  const checked = await Promise.all(
+    parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, ask })),
+  )
+  tell(shell, checked.flat())
+}
+
+async function migrate(
+  options: SourceOptions & { readonly topics: string; readonly except?: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const { sourceAccessOf } = await import('../../source-options.ts')
+  const { parseChoice, refuseImpossible } = await import('../../../../core/mirror/names.ts')
+  const { checkMigrate } = await import('../../../doctor/check-migrate.ts')
+  const { gatherSource, gatherTarget } = await import('../../../doctor/gather-migrate.ts')
+  const chosen = refuseImpossible(options) ?? parseChoice({ ...options, groups: '.*' })
+  if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
+  const source = await gatherSource(sourceAccessOf(options, shell), chosen)
+  if (source instanceof Error)
+    throw new CommandError('FAILED', `Cannot query the source cluster: ${source.message}.`)
+  tell(
+    shell,
+    checkMigrate(source, await withClient(shell, async ({ admin }) => gatherTarget(admin))),
+  )
+}

@@ -1,0 +1,150 @@
+/** `sluice elect …`: returns leadership to the preferred replicas, or elects leaders outside the ISR. */
+import { type Command } from 'commander'
+import { mapBounded } from '../../../../engine/runtime/gate.ts'
+import { named } from '../../../doctor/check-cluster.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { brokersDown } from '../../unavailable-nodes.ts'
+import { confirm } from '../../confirm.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError, exitStatus } from '../../../operations/failure.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+/** Topics that are described at the same time. */
+const atOnceMax = 16
+
+interface ElectOptions {
+  readonly topic?: string
+  readonly partition?: string
+}
+
+export function addCommand(program: Command): void {
+  const elect = program
+    .command('elect')
+    .description('Elect partition leaders.')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  sluice elect preferred\n  sluice elect preferred --topic orders --partition 0\n  sluice elect unclean --topic orders',
+    )
+  elect
+    .command('preferred')
+    .description('Make the preferred replica of each partition its leader, if it is in sync')
+    .option('--topic <name>', 'only this topic')
+    .option('--partition <n>', 'only this partition of --topic')
+    .action(preferred)
+  elect
+    .command('unclean')
+    .description(
+      'Elect the most complete online replica of each leaderless partition; may lose records',
+    )
+    .option('--topic <name>', 'only this topic')
+    .option('--partition <n>', 'only this partition of --topic')
+    .option(
+      '--force',
+      'elect even if replicas are offline; their extra records are truncated when they return',
+    )
+    .option('--yes', 'do not ask for confirmation')
+    .action(unclean)
+}
+
+interface UncleanOptions extends ElectOptions {
+  readonly force?: boolean
+  readonly yes?: boolean
+}
+
+async function unclean(options: UncleanOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { force = false } = options
+  const results = await withClient(shell, async (client) => {
+    const places = await findLeaderless(client, options)
+    const due = places.filter(({ downIds }) => force || downIds.length === 0)
+    const held = places
+      .filter((place) => !due.includes(place))
+      .map(({ topic, partition, downIds }) => {
+        const message = `Broker ${downIds.join(', ')} is down and may have more records. Start it, or discard its records with --force.`
+        return { topic, partition, error: { code: 'LEADER_NOT_AVAILABLE', message } }
+      })
+    if (due.length === 0) return held
+    const names = named(due.map(({ topic, partition }) => `${topic}-${partition}`))
+    const question = `Acknowledged records of ${names} may be lost. Elect leaders?`
+    if ((options.yes ?? (await confirm(question))) !== true) {
+      const message = `Nothing was changed. To elect leaders of ${names} without confirmation, add --yes.`
+      throw new CommandError('FAILED', message)
+    }
+    const wanted = due.map(({ topic, partition }) => ({ topic, partition }))
+    return [...(await client.admin.electLeaders(wanted, { unclean: true, force })), ...held]
+  })
+  const failed = results.filter(
+    ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
+  )
+  shell.answer(
+    results.map((one) => ({ ...one, error: one.error ?? null })),
+    [
+      results.length === 0
+        ? 'No election is needed: every partition has a leader.'
+        : `${results.length - failed.length} of ${results.length} partitions have a leader again.`,
+      ...failed.map((one) => `${one.topic}-${one.partition}: ${one.error?.message ?? ''}`),
+    ].join('\n'),
+  )
+  if (failed.length > 0) process.exitCode = exitStatus.failed
+}
+
+/** The chosen partitions that have no leader, each with the brokers of its replicas that are down. */
+async function findLeaderless(
+  { admin }: Client,
+  options: ElectOptions,
+): Promise<readonly { topic: string; partition: number; downIds: readonly number[] }[]> {
+  const only =
+    options.partition === undefined
+      ? undefined
+      : wholeNumber(options.partition, { what: '--partition' })
+  if (only !== undefined && options.topic === undefined)
+    throw new CommandError('USAGE', '--partition requires --topic.')
+  const down = brokersDown(await admin.describeCluster())
+  const names =
+    options.topic === undefined
+      ? (await admin.listTopics({ internal: true })).map(({ name }) => name)
+      : [options.topic]
+  const found = await mapBounded(atOnceMax, names, async (topic) => {
+    const { partitions } = await admin.describeTopic(topic)
+    if (only !== undefined && only >= partitions.length)
+      throw new CommandError('FAILED', `Topic ${topic} has no partition ${only}.`)
+    return partitions
+      .filter(({ leader, partition }) => leader === undefined && (only ?? partition) === partition)
+      .map(({ partition, replicas }) => ({
+        topic,
+        partition,
+        downIds: replicas.filter((id) => down.includes(id)),
+      }))
+  })
+  return found.flat()
+}
+
+async function preferred(options: ElectOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { topic, partition } = options
+  const changed = await withClient(shell, async ({ admin }) => {
+    if (topic === undefined) return admin.electLeaders()
+    const { partitions } = await admin.describeTopic(topic)
+    const only =
+      partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
+    const wanted = partitions.filter((one) => only === undefined || one.partition === only)
+    if (wanted.length === 0)
+      throw new CommandError('FAILED', `Topic ${topic} has no partition ${only ?? ''}.`)
+    return admin.electLeaders(wanted.map((one) => ({ topic, partition: one.partition })))
+  })
+  const done = changed.filter(
+    ({ error }) => error === undefined || error.code === 'ELECTION_NOT_NEEDED',
+  )
+  const failed = changed.filter(
+    ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
+  )
+  shell.answer(
+    changed.map((one) => ({ ...one, error: one.error ?? null })),
+    [
+      `${done.length} of ${changed.length} partitions are led by their preferred replica.`,
+      ...failed.map((one) => `${one.topic}-${one.partition}: ${one.error?.message ?? ''}`),
+    ].join('\n'),
+  )
+  if (failed.length > 0) process.exitCode = 1
+}

@@ -1,0 +1,56 @@
+/**
+ * Finds the levels to which `sluice features upgrade` raises a cluster. Every broker is asked, because one that still runs an older
+ * version does not know that a newer level exists.
+ */
+import { type FeatureDescription } from '../../../../core/api/features.ts'
+import { askAnyBroker } from '../../../../engine/client/ask-any-broker.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+import { type Client } from '../../../sdk/client.ts'
+
+/** By feature name. */
+export type Levels = Readonly<Record<string, number>>
+
+/** The highest levels of each broker's version, by broker ID. A broker that does not respond is left out. */
+export async function levelsByBroker(
+  client: Client,
+  timeoutMs: number,
+): Promise<ReadonlyMap<number, Levels>> {
+  const { brokers } = await client.admin.describeCluster()
+  const view = client.connection()
+  const deadline = { atMs: view.ports.clock.nowMs() + timeoutMs }
+  const live = brokers.filter(({ isFenced }) => !isFenced)
+  const responses = live.map(async ({ id: to }) => {
+    try {
+      const { features } = await askAnyBroker(view, 'describe-features', {}, { to, deadline })
+      return [[to, newestOf(features)] as const]
+    } catch (cause) {
+      if (!(cause instanceof SluiceError)) throw cause
+      return []
+    }
+  })
+  return new Map((await Promise.all(responses)).flat())
+}
+
+export function newestOf(features: readonly FeatureDescription[]): Levels {
+  return Object.fromEntries(features.map(({ name, max, newest = max }) => [name, newest]))
+}
+
+export function highestOf(all: readonly Levels[]): Levels {
+  const highest: Record<string, number> = {}
+  for (const [name, level] of all.flatMap((levels) => Object.entries(levels)))
+    highest[name] = Math.max(level, highest[name] ?? level)
+  return highest
+}
+
+/** For each broker that does not support `wanted`: `broker 3 supports metadata.version 3 at most`. */
+export function brokersBehind(
+  byBroker: ReadonlyMap<number, Levels>,
+  wanted: Levels,
+): readonly string[] {
+  return [...byBroker].flatMap(([id, own]) => {
+    const lower = Object.entries(wanted)
+      .filter(([name, level]) => (own[name] ?? 1) < level)
+      .map(([name]) => `${name} ${own[name] ?? 1}`)
+    return lower.length === 0 ? [] : `broker ${id} supports ${lower.join(' and ')} at most`
+  })
+}

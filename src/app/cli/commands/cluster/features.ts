@@ -1,0 +1,115 @@
+/** `sluice features …`: the features whose levels the whole cluster agrees on. */
+import { type Command } from 'commander'
+import { supportedFeatures } from '../../../../core/metadata/features.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import { CommandError, describeFailure } from '../../../operations/failure.ts'
+import {
+  brokersBehind,
+  highestOf,
+  type Levels,
+  levelsByBroker,
+  newestOf,
+} from './feature-levels.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+const help = `
+After you upgrade all nodes, new features stay off until you raise their levels. A node that does not support
+a finalized level cannot join, so a level cannot be raised while such a node is in the cluster.
+
+Examples:
+  sluice features describe
+  sluice features upgrade
+  sluice features upgrade transaction.version=2
+  sluice features downgrade transaction.version=1`
+
+export function addCommand(program: Command): void {
+  const features = program
+    .command('features')
+    .description('Show, upgrade or downgrade feature levels.')
+    .addHelpText('after', help)
+  features
+    .command('describe')
+    .description('Show the finalized levels and the levels that all brokers support')
+    .action(describe)
+  features
+    .command('upgrade [features...]')
+    .description('Raise the given features (NAME=LEVEL), or all features to their latest levels')
+    .action(upgrade)
+  features
+    .command('downgrade <features...>')
+    .description('Lower the given features (NAME=LEVEL)')
+    .action(downgrade)
+}
+
+async function describe(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const features = await withState(shell, async (client) => client.admin.describeFeatures())
+  await shell.answerTable(features, {
+    head: ['FEATURE', 'LEVEL', 'SUPPORTED'],
+    rows: features.map(({ name, level, min, max }) => [name, String(level), `${min} to ${max}`]),
+  })
+}
+
+async function upgrade(words: readonly string[], _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const named = levelsOf(words)
+  const levels = await withClient(shell, async (client) => {
+    const byBroker = await levelsByBroker(client, askedAsOneOfMany(shell).timeoutMs)
+    const known = highestOf([newestOf(await client.admin.describeFeatures()), ...byBroker.values()])
+    const wanted = words.length > 0 ? named : known
+    await client.admin.updateFeatures(wanted).catch(async (cause: unknown) => {
+      // An old controller rejects a level that it does not know, and names no node.
+      const isKnown = Object.entries(wanted).every(([name, level]) => level <= (known[name] ?? 0))
+      const { message } = describeFailure(cause)
+      if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message))
+        throw cause
+      const { leaderId } = await client.admin.describeQuorum()
+      const behind = [
+        `controller ${leaderId} runs an older version`,
+        ...brokersBehind(byBroker, wanted),
+      ]
+      const next = 'Upgrade these nodes, then run this command again.'
+      throw new SluiceError(
+        'INVALID_REQUEST',
+        `Not every node supports the new levels: ${behind.join(', ')}. ${next}`,
+      )
+    })
+    if (words.length === 0) warnOfOldBrokers(shell, byBroker)
+    return wanted
+  })
+  tell(shell, levels)
+}
+
+/** No broker has been upgraded yet, so the cluster itself does not know of the levels that this command's version has. */
+function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, Levels>): void {
+  const own = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
+  const behind = brokersBehind(byBroker, own)
+  if (behind.length === 0) return
+  const message = `The cluster is older than this CLI: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
+  shell.warn({ code: 'NODES_NOT_UPGRADED', message })
+}
+
+async function downgrade(words: readonly string[], _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const levels = levelsOf(words)
+  await withClient(shell, async ({ admin }) => admin.updateFeatures(levels, { mayLower: true }))
+  tell(shell, levels)
+}
+
+function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
+  return Object.fromEntries(
+    words.map((word) => {
+      const [, name = '', level = ''] = /^([^=]+)=(.*)$/.exec(word) ?? []
+      if (name === '') throw new CommandError('USAGE', `Expected NAME=LEVEL, not '${word}'.`)
+      return [name, wholeNumber(level, { what: `The level of ${name}` })]
+    }),
+  )
+}
+
+function tell(shell: Shell, levels: Readonly<Record<string, number>>): void {
+  const named = Object.entries(levels).map(([name, level]) => `${name} is at level ${level}`)
+  shell.answer(levels, `${named.join(', ')}.`)
+}

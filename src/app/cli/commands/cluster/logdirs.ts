@@ -1,0 +1,171 @@
+/** `sluice logdirs …`: the log directories of brokers, and moves between them. */
+import { type Command } from 'commander'
+import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
+import { type ScrubProgress } from '../../../../core/api/log-directories.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import {
+  CommandError,
+  describeFailure,
+  exitStatus,
+  isUnreachable,
+} from '../../../operations/failure.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface ListOptions {
+  readonly internal?: boolean
+  readonly broker?: string
+  readonly topic?: string
+}
+
+interface MoveOptions {
+  readonly broker: string
+  readonly to: string
+}
+
+const help = `
+Examples:
+  sluice logdirs list --topic orders
+  sluice logdirs list --broker 2 --json
+  sluice logdirs move orders-0 --broker 2 --to /disk2/data`
+
+export function addCommand(program: Command): void {
+  const logdirs = program
+    .command('logdirs')
+    .description('List log directories and move replicas between them.')
+    .addHelpText('after', help)
+  // `list` is a command of its own: as options of `logdirs` itself, --broker would not reach `move`.
+  logdirs
+    .command('list', { isDefault: true })
+    .description('List log directories with their state, free space and logs (default)')
+    .option('--broker <id>', 'only this broker')
+    .option('--topic <name>', 'only the logs of this topic')
+    .option('--internal', 'include internal topics')
+    .action(list)
+  logdirs
+    .command('move <topic-partition>')
+    .description('Move a replica to another log directory of its broker, in the background')
+    .requiredOption('--broker <id>', 'broker that hosts the replica')
+    .requiredOption('--to <path>', 'target path from log.dirs; the current path cancels a move')
+    .action(move)
+}
+
+async function list(options: ListOptions, command: Command): Promise<void> {
+  const { broker, topic } = options
+  const isShown = (log: { readonly topic: string }): boolean =>
+    options.internal === true || topic !== undefined || !isInternalTopic(log.topic)
+  const shell = Shell.of(command)
+  const only = broker === undefined ? undefined : wholeNumber(broker, { what: '--broker' })
+  const brokers = await withState(shell, async (client) => {
+    const wanted = topic === undefined ? 'none' : 'all'
+    const cluster = await client.admin.describeCluster({ topics: wanted })
+    if (topic !== undefined && !cluster.topics.some(({ name }) => name === topic))
+      throw new CommandError('FAILED', `Topic ${topic} does not exist.`)
+    const ids = cluster.brokers.map(({ id }) => Number(id)).filter((id) => id === (only ?? id))
+    const asked = {
+      ...(topic !== undefined && { topics: [topic] }),
+      ...(only === undefined && askedAsOneOfMany(shell)),
+    }
+    return Promise.all(
+      ids.map(async (id) => {
+        try {
+          const directories = await client.admin.describeLogDirs(id, asked)
+          return {
+            broker: id,
+            directories: directories.map((one) => ({ ...one, logs: one.logs.filter(isShown) })),
+          }
+        } catch (cause) {
+          if (only !== undefined || !isUnreachable(cause)) throw cause
+          const { code, message } = describeFailure(cause)
+          return { broker: id, directories: [], error: { code, message } }
+        }
+      }),
+    )
+  })
+  if (only !== undefined && brokers.length === 0)
+    throw new CommandError('FAILED', `Broker ${only} does not exist.`)
+  const silent = brokers.filter(({ error }) => error !== undefined)
+  const rows = brokers.flatMap((one) =>
+    one.directories.flatMap(({ path, state, disk, logs, scrub }) => [
+      [
+        ...[String(one.broker), path, state],
+        ...[megabytes(disk?.freeBytes), megabytes(disk?.totalBytes), ...checked(scrub), '', '', ''],
+      ],
+      ...logs.map((log) => {
+        const name = `${log.topic}-${log.partition}${log.isFuture ? ' (future)' : ''}`
+        const none = Array.from({ length: 8 }, () => '')
+        return [...none, name, megabytes(log.bytes), String(log.offsetLag)]
+      }),
+    ]),
+  )
+  await shell.answerTable(brokers, {
+    head: [
+      ...['BROKER', 'PATH', 'STATE', 'FREE MB', 'TOTAL MB', 'SCRUBBED', 'LAST SCRUB', 'CORRUPT'],
+      ...['LOG', 'MB', 'LAG'],
+    ],
+    rows: [
+      ...rows,
+      ...silent.map(({ broker }) => [
+        ...[String(broker), '-', 'unreachable', '-', '-', '-', '-', '-'],
+        ...['', '', ''],
+      ]),
+    ],
+  })
+  for (const { broker, directories, error } of brokers) {
+    if (error !== undefined) process.exitCode = exitStatus.failed
+    if (shell.options.json) continue
+    if (error !== undefined) shell.note(`Broker ${broker} is not responding: ${error.message}`)
+    for (const { path, state } of directories)
+      if (state === 'offline') noteOffline(shell, broker, path)
+  }
+}
+
+/** An offline directory stays so until its node starts again. The node's log says why it is offline. */
+function noteOffline(shell: Shell, broker: number, path: string): void {
+  shell.note(
+    `${path} of broker ${broker} is offline. See the broker's log for the cause, repair the disk, then restart the broker.`,
+  )
+}
+
+async function move(name: string, options: MoveOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { broker, to } = options
+  const id = wholeNumber(broker, { what: '--broker' })
+  const [, topic = '', index = ''] = /^(.+)-(\d+)$/.exec(name) ?? []
+  if (topic === '')
+    throw new CommandError(
+      'USAGE',
+      `Specify the partition as TOPIC-PARTITION, such as orders-0, not '${name}'.`,
+    )
+  const partition = wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 })
+  await withClient(shell, async (client) =>
+    client.admin.moveReplica({ broker: id, topic, partition, path: to }).catch((cause: unknown) => {
+      if (isUnreachable(cause))
+        shell.note(`Broker ${id} is not responding, and only that broker can move its logs.`)
+      throw cause
+    }),
+  )
+  shell.answer(
+    { broker: id, topic, partition, path: to },
+    `Moving ${name} of broker ${id} to ${to}. To see the progress: sluice logdirs list`,
+  )
+}
+
+/**
+ * Three cells on the background check: the share of this round that is done, when the last one ended, and how
+ * many damaged ranges are known.
+ */
+function checked(scrub: ScrubProgress | undefined): readonly string[] {
+  if (scrub === undefined) return ['-', '-', '-']
+  const { share, lastEndedAtMs, damagedCount, lastDamagedCount } = scrub
+  const ended = lastEndedAtMs === undefined ? '-' : new Date(lastEndedAtMs).toISOString()
+  const percent = Math.floor(share * 100)
+  const knownCount = Math.max(damagedCount, lastDamagedCount)
+  const isUnknown = knownCount === 0 && percent === 0 && lastEndedAtMs === undefined
+  return [`${percent} %`, ended.slice(0, 16), isUnknown ? '-' : String(knownCount)]
+}
+
+function megabytes(bytes: number | undefined): string {
+  return bytes === undefined ? '-' : (bytes / 1e6).toFixed(1)
+}

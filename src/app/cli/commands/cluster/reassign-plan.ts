@@ -1,0 +1,240 @@
+/** The plans of `sluice reassign`: made from the cluster as it is, or read from a file. */
+import { readFile } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
+import { type MetadataResponse } from '../../../../core/api/metadata.ts'
+import {
+  planEvenOut,
+  planLeave,
+  type PlacedReplicas,
+} from '../../../../core/controller/placement/even-out.ts'
+import { countMachines } from '../../../../core/metadata/machines.ts'
+import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
+import { decodeLoosely, decodeText } from '../../../../base/encoding.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { areDown, brokersDown } from '../../unavailable-nodes.ts'
+import { CommandError, describeFailure } from '../../../operations/failure.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+/** The options that narrow a plan to some topics and brokers. */
+export interface PlanOptions {
+  /** Names of topics, with commas between them. */
+  readonly topics?: string
+  /** Ids of brokers, with commas between them. */
+  readonly brokers?: string
+}
+
+/** A partition that is to change, with its brokers now. */
+export interface PlannedMove extends PlacedReplicas {
+  readonly from: readonly number[]
+}
+
+/** How many replicas, or leaderships, a broker has and is to have. */
+interface BrokerLoad {
+  readonly now: number
+  readonly then: number
+}
+
+/** Moves, and what they make of the brokers. Kafka's tool reads the JSON of it, too. */
+export interface Plan {
+  readonly version: 1
+  readonly partitions: readonly PlannedMove[]
+  readonly brokers: readonly {
+    readonly id: number
+    readonly replicas: BrokerLoad
+    readonly leaders: BrokerLoad
+  }[]
+}
+
+/** Plans an even cluster. Partitions on their way count as if they had arrived. */
+export async function planFor({ admin }: Client, options: PlanOptions): Promise<Plan> {
+  const cluster = await admin.describeCluster({ topics: 'all' })
+  const partitions = placedIn(cluster, options.topics)
+  const wanted = brokersNamed(cluster, options.brokers)
+  const brokers =
+    wanted === undefined
+      ? cluster.brokers.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
+      : cluster.brokers.filter(({ id }) => wanted.includes(id))
+  const resting = wanted === undefined ? restingOf(cluster) : []
+  const changed = planEvenOut({ brokers, resting, partitions })
+  if (changed === undefined) throw tooFew(partitions, [...brokers, ...resting])
+  const next = new Map(changed.map((one) => [nameOf(one), one]))
+  const then = partitions.map((one) => next.get(nameOf(one)) ?? one)
+  const shareOf = (count: (all: readonly PlacedReplicas[]) => number): BrokerLoad => ({
+    now: count(partitions),
+    then: count(then),
+  })
+  return {
+    version: 1,
+    partitions: partitions.flatMap((one) => {
+      const to = next.get(nameOf(one))
+      return to === undefined ? [] : [{ ...to, from: one.replicas }]
+    }),
+    brokers: cluster.brokers.map(({ id }) => ({
+      id,
+      replicas: shareOf((all) => all.filter(({ replicas }) => replicas.includes(id)).length),
+      leaders: shareOf((all) => all.filter(({ replicas }) => replicas[0] === id).length),
+    })),
+  }
+}
+
+/** The moves that take everything off some brokers, and nothing else. */
+export function planAway(
+  cluster: MetadataResponse,
+  from: readonly number[],
+): readonly PlacedReplicas[] {
+  const partitions = placedIn(cluster, undefined)
+  const others = cluster.brokers.filter(({ id }) => !from.includes(id))
+  const brokers = others.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
+  // A partition on another broker that is being drained stays there now: the drain of that broker moves it.
+  const resting = others.filter((broker) => !brokers.includes(broker))
+  const moves = planLeave({ brokers, resting, partitions })
+  if (moves === undefined) throw tooFew(partitions, brokers, brokersDown({ brokers: others }))
+  return moves
+}
+
+/** Brokers that are down for a moment keep what they have. */
+function restingOf({ brokers }: MetadataResponse): MetadataResponse['brokers'] {
+  return brokers.filter(({ isFenced, isDraining }) => isFenced && isDraining !== true)
+}
+
+function tooFew(
+  partitions: readonly PlacedReplicas[],
+  brokers: MetadataResponse['brokers'],
+  down: readonly number[] = [],
+): CommandError {
+  const most = partitions.reduce((left, right) =>
+    left.replicas.length >= right.replicas.length ? left : right,
+  )
+  const count = most.replicas.length
+  const machineCount = countMachines(brokers)
+  const unit = machineCount < brokers.length ? 'host' : 'broker'
+  const need = `${nameOf(most)} has ${count} replicas, which need ${count} ${unit}s`
+  const advice = down.length > 0 ? `. ${areDown(down)}: restart the stopped brokers, or` : ':'
+  return new CommandError(
+    'FAILED',
+    `${need}, but only ${machineCount} can host replicas${advice} add a ${unit}.`,
+  )
+}
+
+function nameOf({ topic, partition }: PlacedReplicas): string {
+  return `${topic}-${partition}`
+}
+
+/** Reads a plan from a file, or from stdin for `-`. Files of kafka-reassign-partitions.sh have the same form. */
+export async function readPlan(
+  path: string,
+  note: (text: string) => void,
+): Promise<readonly PartitionMove[]> {
+  const where = path === '-' ? 'stdin' : path
+  const bytes = await (path === '-' ? buffer(process.stdin) : readFile(path)).catch(
+    (cause: unknown) => {
+      throw new CommandError('FAILED', `Cannot read ${where}: ${describeFailure(cause).message}`)
+    },
+  )
+  const decoded = decodeText(bytes)
+  // Names of topics are ASCII, so a comment in another encoding does no harm. UTF-16 without a mark is no JSON.
+  const text = decodeLoosely(bytes)
+  if (!decoded.ok && text.includes('\0'))
+    throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
+  const entries = entriesIn(text, where)
+  if (!decoded.ok) note(`${where} ${decoded.reason}.`)
+  const moves = entries.map((entry, index) => moveOf(entry, index, where))
+  if (entries.some(namesDirectories))
+    note("The plan's log_dirs are ignored: brokers choose the log directory.")
+  return moves
+}
+
+function noPlan(where: string, why: string): CommandError {
+  const form = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}'
+  return new CommandError('USAGE', `${where} is not a valid plan. Expected ${form}. ${why}.`)
+}
+
+function entriesIn(text: string, where: string): readonly unknown[] {
+  if (text.trim() === '') throw noPlan(where, 'It is empty')
+  let plan: unknown
+  try {
+    plan = JSON.parse(text)
+  } catch (cause) {
+    // For a stray word the parser quotes the text, which may be a file with secrets that was named by mistake.
+    const [place] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
+    throw noPlan(
+      where,
+      `It is not JSON: ${place === undefined ? 'it has a stray token or ends early' : `see ${place}`}`,
+    )
+  }
+  if (isObject(plan) && Array.isArray(plan['partitions'])) return plan['partitions']
+  throw noPlan(where, 'It has no "partitions" array')
+}
+
+function moveOf(entry: unknown, index: number, where: string): PartitionMove {
+  const name = `Entry ${index + 1} of "partitions"`
+  if (!isObject(entry)) throw noPlan(where, `${name} is not an object`)
+  const wrong = (field: string, expected: string): CommandError =>
+    noPlan(
+      where,
+      entry[field] === undefined
+        ? `${name} has no "${field}"`
+        : `${name} has "${field}": ${JSON.stringify(entry[field])}, which is not a ${expected}`,
+    )
+  const { topic, partition, replicas } = entry
+  if (typeof topic !== 'string') throw wrong('topic', 'string')
+  if (!isIndex(partition)) throw wrong('partition', 'non-negative integer')
+  if (!Array.isArray(replicas) || !replicas.every(isIndex))
+    throw wrong('replicas', 'list of broker IDs')
+  return { topic, partition, replicas }
+}
+
+/** Whether an entry of Kafka's tool wants certain directories: it writes `any` where it wants none. */
+function namesDirectories(entry: unknown): boolean {
+  const paths: unknown = isObject(entry) ? entry['log_dirs'] : undefined
+  return Array.isArray(paths) && paths.some((path) => path !== 'any')
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null
+}
+
+function isIndex(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value < 2 ** 31
+}
+
+/** The partitions of some topics, or of all; those on their way where they go. */
+function placedIn(
+  cluster: MetadataResponse,
+  topics: string | undefined,
+): readonly PlacedReplicas[] {
+  const wanted = topics === undefined ? undefined : wordsOf(topics)
+  const missing = wanted?.find((name) => !cluster.topics.some((topic) => topic.name === name))
+  if (missing !== undefined) throw new CommandError('FAILED', `Topic ${missing} does not exist.`)
+  return cluster.topics
+    .filter(({ name }) => wanted?.includes(name) ?? true)
+    .flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partition, replicas, removingReplicas = [] }) => ({
+        topic,
+        partition,
+        replicas: replicas.filter((id) => !removingReplicas.includes(id)),
+      })),
+    )
+}
+
+function brokersNamed(
+  { brokers }: MetadataResponse,
+  words: string | undefined,
+): readonly number[] | undefined {
+  if (words === undefined) return undefined
+  const ids = wordsOf(words).map((word) => wholeNumber(word, { what: '--brokers' }))
+  const missing = ids.find((id) => !brokers.some((broker) => broker.id === id))
+  if (missing === undefined) return ids
+  const known = brokers.map(({ id }) => id).join(', ')
+  throw new CommandError(
+    'FAILED',
+    `Broker ${missing} does not exist. Registered brokers: ${known}.`,
+  )
+}
+
+function wordsOf(list: string): readonly string[] {
+  return list
+    .split(',')
+    .map((word) => word.trim())
+    .filter((word) => word !== '')
+}

@@ -1,0 +1,92 @@
+/** The rate at which moves copy partitions between brokers: `--throttle` and `sluice reassign throttle`. */
+import { type Client } from '../../../sdk/client.ts'
+import { CommandError, isUnreachable } from '../../../operations/failure.ts'
+import { type Shell } from '../../shell.ts'
+
+/** Bytes a second that a broker sends to, and fetches for, replicas on the move; null: as many as it can. */
+export interface BrokerThrottle {
+  readonly broker: number
+  readonly sends: number | null
+  readonly fetches: number | null
+}
+
+const sendsKey = 'leader.replication.throttled.rate'
+const fetchesKey = 'follower.replication.throttled.rate'
+const answerMsMax = 5000
+
+export const throttleOption = [
+  '--throttle <rate>',
+  'maximum reassignment traffic per broker, in bytes per second, such as 50MB',
+] as const
+
+const units: Readonly<Record<string, number>> = {
+  '': 1,
+  b: 1,
+  kb: 1e3,
+  mb: 1e6,
+  gb: 1e9,
+  kib: 2 ** 10,
+  mib: 2 ** 20,
+  gib: 2 ** 30,
+}
+
+/** Bytes a second of `50MB`, `512KiB` or a plain number; null for `none`. */
+export function throttleRate(text: string): number | null {
+  if (text === 'none') return null
+  const [, digits = '', unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z]*)(?:\/s)?$/i.exec(text) ?? []
+  const bytes = Math.round(Number(digits) * (units[unit.toLowerCase()] ?? NaN))
+  if (digits !== '' && bytes >= 1 && Number.isSafeInteger(bytes)) return bytes
+  throw new CommandError(
+    'USAGE',
+    `The throttle must be a rate in bytes per second, such as 50MB, or none, not '${text}'.`,
+  )
+}
+
+/** Sets the rate for all brokers, in place of those that some have of their own. */
+export async function setThrottle(
+  shell: Shell,
+  { admin }: Client,
+  rate: number | null,
+): Promise<void> {
+  const value = rate === null ? undefined : String(rate)
+  await admin.alterConfig({ type: 'cluster', name: '' }, { [sendsKey]: value, [fetchesKey]: value })
+  const { brokers } = await admin.describeCluster()
+  const own = { [sendsKey]: undefined, [fetchesKey]: undefined }
+  await Promise.all(
+    brokers.map(async ({ id }) => admin.alterConfig({ type: 'broker', name: String(id) }, own)),
+  )
+  if (rate !== null)
+    shell.note(
+      'The throttle also applies to later reassignments. To remove it: sluice reassign throttle none',
+    )
+}
+
+/** The rates in force at some brokers, without those that do not answer. */
+export async function throttlesOf(
+  { admin }: Client,
+  ids: readonly number[],
+): Promise<readonly BrokerThrottle[]> {
+  const asked = ids.map(async (broker) => {
+    const resource = { type: 'broker', name: String(broker) } as const
+    const entries = await admin
+      .describeConfig(resource, { timeoutMs: answerMsMax })
+      .catch((cause: unknown) => {
+        if (isUnreachable(cause)) return undefined
+        throw cause
+      })
+    if (entries === undefined) return []
+    const rateOf = (wanted: string): number | null => {
+      const rate = Number(entries.find(({ key }) => key === wanted)?.value ?? -1)
+      return rate < 0 ? null : rate
+    }
+    return [{ broker, sends: rateOf(sendsKey), fetches: rateOf(fetchesKey) }]
+  })
+  return (await Promise.all(asked)).flat()
+}
+
+/** `20 MB/s`, or `no limit`. */
+export function rateText(rate: number | null): string {
+  if (rate === null) return 'no limit'
+  const [size, unit] = rate >= 1e6 ? [1e6, 'MB'] : rate >= 1e3 ? [1e3, 'kB'] : [1, 'B']
+  return `${Number((rate / size).toFixed(1))} ${unit}/s`
+}

@@ -1,0 +1,293 @@
+/** `sluice reassign …`: moves partitions to other brokers, while they are read and written. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Command } from 'commander'
+import { commandLine } from '../../../../core/web/command-line.ts'
+import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { areDown, brokersDown, noteAwaitedBrokers, withState } from '../../unavailable-nodes.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import {
+  type BrokerThrottle,
+  rateText,
+  setThrottle,
+  throttleOption,
+  throttleRate,
+  throttlesOf,
+} from './reassign-throttle.ts'
+import { movesUnderWay, type MoveUnderWay } from './reassign-progress.ts'
+import { planFor, readPlan, type Plan, type PlanOptions } from './reassign-plan.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+const help = `
+A reassignment adds the new replicas first, and removes the old ones once all new ones are in sync.
+
+Examples:
+  sluice reassign plan                       # show the moves that would balance the cluster
+  sluice reassign plan --topics orders --brokers 1,2,4
+  sluice reassign plan --json > plan.json    # save a plan to review or edit
+  sluice reassign apply plan.json
+  sluice reassign apply --wait               # balance the cluster and wait until done
+  sluice reassign apply --throttle 50MB      # leave disk and network bandwidth for clients
+  sluice reassign throttle 20MB              # change the throttle; none removes it
+  sluice reassign status
+  sluice reassign cancel orders-0`
+
+interface ApplyOptions extends PlanOptions {
+  readonly wait?: boolean
+  readonly throttle?: string
+}
+
+/** Moves that go to the controller in one request. */
+const atOnceMax = 1000
+const lookAgainMs = 500
+
+export function addCommand(program: Command): void {
+  const reassign = program
+    .command('reassign')
+    .description('Reassign partitions to other brokers.')
+    .addHelpText('after', help)
+  const topics = ['--topics <names>', 'only these topics, comma-separated'] as const
+  const brokers = ['--brokers <ids>', 'target broker IDs, comma-separated'] as const
+  reassign
+    .command('plan')
+    .description('Show the fewest moves that balance replicas and leaders; changes nothing')
+    .option(...topics)
+    .option(...brokers)
+    .action(plan)
+  reassign
+    .command('apply [file]')
+    .description('Start the reassignments of a plan file (- for stdin), or of a new plan')
+    .option(...topics)
+    .option(...brokers)
+    .option('--wait', 'wait until all reassignments are complete')
+    .option(...throttleOption)
+    .action(apply)
+  reassign
+    .command('throttle [rate]')
+    .description(
+      'Show or set the reassignment throttle per broker, in bytes per second, such as 20MB or none',
+    )
+    .action(throttle)
+  reassign.command('status').description('Show the reassignments in progress').action(status)
+  reassign
+    .command('cancel [partitions...]')
+    .description('Cancel the reassignments of the given partitions (orders-0), or all')
+    .action(cancel)
+}
+
+async function plan(options: PlanOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const made = await withState(shell, async (client) => {
+    const down = brokersDown(await client.admin.describeCluster())
+    if (down.length > 0 && options.brokers === undefined)
+      shell.note(`${areDown(down)}: the plan moves no replicas to or from a broker that is down.`)
+    return planFor(client, options)
+  })
+  await show(shell, made)
+  const applying = commandLine('reassign apply', [], {
+    topics: options.topics,
+    brokers: options.brokers,
+  })
+  if (made.partitions.length > 0)
+    shell.note(`Nothing has moved yet. To apply the plan: ${applying}`)
+}
+
+async function show(shell: Shell, made: Plan): Promise<void> {
+  if (made.partitions.length === 0) {
+    shell.answer(made, 'Replicas and leaders are spread evenly: there is nothing to move.')
+    return
+  }
+  await shell.answerTable(made, {
+    head: ['PARTITION', 'FROM', 'TO'],
+    rows: made.partitions.map(({ topic, partition, from, replicas }) => [
+      ...[`${topic}-${partition}`, from.join(','), replicas.join(',')],
+    ]),
+  })
+  const copyCount = made.partitions.reduce(
+    (sum, { from, replicas }) => sum + replicas.filter((id) => !from.includes(id)).length,
+    0,
+  )
+  const shares = made.brokers.map(
+    ({ id, replicas, leaders }) =>
+      `  broker ${id}: ${replicas.now} → ${replicas.then} replicas, ${leaders.now} → ${leaders.then} leaders`,
+  )
+  const copies = copyCount === 1 ? '1 replica is' : `${copyCount} replicas are`
+  shell.note([`${copies} to be copied. Result:`, ...shares].join('\n'))
+}
+
+async function apply(
+  file: string | undefined,
+  options: ApplyOptions,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  if (file !== undefined && (options.topics ?? options.brokers) !== undefined)
+    throw new CommandError('USAGE', '--topics and --brokers cannot be used with a plan file.')
+  const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
+  const given =
+    file === undefined
+      ? undefined
+      : await readPlan(file, (text) => {
+          shell.note(text)
+        })
+  await withClient(shell, async (client) => {
+    const moves = given ?? (await planFor(client, options)).partitions
+    if (rate !== undefined) await setThrottle(shell, client, rate)
+    const before = await client.admin.describeCluster({ topics: 'all' })
+    const failures = await beginMoves(client, moves)
+    noteAwaitedBrokers(shell, before, moves)
+    const begunCount = moves.length - failures.length
+    if (options.wait === true) await untilArrived(shell, client, moves)
+    const done = options.wait === true ? 'have moved' : 'are being reassigned'
+    shell.answer(
+      { begunCount, failures },
+      moves.length === 0
+        ? 'There is nothing to move.'
+        : [
+            `${begunCount} of ${moves.length} partitions ${done}.`,
+            ...failures.map(({ name, message }) => `${name}: ${message}`),
+          ].join('\n'),
+    )
+    if (failures.length > 0) process.exitCode = 1
+    else if (options.wait !== true && begunCount > 0)
+      shell.note('To see the progress: sluice reassign status')
+  })
+}
+
+interface FailedMove {
+  readonly name: string
+  readonly code: string
+  readonly message: string
+}
+
+/** Begins moves, and returns those that were refused. */
+export async function beginMoves(
+  { admin }: Client,
+  moves: readonly PartitionMove[],
+): Promise<readonly FailedMove[]> {
+  const failures: FailedMove[] = []
+  for (let from = 0; from < moves.length; from += atOnceMax) {
+    const answers = await admin.reassignments.start(moves.slice(from, from + atOnceMax))
+    for (const { topic, partition, error } of answers)
+      if (error !== undefined) failures.push({ name: `${topic}-${partition}`, ...error })
+  }
+  return failures
+}
+
+const movesAreLate =
+  'The reassignments did not finish within --timeout, and continue in the background. To see the progress: sluice reassign status'
+
+/** Pauses between two looks at moves. Ends the command by Ctrl-C, or with `late` when `--timeout` is over; the moves go on. */
+export async function pauseLooking(
+  shell: Shell,
+  sinceMs: number,
+  late = movesAreLate,
+): Promise<void> {
+  await sleep(lookAgainMs)
+  shell.signal.throwIfAborted()
+  const { timeoutMs = Infinity } = shell.options
+  if (performance.now() - sinceMs < timeoutMs) return
+  shell.endProgress()
+  throw new CommandError('TIMED_OUT', late)
+}
+
+/** Resolves once none of the partitions is on its way any more. */
+async function untilArrived(
+  shell: Shell,
+  { admin }: Client,
+  moves: readonly PartitionMove[],
+): Promise<void> {
+  shell.catchInterrupt()
+  const sinceMs = performance.now()
+  const names = new Set(moves.map(({ topic, partition }) => `${topic}-${partition}`))
+  for (;;) {
+    const moving = await admin.reassignments.list()
+    const left = moving.filter(({ topic, partition }) => names.has(`${topic}-${partition}`))
+    shell.progress(`${names.size - left.length} of ${names.size} partitions have moved`)
+    if (left.length === 0) break
+    await pauseLooking(shell, sinceMs)
+  }
+  shell.endProgress()
+}
+
+async function throttle(
+  text: string | undefined,
+  ...[, command]: [object, Command]
+): Promise<void> {
+  const shell = Shell.of(command)
+  const rate = text === undefined ? undefined : throttleRate(text)
+  if (rate !== undefined) {
+    await withClient(shell, async (client) => setThrottle(shell, client, rate))
+    const limit = rate === null ? 'not throttled' : `throttled to ${rateText(rate)} per broker`
+    shell.answer({ bytesPerSecondMax: rate }, `Reassignments are ${limit}.`)
+    return
+  }
+  const throttles = await withState(shell, async (client) => {
+    const cluster = await client.admin.describeCluster()
+    const down = brokersDown(cluster)
+    if (down.length > 0) shell.note(`${areDown(down)}, and omitted from this list.`)
+    const serving = cluster.brokers.map(({ id }) => id).filter((id) => !down.includes(id))
+    const found = await throttlesOf(client, serving)
+    for (const id of serving.filter((one) => !found.some(({ broker }) => broker === one)))
+      shell.note(`Broker ${id} is not responding, and is omitted from this list.`)
+    return found
+  })
+  await shell.answerTable(throttles, {
+    head: ['BROKER', 'SENDS', 'FETCHES'],
+    rows: throttles.map(({ broker, sends, fetches }: BrokerThrottle) => [
+      ...[String(broker), rateText(sends), rateText(fetches)],
+    ]),
+  })
+}
+
+async function status(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const moves = await withState(shell, movesUnderWay)
+  if (moves.length === 0) shell.answer(moves, 'No reassignment is in progress.')
+  else
+    await shell.answerTable(moves, {
+      head: ['PARTITION', 'FROM', 'TO', 'COPIED'],
+      rows: moves.map((one) => [
+        ...[`${one.topic}-${one.partition}`, one.from.join(','), one.to.join(',')],
+        one.copies.map(copyText).join(', '),
+      ]),
+    })
+}
+
+function copyText(copy: MoveUnderWay['copies'][number]): string {
+  const { broker, isInSync, share, bytesPerSecondMax: rate } = copy
+  if (isInSync) return `${broker}: in sync`
+  if (copy.isDown) return `${broker}: down`
+  const limit = rate === null ? '' : ` (at most ${rateText(rate)})`
+  return `${broker}: ${share === null ? '?' : Math.floor(share * 100)} %${limit}`
+}
+
+async function cancel(names: readonly string[], _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const named = names.map(partitionNamed)
+  const answers = await withClient(shell, async ({ admin }) => {
+    const wanted = named.length > 0 ? named : await admin.reassignments.list()
+    return wanted.length === 0 ? [] : admin.reassignments.cancel(wanted)
+  })
+  const failed = answers.filter(({ error }) => error !== undefined)
+  shell.answer(
+    answers.map((one) => ({ ...one, error: one.error ?? null })),
+    answers.length === 0
+      ? 'No reassignment is in progress.'
+      : [
+          `Cancelled ${answers.length - failed.length} of ${answers.length} reassignments.`,
+          ...failed.map((one) => one.error?.message ?? ''),
+        ].join('\n'),
+  )
+  if (failed.length > 0) process.exitCode = 1
+}
+
+function partitionNamed(name: string): { readonly topic: string; readonly partition: number } {
+  const [, topic = '', index = ''] = /^(.+)-(\d+)$/.exec(name) ?? []
+  if (topic !== '')
+    return { topic, partition: wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 }) }
+  const message = `Specify the partition as TOPIC-PARTITION, such as orders-0, not '${name}'.`
+  throw new CommandError('USAGE', message)
+}

@@ -1,0 +1,76 @@
+/**
+ * `sluice why …`: lists the latest events of a topic, broker, group, transaction or the controller, with
+ * their reasons.
+ */
+import { type Command } from 'commander'
+import { type ExplainRequest } from '../../../../core/api/explain.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+/** Default of `--last`: as many events as fit on a screen. */
+const shownCount = '20'
+
+const help = `
+Events of topics, brokers and the controller come from the metadata log. Events of groups and
+transactions are kept by their coordinator, and are lost when the coordinator changes.
+
+Examples:
+  sluice why topic orders
+  sluice why group billing
+  sluice why broker 2 --last 50
+  sluice why controller --json
+  sluice why transaction transfers`
+
+export function addCommand(program: Command): void {
+  const why = program
+    .command('why')
+    .description('Explain recent events of a topic, broker, controller, group or transaction.')
+    .addHelpText('after', help)
+  const add = (type: ExplainRequest['type'], argument: string, summary: string): void => {
+    why
+      .command(argument === '' ? type : `${type} <${argument}>`)
+      .description(summary)
+      .option('--last <n>', 'number of events to show', shownCount)
+      .action(async (...call: readonly unknown[]) => {
+        const command = call.at(-1) as Command
+        const [name = ''] = command.args
+        await explain({ type, name }, command)
+      })
+  }
+  add('topic', 'name', 'Explain the leader, ISR and configuration changes of a topic')
+  add('broker', 'id', 'Explain the starts, stops and fencing of a broker, and their effects')
+  add('controller', '', 'Explain changes of the active controller')
+  add('group', 'name', 'Explain the membership changes and rebalances of a group')
+  add('transaction', 'transactional-id', 'Explain why transactions were aborted')
+}
+
+async function explain(subject: ExplainRequest, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { last }: { last?: string } = command.opts()
+  const count = wholeNumber(last ?? shownCount, { what: '--last', min: 1 })
+  if (subject.type === 'broker')
+    wholeNumber(subject.name, { what: 'The broker ID', max: 0x7fffffff })
+  const events = await withState(shell, async ({ admin }) => admin.explain(subject))
+  const shown = events.slice(-count)
+  const lines = shown.flatMap(({ atMs, what, why }) => {
+    const time = new Date(atMs).toISOString().replace('T', ' ')
+    return why === undefined
+      ? [`${time}  ${what}`]
+      : [`${time}  ${what}`, `${' '.repeat(26)}because ${why}`]
+  })
+  shell.answer(
+    shown.map(({ atMs, what, why }) => ({
+      at: new Date(atMs).toISOString(),
+      what,
+      why: why ?? null,
+    })),
+    lines.join('\n'),
+  )
+  const hiddenCount = events.length - shown.length
+  if (hiddenCount > 0)
+    shell.note(
+      `${hiddenCount} older events are not shown. To see all, use --last ${events.length}.`,
+    )
+  if (events.length === 0) shell.note('No events since its coordinator took over.')
+}

@@ -1,0 +1,161 @@
+/** `sluice bench …`: how much a cluster takes and gives, and how long a record is on its way. It writes to a topic that exists. */
+import { type Command, Option } from 'commander'
+import { compressionNames, type CompressionName } from '../../../../core/record/compression.ts'
+import { seededRandom } from '../../../../base/random.ts'
+import { withClient } from '../../connect.ts'
+import { ProduceReport } from '../../records/produce-report.ts'
+import { Shell } from '../../shell.ts'
+import { requireTopic } from '../../records/topic-rules.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface BenchOptions {
+  readonly records: string
+  readonly size: string
+  readonly compression: CompressionName
+}
+
+/** Records that may wait for their acknowledgement at once. */
+const inFlightCountMax = 20_000
+const mib = 1024 * 1024
+
+const help = `
+The benchmarks write records to the topic that you name.
+
+Examples:
+  sluice topic create bench --partitions 6
+  sluice bench produce bench --records 1000000 --size 100
+  sluice bench consume bench --records 1000000
+  sluice bench latency bench
+  sluice topic delete bench`
+
+export function addCommand(program: Command): void {
+  const bench = program
+    .command('bench')
+    .description('Measure throughput and latency.')
+    .addHelpText('after', help)
+  const codec = new Option('--compression <codec>', 'batch compression codec')
+    .choices([...compressionNames])
+    .default('none')
+  bench
+    .command('produce <topic>')
+    .description('Measure producer throughput')
+    .option('--records <n>', 'number of records', '1000000')
+    .option('--size <bytes>', 'size of each value', '100')
+    .addOption(codec)
+    .action(async (topic: string, options: BenchOptions, command: Command) => {
+      await write(topic, { options, command, countMax: inFlightCountMax })
+    })
+  bench
+    .command('latency <topic>')
+    .description('Measure produce latency with acks=all, one record at a time')
+    .option('--records <n>', 'number of records', '1000')
+    .option('--size <bytes>', 'size of each value', '100')
+    .addOption(codec)
+    .action(async (topic: string, options: BenchOptions, command: Command) => {
+      await write(topic, { options, command, countMax: 0 })
+    })
+  bench
+    .command('consume <topic>')
+    .description('Measure consumer throughput from the earliest offset')
+    .option('--records <n>', 'maximum number of records', '1000000')
+    .action(read)
+}
+
+/** Sends records, of which `countMax` may wait for their acknowledgement when the next one is sent. */
+async function write(
+  topic: string,
+  {
+    options,
+    command,
+    countMax,
+  }: { readonly options: BenchOptions; readonly command: Command; readonly countMax: number },
+): Promise<void> {
+  const shell = Shell.of(command)
+  const recordCount = wholeNumber(options.records, { what: '--records', min: 1 })
+  const size = wholeNumber(options.size, { what: '--size', max: 64 * mib })
+  const value = randomText(size)
+  const report = await withClient(shell, async (client) => {
+    await requireTopic(client, topic)
+    await using producer = client.producer({ compression: options.compression })
+    const report = new ProduceReport(shell.options.timeoutMs)
+    for (let sent = 0; sent < recordCount && !report.isHopeless; sent++) {
+      const sentAtMs = performance.now()
+      const latencyMs = (): number => performance.now() - sentAtMs
+      report.sent()
+      producer.send(topic, { value }).then(
+        () => {
+          report.acknowledged(latencyMs())
+        },
+        (cause: unknown) => {
+          report.failed(cause, { line: sent + 1, latencyMs: latencyMs() })
+        },
+      )
+      if (report.inFlightCount > countMax) await report.settled(countMax / 2)
+    }
+    await report.settled(0)
+    return report
+  })
+  const { acknowledged, failed, seconds, recordsPerSecond, latencyMs } = report.json()
+  const mibPerSecond = rateOf(acknowledged * size, seconds)
+  await tell(shell, { acknowledged, failed, seconds, recordsPerSecond, mibPerSecond, latencyMs })
+  const failure = report.failure()
+  if (failure !== undefined) throw failure
+}
+
+/** Reads the records that the topic has now. */
+async function read(
+  topic: string,
+  { records }: Pick<BenchOptions, 'records'>,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const countMax = wholeNumber(records, { what: '--records', min: 1 })
+  const figures = await withClient(shell, async (client) => {
+    await client.admin.listOffsets(topic, { type: 'latest' }) // connects to the leaders before the time counts
+    await using consumer = client.consumer({ from: 'earliest' })
+    const startedAtMs = performance.now()
+    let count = 0
+    let bytes = 0
+    for await (const batch of consumer.batches(topic, { signal: shell.signal, until: 'end' })) {
+      for (const { value } of batch) {
+        bytes += value?.length ?? 0
+        if (++count === countMax) break
+      }
+      if (count === countMax) break
+    }
+    const seconds = (performance.now() - startedAtMs) / 1000
+    return {
+      records: count,
+      seconds: rounded(seconds),
+      recordsPerSecond: Math.round(count / seconds),
+      mibPerSecond: rateOf(bytes, seconds),
+    }
+  })
+  await tell(shell, figures)
+}
+
+async function tell(
+  shell: Shell,
+  figures: Readonly<Record<string, number | Readonly<Record<string, number>>>>,
+): Promise<void> {
+  const rows = Object.entries(figures).flatMap(([name, figure]) =>
+    typeof figure === 'number'
+      ? [[name, String(figure)]]
+      : Object.entries(figure).map(([share, value]) => [`${name} ${share}`, String(value)]),
+  )
+  await shell.answerTable(figures, { head: ['METRIC', 'VALUE'], rows })
+}
+
+function rateOf(bytes: number, seconds: number): number {
+  return rounded(bytes / mib / seconds)
+}
+
+function rounded(value: number): number {
+  return Math.round(value * 100) / 100
+}
+
+/** Letters that do not repeat, so that compression finds little. */
+function randomText(length: number): string {
+  const random = seededRandom('bench')
+  return Array.from({ length }, () => String.fromCharCode(33 + random.below(94))).join('')
+}

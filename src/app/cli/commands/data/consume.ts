@@ -1,0 +1,234 @@
+/** `sluice consume`: records of a topic on stdout, one a line. */
+import { once } from 'node:events'
+import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
+import { type Command } from 'commander'
+import { type Client } from '../../../sdk/client.ts'
+import { type RecordBatch } from '../../../../engine/client/consumed-record.ts'
+import { namingRights, withClient } from '../../connect.ts'
+import { consumeAsMember } from '../../records/consume-group.ts'
+import {
+  type ConsumePlan,
+  planConsume,
+  type RangeOptions,
+  type WantedRange,
+  wantedRange,
+} from '../../records/consume-plan.ts'
+import { consumeAsWorker } from '../../records/consume-share.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { type RecordPrinter, recordPrinter, schemaLines } from '../../records/record-format.ts'
+import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
+import { Shell } from '../../shell.ts'
+import { requireTopic } from '../../records/topic-rules.ts'
+import { visibleBytes } from '../../terminal-escape.ts'
+import { type SchemaLines } from '../../records/schema-lines.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface ConsumeOptions extends RangeOptions {
+  readonly format?: string
+  readonly raw?: boolean
+  readonly schemas: boolean
+  readonly group?: string
+  readonly share?: boolean
+}
+
+/** The records to read, and how they are printed. */
+interface Reading extends ConsumePlan, Pick<WantedRange, 'isolation' | 'isFollowed'> {
+  readonly topic: string
+  readonly countMax: number
+  readonly print: RecordPrinter
+  readonly schemas?: SchemaLines | undefined
+  /** Aborted by Ctrl-C, and when the time of --timeout is over. */
+  readonly signal: AbortSignal
+}
+
+type BytesBatch = RecordBatch<Uint8Array, Uint8Array | undefined>
+
+const lineFeed = Uint8Array.of(0x0a)
+
+/** Printed bytes that are written at once: a template may make a gigabyte of text of a megabyte of records. */
+const heldBytesMax = 1_048_576
+
+const help = `
+Without --follow, --until or --max, the command reads from the earliest offset to the current end.
+A time is ISO 8601 (UTC by default), or @ followed by Unix time in milliseconds.
+Template fields: {topic} {partition} {offset} {timestamp} {timestampMs} {key} {value} {headers}.
+
+Examples:
+  sluice consume orders
+  sluice consume orders --from latest --follow --format '{partition} {offset} {key}={value}'
+  sluice consume orders --from 2026-11-23T08:00:00Z --until end --format json
+  sluice consume orders --partition 0 --from 1000 --max 10
+  sluice consume orders --from -10              # the last 10 records of each partition
+  sluice consume orders --group billing         # until Ctrl-C; --from applies if no offset is committed
+  sluice consume jobs --share --group resize    # as a member of a share group`
+
+export function addCommand(program: Command): void {
+  program
+    .command('consume <topic>')
+    .description('Print the records of a topic.')
+    .option(
+      '--from <earliest|latest|OFFSET|-N|TIME>',
+      'start position (default: earliest, or latest with --follow)',
+    )
+    .option('--until <end|OFFSET|-N|TIME>', 'end position')
+    .option('--max <n>', 'stop after this many records')
+    .option('--partition <n>', 'only this partition')
+    .option('--follow', 'keep waiting for new records')
+    .option('--group <name>', 'join this consumer group and resume from its committed offsets')
+    .option('--share', 'with --group: join a share group, which delivers unordered records')
+    .option('--format <value|json|TEMPLATE>', 'output format (default: value, or json with --json)')
+    .option('--no-schemas', 'with --format json, do not decode records with their schemas')
+    .option('--raw', 'do not escape control characters on a terminal')
+    .option(
+      '--isolation <committed|uncommitted>',
+      'isolation level; uncommitted includes open and aborted transactions',
+      'committed',
+    )
+    .addHelpText('after', help)
+    .action(async (topic: string, options: ConsumeOptions, command: Command) => {
+      const shell = Shell.of(command)
+      const { group, share = false } = options
+      if (group !== undefined)
+        await (share ? consumeAsWorker : consumeAsMember)(topic, { ...options, group }, shell)
+      else if (share) throw new CommandError('USAGE', '--share needs a group: add --group NAME.')
+      else await consume(topic, options, shell)
+    })
+}
+
+/** Pause between two looks whether only ends of transactions are left to read. */
+const lookMs = 50
+
+async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
+  const format = options.format ?? (shell.options.json ? 'json' : 'value')
+  const printer = recordPrinter(format)
+  let schemas: SchemaLines | undefined
+  const plain: RecordPrinter = (record) => schemas?.print(record) ?? printer(record)
+  const isQuoted = process.stdout.isTTY && options.raw !== true
+  const print: RecordPrinter = isQuoted ? (record) => visibleBytes(plain(record)) : plain
+  const countMax =
+    options.max === undefined ? Infinity : wholeNumber(options.max, { what: '--max', min: 0 })
+  const range = wantedRange(options, shell)
+  shell.catchInterrupt()
+  const { timeoutMs = Infinity } = shell.options
+  const late = timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)
+  const signal = late === undefined ? shell.signal : AbortSignal.any([shell.signal, late])
+  let count = 0
+  const counted: RecordPrinter = (record) => {
+    count += 1
+    return print(record)
+  }
+  if (range.mayWait) shell.endWithReader()
+  try {
+    await withClient(shell, async (client) => {
+      await requireTopic(client, topic)
+      const plan = await namingRights(client, { topics: [topic] }, async () =>
+        planConsume(client, shell, { ...range, topic, signal }),
+      )
+      if (options.schemas) schemas = await schemaLines(format, { client, shell, topic })
+      const printing = { countMax, print: counted, schemas }
+      await read(client, shell, { ...range, ...plan, ...printing, topic, signal })
+      if (plan.missing.length > 0)
+        throw leaderlessError(topic, plan.missing, 'so its records are missing from the output')
+    })
+  } catch (cause) {
+    if (late?.aborted === true)
+      throw new CommandError(
+        'TIMED_OUT',
+        `Timed out after ${count} records. Increase --timeout to wait longer.`,
+      )
+    if (!shell.signal.aborted) throw cause
+    process.exitCode = shell.endedStatus
+  }
+}
+
+async function read(client: Client, shell: Shell, reading: Reading): Promise<void> {
+  const { topic, subscribe, ends, countMax, isolation, signal } = reading
+  if (ends.size === 0 || countMax === 0) return
+  await using consumer = client.consumer({ isolation, outOfRange: 'fail', from: 'earliest' })
+  let count = 0
+  let heardAtMs = performance.now()
+  const over = new AbortController()
+  const watching = watchLeaders(client, topic, {
+    waitsFor: () => [...ends.keys()],
+    heardAtMs: () => heardAtMs,
+    tell: (text) => {
+      shell.note(text)
+    },
+    signal: over.signal,
+  })
+  const progress = { isPrinting: false }
+  const looking = stopBehindRecords(consumer, { ends, progress, over })
+  try {
+    const where = { ...subscribe, signal: AbortSignal.any([signal, over.signal]) }
+    for await (const batch of consumer.batches(topic, where)) {
+      progress.isPrinting = true
+      heardAtMs = performance.now()
+      count += await printBatch(batch, reading, countMax - count)
+      if (batch.nextOffset >= endIn(reading, batch)) ends.delete(batch.partition)
+      if (ends.size === 0 || count >= countMax) return
+      progress.isPrinting = false
+    }
+  } catch (cause) {
+    if (!over.signal.aborted || signal.aborted) throw cause
+  } finally {
+    over.abort()
+    await Promise.all([watching, looking])
+  }
+}
+
+/**
+ * The end of a transaction may lie after the last record of a partition, and consumers never get it. So this
+ * ends the reading once the consumer's position is past every end and the records that it handed over are
+ * printed.
+ */
+async function stopBehindRecords(
+  consumer: ReturnType<Client['consumer']>,
+  reading: {
+    readonly ends: ReadonlyMap<number, number>
+    readonly progress: { readonly isPrinting: boolean }
+    readonly over: AbortController
+  },
+): Promise<void> {
+  const { ends, progress, over } = reading
+  while (!over.signal.aborted) {
+    await pause(lookMs, undefined, { signal: over.signal }).catch(() => undefined)
+    const assigned = consumer.assignment().filter(({ partition }) => ends.has(partition))
+    const isPast = assigned.every(
+      (one) => (consumer.position(one) ?? 0) >= (ends.get(one.partition) ?? Infinity),
+    )
+    if (isPast && assigned.length === ends.size && !progress.isPrinting) over.abort()
+  }
+}
+
+/** Prints the records before the partition's end, at most `countMax`, and returns how many they were. */
+async function printBatch(batch: BytesBatch, reading: Reading, countMax: number): Promise<number> {
+  const end = endIn(reading, batch)
+  let pieces: Uint8Array[] = []
+  let heldBytes = 0
+  let count = 0
+  for (const record of batch) {
+    if (record.offset >= end || count >= countMax || reading.signal.aborted) break
+    if (reading.schemas?.lacks(record) === true) await reading.schemas.learn(record)
+    const printed = reading.print(record)
+    pieces.push(printed, lineFeed)
+    count += 1
+    heldBytes += printed.length + 1
+    if (heldBytes < heldBytesMax) continue
+    await write(pieces)
+    pieces = []
+    heldBytes = 0
+  }
+  if (heldBytes > 0) await write(pieces)
+  return count
+}
+
+async function write(pieces: readonly Uint8Array[]): Promise<void> {
+  const hasRoom = process.stdout.write(Buffer.concat(pieces))
+  // In both cases the event loop gets a turn, so that a signal can stop the command between two writes.
+  await (hasRoom ? nextTurn() : once(process.stdout, 'drain'))
+}
+
+/** The offset before which reading ends. A partition that was added while the topic is followed has none. */
+function endIn({ ends, isFollowed }: Reading, { partition }: BytesBatch): number {
+  return ends.get(partition) ?? (isFollowed ? Infinity : 0)
+}

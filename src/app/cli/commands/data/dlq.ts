@@ -1,0 +1,244 @@
+/** `sluice dlq …`: lists dead-letter records by reason, retries them or deletes them. */
+import { type Command } from 'commander'
+import { counted } from '../../../../base/counted.ts'
+import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
+import { commandLine } from '../../../../core/web/command-line.ts'
+import { type Admin } from '../../../../engine/client/admin.ts'
+import { type DeadLetterList } from '../../../../engine/client/dead-letter-admin.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { confirm } from '../../confirm.ts'
+import { namingRights, withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { bytesCell, recordJson, textCell } from '../../records/record-cells.ts'
+import { Shell } from '../../shell.ts'
+import { requireTopic } from '../../records/topic-rules.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface SelectionOptions {
+  readonly reason?: string
+  readonly exactReason?: string
+  readonly all?: boolean
+  readonly yes?: boolean
+}
+
+/** The records that a command changes. */
+export interface Selection {
+  readonly topic: string
+  readonly ids: readonly string[] | undefined
+  readonly reason: string | undefined
+  readonly exactReason?: string | undefined
+}
+
+/** Changes selected records that are not dead-letter records, and resolves with their number. */
+export type ChangeOthers = (
+  admin: Admin,
+  selection: Selection,
+  deadLetterCount: number,
+) => Promise<number>
+
+type Action = (
+  topic: string,
+  ids: readonly string[],
+  options: SelectionOptions,
+  command: Command,
+) => Promise<void>
+
+const help = `
+TOPIC is the dead-letter topic of a consumer or queue, or the target topic of scheduled records that could not be delivered.
+
+Examples:
+  sluice dlq list jobs.dead
+  sluice dlq retry jobs.dead --reason 'timed out'
+  sluice dlq delete jobs.dead 0@17`
+
+export function addCommand(program: Command): void {
+  const dlq = program
+    .command('dlq')
+    .description('List, retry or delete dead-letter records.')
+    .addHelpText('after', help)
+  dlq
+    .command('list <topic>')
+    .description('Count the dead-letter records of a topic by reason, and list the oldest')
+    .option('--reason <text>', 'only records whose reason contains this text')
+    .option('--exact-reason <text>', 'only records with exactly this reason')
+    .option('--max <n>', 'maximum number of rows in each table', '20')
+    .action(list)
+  addRetryCommand(dlq).description('Send dead-letter records back to their original topics')
+  addDeleteCommand(dlq).description('Delete dead-letter records')
+}
+
+export function addRetryCommand(parent: Command, changeOthers?: ChangeOthers): Command {
+  return withSelection(parent.command('retry <topic> [ids...]')).action(retryAction(changeOthers))
+}
+
+export function addDeleteCommand(parent: Command, changeOthers?: ChangeOthers): Command {
+  return withSelection(parent.command('delete <topic> [ids...]'))
+    .option('--yes', 'do not ask for confirmation')
+    .action(deleteAction(changeOthers))
+}
+
+function withSelection(command: Command): Command {
+  return command
+    .option('--reason <text>', 'select the dead-letter records whose reason contains this text')
+    .option('--exact-reason <text>', 'select the dead-letter records with exactly this reason')
+    .option('--all', 'select all dead-letter records')
+}
+
+async function list(
+  topic: string,
+  { reason, exactReason, max }: SelectionOptions & { readonly max: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
+  const dead = await withState(shell, async (client) => {
+    const found = await namingRights(client, { topics: [topic] }, async () =>
+      client.admin.deadLetters.list(topic, { reason, exactReason, countMax }),
+    )
+    if (found.count === 0) await requireTopic(client, topic)
+    return found
+  })
+  if (shell.options.json) shell.answer({ topic, ...deadLettersJson(dead) }, '')
+  else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
+}
+
+export function deadLettersJson(dead: DeadLetterList): object {
+  return { ...dead, letters: dead.letters.map(recordJson) }
+}
+
+export async function printDeadLetters(
+  shell: Shell,
+  { topic, reason, exactReason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
+  { count, reasons, letters }: DeadLetterList,
+): Promise<void> {
+  shell.answer({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
+  if (letters.length === 0) return
+  await shell.answerTable(reasons, {
+    head: ['COUNT', 'REASON'],
+    rows: reasons.slice(0, countMax).map((each) => [String(each.count), each.reason]),
+  })
+  shell.answer({}, ' ')
+  await shell.answerTable(letters, {
+    head: ['ID', 'TIME', 'TOPIC', 'GROUP', 'KEY', 'VALUE', 'REASON'],
+    rows: letters.map((record) => [
+      record.id,
+      new Date(Math.max(0, record.atMs)).toISOString(),
+      record.topic,
+      record.group ?? '-',
+      bytesCell(record.key),
+      bytesCell(record.value),
+      textCell(record.reason),
+    ]),
+  })
+  const retrying = commandLine('dlq retry', [topic], {
+    reason,
+    'exact-reason': exactReason,
+    all: (reason ?? exactReason) === undefined,
+  })
+  shell.note(`To retry them: ${retrying}`)
+}
+
+function retryAction(changeOthers: ChangeOthers | undefined): Action {
+  return async (topic, ids, options, command) => {
+    const shell = Shell.of(command)
+    const selection = selectionOf(topic, ids, options)
+    const { count, incompleteCount } = await withTopicAdmin(shell, topic, async (admin) => {
+      const { ids, reason, exactReason } = selection
+      const retried = await admin.deadLetters.retry(topic, { ids, reason, exactReason })
+      const otherCount = (await changeOthers?.(admin, selection, retried.count)) ?? 0
+      return { ...retried, count: retried.count + otherCount }
+    })
+    shell.answer({ topic, count, incompleteCount }, `${counted(count, 'record')} sent again.`)
+    if (incompleteCount > 0) {
+      const message = `Could not retry ${counted(incompleteCount, 'dead-letter record')}: the original was too large for ${topic}, so only its topic, partition and offset were stored, in the headers.`
+      throw new CommandError('FAILED', message)
+    }
+    requireAllFound(selection, count)
+  }
+}
+
+function deleteAction(changeOthers: ChangeOthers | undefined): Action {
+  return async (topic, ids, options, command) => {
+    const shell = Shell.of(command)
+    const selection = selectionOf(topic, ids, options)
+    const count = await withTopicAdmin(shell, topic, async (admin) => {
+      const { ids, reason, exactReason } = selection
+      const isConfirmed = ids !== undefined || options.yes === true
+      const snapshot = isConfirmed ? undefined : await confirmDeletion(admin, selection)
+      const deletedCount = await admin.deadLetters.delete(topic, {
+        ids,
+        reason,
+        exactReason,
+        snapshot,
+      })
+      return deletedCount + ((await changeOthers?.(admin, selection, deletedCount)) ?? 0)
+    })
+    shell.answer({ topic, count }, `${counted(count, 'record')} deleted.`)
+    requireAllFound(selection, count)
+  }
+}
+
+/** Like `withClient`; an authorization error names the ACLs that `topic` needs. */
+export async function withTopicAdmin<T>(
+  shell: Shell,
+  topic: string,
+  work: (admin: Admin) => Promise<T>,
+): Promise<T> {
+  return withClient(shell, async (client) =>
+    namingRights(client, { topics: [topic] }, async () => work(client.admin)),
+  )
+}
+
+function selectionOf(
+  topic: string,
+  ids: readonly string[],
+  { reason, exactReason, all }: SelectionOptions,
+): Selection {
+  const ways = [
+    ids.length > 0,
+    reason !== undefined,
+    exactReason !== undefined,
+    all === true,
+  ].filter(Boolean)
+  if (ways.length !== 1 || reason === '') {
+    const message =
+      'Select the records in exactly one way: by IDs, --reason TEXT, --exact-reason TEXT or --all.'
+    throw new CommandError('USAGE', message)
+  }
+  return { topic, ids: ids.length > 0 ? checkedIds(topic, ids) : undefined, reason, exactReason }
+}
+
+/** The IDs without duplicates. Throws for a malformed ID. */
+export function checkedIds(topic: string, ids: readonly string[]): readonly string[] {
+  const malformed = ids.find((id) => !/^\d+[-@]\d+$/.test(id))
+  if (malformed === undefined) return [...new Set(ids)]
+  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice queue list ${topic}`
+  throw new CommandError('USAGE', message)
+}
+
+export function requireAllFound(
+  { topic, ids = [] }: Omit<Selection, 'reason'>,
+  count: number,
+): void {
+  if (count >= ids.length) return
+  const message = `${ids.length - count} of ${counted(ids.length, 'ID')} not found: already delivered or deleted, or not a record of ${topic}.`
+  throw new CommandError('FAILED', message)
+}
+
+/** Returns the snapshot of the records that were counted, so that later ones are not deleted without confirmation. */
+async function confirmDeletion(
+  admin: Admin,
+  { topic, reason, exactReason }: Selection,
+): Promise<string> {
+  const { count, snapshot } = await admin.deadLetters.list(topic, {
+    reason,
+    exactReason,
+    countMax: 0,
+  })
+  if (count === 0) return snapshot
+  const what = `${counted(count, 'dead-letter record')} of ${topic}`
+  const isSure = await confirm(`Delete ${what}?`)
+  if (isSure === undefined) throw new CommandError('USAGE', `This deletes ${what}: add --yes.`)
+  if (!isSure) throw new CommandError('FAILED', 'Nothing was deleted.')
+  return snapshot
+}

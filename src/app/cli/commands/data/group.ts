@@ -1,0 +1,200 @@
+/** `sluice group …`: shows the members of groups and how far they have read, and changes where a group goes on. */
+import { type Command } from 'commander'
+import {
+  type GroupDetail,
+  type GroupProgress,
+} from '../../../../engine/client/group/group-admin.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { SilentBrokers, withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { Shell, type Table } from '../../shell.ts'
+import { resetTargetOf } from '../../../operations/positions.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+const help = `
+Examples:
+  sluice group list
+  sluice group describe billing
+  sluice group lag billing --json
+  sluice group reset-offsets billing --topic orders --to earliest --dry-run
+  sluice group reset-offsets billing --to 2026-11-23T08:00:00Z
+  sluice group delete-offsets billing orders
+  sluice group delete billing`
+
+interface ResetOptions {
+  readonly topic?: string
+  readonly partition?: string
+  readonly to?: string
+  readonly shift?: string
+  readonly dryRun?: boolean
+}
+
+export function addCommand(program: Command): void {
+  const group = program
+    .command('group')
+    .description('Manage consumer groups and share groups.')
+    .addHelpText('after', help)
+  group.command('list').description('List all groups with their types and states').action(list)
+  group
+    .command('describe <group>')
+    .description('Show the members, assignments and committed offsets of a group')
+    .action(describe)
+  group.command('lag <group>').description('Show the lag of a group by partition').action(lag)
+  group
+    .command('reset-offsets <group>')
+    .description('Reset the committed offsets of an inactive group')
+    .option('--topic <name>', 'only this topic (default: all topics with committed offsets)')
+    .option('--partition <n>', 'only this partition of --topic')
+    .option('--to <earliest|latest|OFFSET|TIME>', 'position to reset to')
+    .option('--shift <n>', 'shift the offsets by N, which may be negative')
+    .option('--dry-run', 'only show what would change')
+    .action(reset)
+  group
+    .command('delete <group>')
+    .description('Delete an inactive group and its committed offsets')
+    .action(remove)
+  group
+    .command('delete-offsets <group> <topic>')
+    .description('Delete the committed offsets of a topic that the group no longer consumes')
+    .action(removeOffsets)
+}
+
+async function list(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const silent = new SilentBrokers()
+  const groups = await withState(shell, async ({ admin }) => admin.groups.list(silent))
+  await shell.answerTable(
+    groups.map(({ groupId: group, type, state, protocolType }) => ({
+      group,
+      type,
+      state,
+      protocolType,
+    })),
+    {
+      head: ['GROUP', 'TYPE', 'STATE'],
+      rows: groups.map(({ groupId, type, state }) => [groupId, type, state]),
+    },
+  )
+  silent.throwIfAny('groups')
+}
+
+async function describe(name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
+  const { members, partitions, state, protocol } = group
+  const json = {
+    group: name,
+    ...(group.type === 'share' && { type: group.type }),
+    state,
+    protocol,
+    members: members.map(({ memberId: id, clientId, host, assignment, tasks }) => {
+      return { id, clientId, host, assignment, ...(tasks && { tasks }) }
+    }),
+    partitions: partitions.map(printed),
+  }
+  await shell.answerTable(json, tableOf(group))
+  if (shell.options.json) return
+  shell.note(`${name} is ${group.state}, with ${members.length} members.`)
+  if (group.type === 'streams') shell.note(`To see its tasks: sluice streams describe ${name}`)
+}
+
+async function lag(name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
+  await shell.answerTable(group.partitions.map(printed), tableOf(group))
+}
+
+function printed({
+  topic,
+  partition,
+  committed,
+  end,
+  lag: waiting,
+  memberId,
+  shared,
+}: GroupProgress): object {
+  const member = memberId ?? null
+  return { topic, partition, committed: committed ?? null, end, lag: waiting, member, ...shared }
+}
+
+/** Each member of a share group reads every partition, so a row has counts in place of a member. */
+function shareTableOf(partitions: readonly GroupProgress[]): Table {
+  return {
+    head: ['TOPIC', 'PARTITION', 'START', 'END', 'LAG', 'IN FLIGHT', 'RETRYING', 'DEAD'],
+    rows: partitions.map(({ topic, partition, committed, end, lag: waiting, shared }) => {
+      const counts = [partition, committed, end, waiting]
+      const handedOut = [shared?.inFlight, shared?.retrying, shared?.dead]
+      return [topic, ...[...counts, ...handedOut].map((count) => String(count ?? '-'))]
+    }),
+  }
+}
+
+function tableOf({ type, partitions, members }: GroupDetail): Table {
+  if (type === 'share') return shareTableOf(partitions)
+  const clientOf = new Map(members.map(({ memberId, clientId }) => [memberId, clientId]))
+  return {
+    head: ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'MEMBER', 'CLIENT'],
+    rows: partitions.map(({ topic, partition, committed, end, lag: waiting, memberId }) => [
+      topic,
+      String(partition),
+      String(committed ?? '-'),
+      String(end),
+      String(waiting),
+      memberId ?? '-',
+      clientOf.get(memberId ?? '') ?? '-',
+    ]),
+  }
+}
+
+async function reset(name: string, options: ResetOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { topic, partition, dryRun = false } = options
+  if (partition !== undefined && topic === undefined) {
+    throw new CommandError('USAGE', '--partition needs --topic.')
+  }
+  const partitions =
+    partition === undefined ? {} : { partitions: [wholeNumber(partition, { what: '--partition' })] }
+  const resets = await withClient(shell, async ({ admin }) =>
+    admin.groups.resetOffsets(name, resetTargetOf(options, '--'), {
+      ...(topic !== undefined && { topic }),
+      ...partitions,
+      dryRun,
+    }),
+  )
+  if (resets.length === 0)
+    throw new CommandError(
+      'FAILED',
+      `Group ${name} has no committed offsets. Specify a topic with --topic.`,
+    )
+  const rows = resets.map(({ from, ...one }) => ({ ...one, from: from ?? null }))
+  await shell.answerTable(rows, {
+    head: ['TOPIC', 'PARTITION', 'FROM', 'TO'],
+    rows: resets.map((one) => [
+      one.topic,
+      String(one.partition),
+      String(one.from ?? '-'),
+      String(one.to),
+    ]),
+  })
+  if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')
+}
+
+async function remove(name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  await withClient(shell, async ({ admin }) => admin.groups.delete(name))
+  shell.answer({ group: name, deleted: true }, `Group ${name} deleted.`)
+}
+
+async function removeOffsets(
+  name: string,
+  topic: string,
+  _: object,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  await withClient(shell, async ({ admin }) => admin.groups.deleteOffsets(name, topic))
+  shell.answer(
+    { group: name, topic, deleted: true },
+    `Deleted the offsets of group ${name} for topic ${topic}.`,
+  )
+}

@@ -1,0 +1,364 @@
+/**
+ * `sluice produce`: writes lines as records. Reports on stderr how many were acknowledged, how many failed,
+ * and why.
+ */
+import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
+import { type Command, Option } from 'commander'
+import { type Acks } from '../../../../core/api/produce.ts'
+import { compressionNames, type CompressionName } from '../../../../core/record/compression.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+import { requireRights } from '../../../../engine/client/missing-rights.ts'
+import { serde } from '../../../../engine/client/serde.ts'
+import { type Producer } from '../../../../engine/client/producer.ts'
+import { type ProducerRecord } from '../../../../engine/client/records.ts'
+import { type TopicHandle } from '../../../../engine/client/topic-handle.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { AckedLog } from '../../records/acked-log.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { ProduceReport } from '../../records/produce-report.ts'
+import { type RecordToSend } from '../../../operations/json-record.ts'
+import { type InputRecord, RecordInput, type RecordOptions } from '../../records/record-input.ts'
+import { checkInputs } from '../../records/record-lines.ts'
+import { requireTopic, rulesOf, type TopicRules } from '../../records/topic-rules.ts'
+import { collect, durationMs, Shell } from '../../shell.ts'
+import { instantOf } from '../../../operations/times.ts'
+import { schemaLines } from '../../records/record-format.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface ProduceOptions extends RecordOptions {
+  readonly acks: string
+  readonly compression: string
+  readonly rate?: string
+  readonly ackedLog?: string
+  readonly transactionalId?: string
+  readonly delay?: string
+  readonly at?: string
+}
+
+/** The parts of one run of the command. */
+interface ProduceCommand {
+  readonly shell: Shell
+  readonly producer: Pick<Producer, 'send'>
+  readonly topic: TopicHandle<Uint8Array | undefined, Uint8Array | undefined>
+  readonly report: ProduceReport
+  readonly input: RecordInput
+  /** When records are due; empty for records that are not for later. */
+  readonly due: Due
+  readonly ackedLog: AckedLog | undefined
+  /** Asks for the topic's rules once, when a record first needs them. */
+  readonly rules: () => Promise<TopicRules>
+  /** Aborted when no more records are to be sent. */
+  readonly stop: AbortSignal
+}
+
+type Due = Pick<ProducerRecord<unknown, unknown>, 'delayMs' | 'deliverAtMs'>
+
+/** A run whose input has ended. */
+interface Finished extends Pick<ProduceCommand, 'shell' | 'report' | 'ackedLog'> {
+  /** The error that ended the input early, if there was one. */
+  readonly failure: Error | undefined
+}
+
+/** Longest transaction that brokers allow unless told otherwise (`transaction.max.timeout.ms`). */
+const transactionMsMax = 900_000
+
+/** After an abort, records in flight have so long to be acknowledged. */
+const closeLimitMs = 5000
+
+/** Records that may wait for their acknowledgement at once. */
+const inFlightCountMax = 20_000
+
+const help = `
+Each line of the files becomes one record. Without files, or with -, the command reads stdin.
+
+Examples:
+  echo 'ann:tea' | sluice produce orders --key-separator :
+  echo 'ann:-' | sluice produce users --key-separator : --null-marker -    # write a tombstone
+  sluice produce orders a.txt b.txt --compression zstd --rate 1000
+  sluice consume orders --format json > dump; sluice produce copy --format json dump
+  echo 'call ann' | sluice produce reminders --delay 10m                   # schedule a record
+  echo '{"value":{"item":"tea"}}' | sluice produce orders --format json    # use the latest schema of orders-value
+  sluice produce pictures --format file a.png b.png
+  sluice produce orders orders.txt --transactional-id import-7             # write the file atomically
+  seq 100000 | sluice produce numbers --acked-log acked.txt                # log partition, offset and line number`
+
+export function addCommand(program: Command): void {
+  program
+    .command('produce <topic> [files...]')
+    .description('Write lines or files to a topic.')
+    .option(
+      '--format <lines|json|file>',
+      'input format: one value per line, the JSON that consume prints, or one record per file',
+      'lines',
+    )
+    .option(
+      '--key-separator <text>',
+      'split each line into key and value at this text; \\t is a tab',
+    )
+    .option('--null-marker <text>', 'treat this value as null (a tombstone)')
+    .option('--keep-cr', 'keep a carriage return at the end of a line')
+    .option('--header <key=value>', 'add a header to every record (repeatable)', collect)
+    .option('--partition <n>', 'write to this partition instead of partitioning by key')
+    .addOption(
+      new Option('--acks <acks>', 'required acknowledgements')
+        .choices(['all', '1', '0'])
+        .default('all'),
+    )
+    .addOption(
+      new Option('--compression <codec>', 'batch compression codec')
+        .choices([...compressionNames])
+        .default('none'),
+    )
+    .option('--delay <duration>', 'deliver the records after this delay, such as 30s, 10m or 7d')
+    .option(
+      '--at <time>',
+      'deliver them at this time, such as 2030-01-31T08:00+01:00 (default: UTC)',
+    )
+    .option('--rate <records-per-second>', 'maximum send rate')
+    .option('--acked-log <file>', 'append a line for every acknowledged record')
+    .option('--transactional-id <id>', 'write all records in one transaction')
+    .addHelpText('after', help)
+    .action(
+      async (
+        topic: string,
+        files: readonly string[],
+        options: ProduceOptions,
+        command: Command,
+      ) => {
+        await produce(topic, files, { options, shell: Shell.of(command) })
+      },
+    )
+}
+
+async function produce(
+  name: string,
+  files: readonly string[],
+  { options, shell }: { readonly options: ProduceOptions; readonly shell: Shell },
+): Promise<void> {
+  const perSecond =
+    options.rate === undefined ? undefined : wholeNumber(options.rate, { what: '--rate', min: 1 })
+  if (options.acks === '0' && options.ackedLog !== undefined)
+    throw new CommandError(
+      'USAGE',
+      '--acked-log cannot be used with --acks 0, which has no acknowledgements.',
+    )
+  const { transactionalId } = options
+  if (options.acks !== 'all' && transactionalId !== undefined)
+    throw new CommandError('USAGE', '--transactional-id needs --acks all.')
+  const input = new RecordInput(options)
+  const due = dueOf(options)
+  await checkInputs(files)
+  shell.catchInterrupt()
+  const report = new ProduceReport(shell.options.timeoutMs, { isMixed: options.format === 'json' })
+  const ackedLog =
+    options.ackedLog === undefined ? undefined : await AckedLog.open(options.ackedLog)
+  const stop = AbortSignal.any([shell.signal, ...(ackedLog === undefined ? [] : [ackedLog.signal])])
+  const failure = await withClient(shell, async (client) => {
+    const bytes = serde.nullable(serde.bytes)
+    const topic = client.topic(name, { key: bytes, value: bytes })
+    const producer = client.producer({
+      acks: acksOf(options.acks),
+      compression: compressionOf(options.compression),
+      ...(shell.options.timeoutMs !== undefined && { deliveryTimeoutMs: shell.options.timeoutMs }),
+      ...(transactionalId !== undefined && {
+        transactionalId,
+        transactionTimeoutMs: transactionMsMax,
+      }),
+    })
+    let asked: Promise<TopicRules> | undefined
+    const rules = async (): Promise<TopicRules> => (asked ??= rulesOf(client, name))
+    const run: ProduceCommand = {
+      shell,
+      producer,
+      topic,
+      report,
+      input,
+      due,
+      ackedLog,
+      rules,
+      stop,
+    }
+    const schemas = await schemaLines(options.format, { client, shell, topic: name })
+    const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> =>
+      sendAndSettle({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
+    const failure = await (transactionalId === undefined
+      ? sendTo(producer)
+      : inTransaction({ client, producer }, run, sendTo))
+    // After an abort, records in flight have so long to be acknowledged; the others fail.
+    await producer.close({ timeoutMs: closeLimitMs }).catch(() => undefined)
+    await remarkOn(run)
+    if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
+    // Without any record, no other code would notice that the topic does not exist.
+    return requireTopic(client, name).then(() => undefined, errorOf)
+  })
+  await ackedLog?.close()
+  finish({ shell, report, ackedLog, failure })
+}
+
+/**
+ * Sends all records and waits for their acknowledgements. Returns the error that ended the input early, if
+ * there was one.
+ */
+async function sendAndSettle(
+  run: ProduceCommand,
+  records: AsyncIterable<InputRecord>,
+  perSecond: number | undefined,
+): Promise<Error | undefined> {
+  let failure: Error | undefined
+  try {
+    await sendAll(run, records, perSecond)
+  } catch (cause) {
+    failure = errorOf(cause)
+  }
+  await settled(run, 0)
+  return failure
+}
+
+/** Commits what `work` sends, unless a record failed, the input ended early or the user stopped it. */
+async function inTransaction(
+  { client, producer }: { readonly client: Client; readonly producer: Producer },
+  { report, stop, topic }: ProduceCommand,
+  work: (writer: Pick<Producer, 'send'>) => Promise<Error | undefined>,
+): Promise<Error | undefined> {
+  const used = { sinks: [topic.name], transactionalId: producer.transactionalId }
+  try {
+    // The producer would be refused its id before it has heard of the topic.
+    await requireRights(client.connection(), used, stop)
+    await producer.transaction(async (transaction) => {
+      const failure = (await work(transaction)) ?? report.failure()
+      if (failure !== undefined) throw failure
+      stop.throwIfAborted()
+    })
+    return undefined
+  } catch (cause) {
+    // The reasons of records that failed are printed before this.
+    const why = report.failure() === undefined ? `: ${errorOf(cause).message}` : '.'
+    const message = `The transaction was aborted, so none of its records are committed${why}`
+    return new CommandError('FAILED', message)
+  }
+}
+
+async function sendAll(
+  run: ProduceCommand,
+  records: AsyncIterable<InputRecord>,
+  perSecond: number | undefined,
+): Promise<void> {
+  const { report, shell, stop } = run
+  const startedAtMs = performance.now()
+  let count = 0
+  for await (const { number, record } of records) {
+    if (stop.aborted) return
+    if (record instanceof SluiceError) refuse(run, number, record)
+    else if (record.key === undefined && (await run.rules()).isCompacted)
+      refuse(run, number, keyless(run))
+    else send(run, number, record)
+    count += 1
+    if (report.inFlightCount >= inFlightCountMax) await settled(run, inFlightCountMax / 2)
+    if (report.isHopeless) return
+    if (count % 1000 === 0) shell.progress(report.line())
+    if (perSecond === undefined) continue
+    const aheadMs = (count / perSecond) * 1000 - (performance.now() - startedAtMs)
+    if (aheadMs > 5) await pause(aheadMs, undefined, { signal: stop }).catch(() => undefined)
+  }
+}
+
+function errorOf(cause: unknown): Error {
+  return cause instanceof Error ? cause : new Error(String(cause))
+}
+
+/** Resolves when at most `countMax` records are in flight, or when no more are to be sent. */
+async function settled({ report, stop }: ProduceCommand, countMax: number): Promise<void> {
+  if (stop.aborted) return
+  const over = new AbortController()
+  const stopped = once(stop, 'abort', { signal: over.signal }).catch(() => undefined)
+  await Promise.race([report.settled(countMax), stopped])
+  over.abort()
+}
+
+/** Counts a record as failed that cannot be sent. The others are sent all the same. */
+function refuse({ report }: ProduceCommand, number: number, problem: SluiceError): void {
+  report.sent()
+  report.failed(problem, { line: number, latencyMs: 0 })
+}
+
+/** A broker would refuse the whole batch because of it, with the other records. */
+function keyless({ topic }: ProduceCommand): SluiceError {
+  const message = `the line has no key, but ${topic.name} is compacted: add a key with --key-separator`
+  return new SluiceError('INVALID_RECORD', message)
+}
+
+/** Remarks on records that were sent but are probably not what the user wants. */
+async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): Promise<void> {
+  if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
+    shell.note(
+      `${new Date(due.deliverAtMs).toISOString()} is in the past: the records are delivered immediately.`,
+    )
+  for (const remark of input.remarks()) shell.note(remark)
+  const { oldestMs } = input
+  if (oldestMs === undefined || report.sentCount === 0) return
+  const { retentionMs } = await rules()
+  if (Date.now() - oldestMs <= retentionMs) return
+  shell.note(
+    `The oldest record is from ${new Date(oldestMs).toISOString()}, and the topic has retention.ms=${retentionMs}: expired records will be deleted soon.`,
+  )
+}
+
+function send(run: ProduceCommand, number: number, record: RecordToSend): void {
+  const sentAtMs = performance.now()
+  run.report.sent()
+  run.producer.send(run.topic, isLater(run) ? { ...record, ...run.due } : record).then(
+    (placed) => {
+      run.report.acknowledged(performance.now() - sentAtMs)
+      run.ackedLog?.write(`${placed.partition} ${placed.scheduleId ?? placed.offset} ${number}`)
+    },
+    (cause: unknown) => {
+      run.report.failed(cause, { line: number, latencyMs: performance.now() - sentAtMs })
+    },
+  )
+}
+
+/** Prints the report in any case, then throws the most important failure, if there is one. */
+function finish({ shell, report, ackedLog, failure }: Finished): void {
+  shell.endProgress()
+  if (shell.options.json) shell.answer(report.json(), '')
+  else shell.note(report.line())
+  const lost = report.failure()
+  const first = shell.signal.aborted
+    ? new CommandError('INTERRUPTED', 'Interrupted.')
+    : (ackedLog?.failure ?? failure)
+  if (first === undefined) {
+    if (lost !== undefined) throw lost
+    return
+  }
+  if (lost !== undefined && !shell.options.json) shell.note(lost.message)
+  throw first
+}
+
+function dueOf({ delay, at, acks }: ProduceOptions): Due {
+  if (delay === undefined && at === undefined) return {}
+  if (acks !== 'all') throw new CommandError('USAGE', '--delay and --at need --acks all.')
+  if (delay !== undefined && at !== undefined)
+    throw new CommandError('USAGE', 'Specify either --delay or --at, not both.')
+  if (delay !== undefined) return { delayMs: durationMs(delay, '--delay') }
+  const deliverAtMs = instantOf(at ?? '')
+  if (deliverAtMs !== undefined) return { deliverAtMs }
+  throw new CommandError(
+    'USAGE',
+    `--at takes a time such as 2030-01-31T08:00+01:00, not '${at ?? ''}'.`,
+  )
+}
+
+function isLater({ due }: Pick<ProduceCommand, 'due'>): boolean {
+  return due.delayMs !== undefined || due.deliverAtMs !== undefined
+}
+
+function acksOf(text: string): Acks {
+  if (text === '0') return 0
+  return text === '1' ? 1 : 'all'
+}
+
+function compressionOf(text: string): CompressionName {
+  return compressionNames.find((name) => name === text) ?? 'none'
+}

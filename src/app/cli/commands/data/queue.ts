@@ -1,0 +1,88 @@
+/** `sluice queue …`: the older command that combines `sluice scheduled` and `sluice dlq`. */
+import { type Command } from 'commander'
+import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { namingRights } from '../../connect.ts'
+import {
+  addDeleteCommand,
+  addRetryCommand,
+  type ChangeOthers,
+  deadLettersJson,
+  printDeadLetters,
+} from './dlq.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { recordJson } from '../../records/record-cells.ts'
+import { pendingRecords, printPending, printScheduledCounts } from './scheduled.ts'
+import { Shell } from '../../shell.ts'
+import { requireTopic } from '../../records/topic-rules.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+const help = `
+Prefer sluice scheduled and sluice dlq. Job queues are share groups: inspect them with sluice group,
+and read from them with sluice consume --share.
+
+Examples:
+  sluice queue list reminders
+  sluice queue retry jobs.dead --reason 'timed out'
+  sluice queue delete reminders 2-1517`
+
+export function addCommand(program: Command): void {
+  const queue = program
+    .command('queue')
+    .description('Manage scheduled and dead-letter records (older command).')
+    .addHelpText('after', help)
+  queue
+    .command('list [topic]')
+    .description('Count the scheduled records of each topic, or list both kinds for one topic')
+    .option('--reason <text>', 'only dead-letter records whose reason contains this text')
+    .option('--max <n>', 'maximum number of rows in each table', '20')
+    .action(list)
+  addRetryCommand(queue, changeScheduled('deliverNow')).description(
+    'Retry dead-letter records, or deliver scheduled records now',
+  )
+  addDeleteCommand(queue, changeScheduled('cancel')).description(
+    'Delete dead-letter records, or cancel scheduled records',
+  )
+}
+
+async function list(
+  topic: string | undefined,
+  { reason, max }: { readonly reason?: string; readonly max: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
+  if (topic === undefined) {
+    if (reason !== undefined) throw new CommandError('USAGE', '--reason needs a topic.')
+    await printScheduledCounts(shell)
+    return
+  }
+  const { pending, dead } = await withState(shell, async (client) => {
+    const [pending, dead] = await namingRights(client, { topics: [topic] }, async () =>
+      Promise.all([
+        pendingRecords(client.admin, topic, reason === undefined ? countMax : 0),
+        client.admin.deadLetters.list(topic, { reason, countMax }),
+      ]),
+    )
+    if (pending.count + dead.count === 0) await requireTopic(client, topic)
+    return { pending, dead }
+  })
+  if (shell.options.json) {
+    const waiting = { ...pending, records: pending.records.map(recordJson) }
+    shell.answer({ topic, waiting, dead: deadLettersJson(dead) }, '')
+    return
+  }
+  if (reason === undefined) await printPending(shell, topic, pending)
+  await printDeadLetters(shell, { topic, reason, countMax }, dead)
+}
+
+/** Applies the change to the IDs that did not name a dead-letter record. */
+function changeScheduled(method: 'cancel' | 'deliverNow'): ChangeOthers {
+  return async ({ scheduled }, { topic, ids = [] }, deadLetterCount) => {
+    let count = 0
+    for (const id of ids.filter((each) => each.includes('-')))
+      if (deadLetterCount + count < ids.length && (await scheduled[method](id, { topic })))
+        count += 1
+    return count
+  }
+}

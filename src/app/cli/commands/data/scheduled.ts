@@ -1,0 +1,126 @@
+/** `sluice scheduled …`: lists the records that are waiting for their delivery time, cancels them or delivers them early. */
+import { type Command } from 'commander'
+import { counted } from '../../../../base/counted.ts'
+import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
+import { type Admin } from '../../../../engine/client/admin.ts'
+import { type ScheduledRecord } from '../../../../engine/client/scheduled-admin.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { namingRights } from '../../connect.ts'
+import { checkedIds, requireAllFound, withTopicAdmin } from './dlq.ts'
+import { bytesCell, recordJson } from '../../records/record-cells.ts'
+import { Shell } from '../../shell.ts'
+import { requireTopic } from '../../records/topic-rules.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+/** The number of records scheduled for a topic, and those that are due first. */
+export interface PendingRecords {
+  readonly count: number
+  readonly records: readonly ScheduledRecord[]
+}
+
+const help = `
+Examples:
+  echo 'call ann' | sluice produce reminders --delay 10m
+  sluice scheduled list
+  sluice scheduled list reminders
+  sluice scheduled cancel reminders 2-1517
+  sluice scheduled deliver reminders 2-1517`
+
+export function addCommand(program: Command): void {
+  const scheduled = program
+    .command('scheduled')
+    .description('List, cancel or deliver scheduled (delayed) records.')
+    .addHelpText('after', help)
+  scheduled
+    .command('list [topic]')
+    .description('Count the scheduled records of each topic, or list those of one topic')
+    .option('--max <n>', 'maximum number of records to list', '20')
+    .action(list)
+  scheduled
+    .command('cancel <topic> <ids...>')
+    .description('Cancel scheduled records, so that they are never delivered')
+    .action(changeAction('cancel', 'cancelled'))
+  scheduled
+    .command('deliver <topic> <ids...>')
+    .description('Deliver scheduled records now')
+    .action(changeAction('deliverNow', 'due now'))
+}
+
+async function list(
+  topic: string | undefined,
+  { max }: { readonly max: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
+  if (topic === undefined) {
+    await printScheduledCounts(shell)
+    return
+  }
+  const pending = await withState(shell, async (client) => {
+    const found = await namingRights(client, { topics: [topic] }, async () =>
+      pendingRecords(client.admin, topic, countMax),
+    )
+    if (found.count === 0) await requireTopic(client, topic)
+    return found
+  })
+  if (shell.options.json)
+    shell.answer({ topic, count: pending.count, records: pending.records.map(recordJson) }, '')
+  else await printPending(shell, topic, pending)
+}
+
+function changeAction(
+  method: 'cancel' | 'deliverNow',
+  result: string,
+): (topic: string, ids: readonly string[], options: object, command: Command) => Promise<void> {
+  return async (topic, given, _options, command) => {
+    const shell = Shell.of(command)
+    const ids = checkedIds(topic, given)
+    let count = 0
+    await withTopicAdmin(shell, topic, async ({ scheduled }) => {
+      for (const id of ids) if (await scheduled[method](id, { topic })) count += 1
+    })
+    shell.answer({ topic, count }, `${counted(count, 'record')} ${result}.`)
+    requireAllFound({ topic, ids }, count)
+  }
+}
+
+export async function pendingRecords(
+  { scheduled }: Admin,
+  topic: string,
+  countMax: number,
+): Promise<PendingRecords> {
+  const [counts, records] = await Promise.all([
+    scheduled.counts(),
+    scheduled.list(topic, { countMax }),
+  ])
+  return { count: counts.find((each) => each.topic === topic)?.waitingCount ?? 0, records }
+}
+
+export async function printScheduledCounts(shell: Shell): Promise<void> {
+  const counts = await withState(shell, async ({ admin }) => admin.scheduled.counts())
+  await shell.answerTable(counts, {
+    head: ['TOPIC', 'WAITING', 'DEAD'],
+    rows: counts.map((each) => [each.topic, String(each.waitingCount), String(each.deadCount)]),
+  })
+  shell.note('DEAD counts records that could not be delivered. To list them: sluice dlq list TOPIC')
+}
+
+export async function printPending(
+  shell: Shell,
+  topic: string,
+  { count, records }: PendingRecords,
+): Promise<void> {
+  shell.answer({}, `${topic} has ${counted(count, 'scheduled record')}.`)
+  if (records.length === 0) return
+  await shell.answerTable(records, {
+    head: ['ID', 'DUE', 'PARTITION', 'KEY', 'VALUE'],
+    rows: records.map(({ scheduleId, deliverAtMs, partition, key, value }) => [
+      scheduleId,
+      new Date(deliverAtMs).toISOString(),
+      String(partition),
+      bytesCell(key),
+      bytesCell(value),
+    ]),
+  })
+}

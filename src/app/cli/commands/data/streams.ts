@@ -1,0 +1,230 @@
+/**
+ * `sluice streams …`: applications that process streams, from outside. They are groups whose members share
+ * out tasks.
+ */
+import { readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type Command } from 'commander'
+import { type ListOptions } from '../../../../engine/client/ask-every-broker.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+import { type GroupDetail, type GroupTask } from '../../../../engine/client/group/group-admin.ts'
+import { findAppTopics } from '../../../../engine/streams/app-topics.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { withState } from '../../unavailable-nodes.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError, describeFailure } from '../../../operations/failure.ts'
+import { Shell } from '../../shell.ts'
+import { topicOfSubject } from '../../../../core/access/guards/schemas.ts'
+import { extensionsLevel, metadataVersionFeature } from '../../../../core/metadata/features.ts'
+import { resetTargetOf } from '../../../operations/positions.ts'
+
+const help = `
+Examples:
+  sluice streams describe billing
+  sluice streams reset billing --dry-run    # show what would change
+  sluice streams reset billing              # reprocess from the earliest offsets
+  sluice streams reset billing --to 2026-11-23T08:00:00Z --state-dir ./state`
+
+interface ResetOptions {
+  readonly to: string
+  readonly stateDir?: string
+  readonly dryRun?: boolean
+}
+
+/** Adds the command. */
+export function addCommand(program: Command): void {
+  const streams = program
+    .command('streams')
+    .description('Describe or reset stream-processing applications.')
+    .addHelpText('after', help)
+  streams
+    .command('describe <application-id>')
+    .description('Show the instances, tasks, lag and internal topics of an application')
+    .action(describe)
+  streams
+    .command('reset <application-id>')
+    .description('Delete the internal topics of an application and reset its input offsets')
+    .option(
+      '--to <earliest|latest|OFFSET|TIME>',
+      'position to reset the input topics to',
+      'earliest',
+    )
+    .option('--state-dir <dir>', 'also delete its local state stores in this directory')
+    .option('--dry-run', 'only show what would change')
+    .action(reset)
+}
+
+interface Application {
+  readonly group: GroupDetail
+  /** Its own topics: between operators, of stores, and the one of its tasks. */
+  readonly topics: readonly string[]
+}
+
+async function find(client: Client, id: string, options: ListOptions = {}): Promise<Application> {
+  const { admin } = client
+  const topics = await findAppTopics(client, id, options)
+  try {
+    const group = await admin.groups.describe(id)
+    if (topics.length > 0 || group.members.length === 0) return { group, topics }
+  } catch (cause) {
+    if (describeFailure(cause).code !== 'GROUP_ID_NOT_FOUND') throw cause
+    const group = {
+      group: id,
+      type: 'consumer',
+      state: 'Dead',
+      protocol: '',
+      members: [],
+      partitions: [],
+    } as const
+    if (topics.length > 0) return { group, topics }
+    const message = `Application ${id} does not exist. To list the applications that have run: sluice group list`
+    throw new SluiceError('GROUP_ID_NOT_FOUND', message)
+  }
+  const message = `Group ${id} is a consumer group, not a stream-processing application. To inspect it: sluice group describe ${id}`
+  throw new SluiceError('INCONSISTENT_GROUP_PROTOCOL', message)
+}
+
+async function describe(id: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { group, topics } = await withState(shell, async (client) =>
+    find(client, id, { onSilentBroker: () => undefined }),
+  )
+  const tasksTopic = `${id}-tasks`
+  const places = placesOf(group)
+  const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {
+    const named = (role: GroupTask['role']): readonly string[] =>
+      all.filter((one) => one.role === role).map(({ task }) => task)
+    const taskIds = named('active')
+    const copies = [...named('standby'), ...named('warmup')]
+    // Processes of an older version have partitions of the tasks topic.
+    const tasks =
+      group.type === 'streams'
+        ? taskIds.map((task) => places.indexOf(task))
+        : assignment.map(({ partition }) => partition)
+    return { id: memberId, clientId, host, tasks, taskIds, copies }
+  })
+  const partitions = group.partitions
+    .filter(({ topic }) => topic !== tasksTopic)
+    .map(({ topic, partition, committed = null, end, lag }) => {
+      return { topic, partition, committed, end, lag, isOwn: topics.includes(topic) }
+    })
+  await shell.answerTable(
+    { applicationId: id, state: group.state, members, partitions, topics },
+    {
+      head: ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG'],
+      rows: partitions.map((one) => [
+        one.topic,
+        ...[one.partition, one.committed ?? '-', one.end, one.lag].map(String),
+      ]),
+    },
+  )
+  if (shell.options.json) return
+  const lag = partitions.reduce((sum, one) => sum + one.lag, 0)
+  shell.note(`${id} is ${group.state}, with a lag of ${lag} records.`)
+  for (const { clientId, host, tasks, taskIds, copies } of members) {
+    const which = taskIds.length === 0 ? '' : `: ${taskIds.join(', ')}`
+    const kept = copies.length === 0 ? '' : `, and standby replicas of ${copies.join(', ')}`
+    shell.note(`  ${clientId} at ${host} runs ${tasks.length} tasks${which}${kept}`)
+  }
+  shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
+}
+
+/** The running tasks in the application's order: by partition, then by subtopology. */
+function placesOf({ members }: GroupDetail): readonly string[] {
+  const tasks = members.flatMap(({ tasks: own = [] }) =>
+    own.filter(({ role }) => role === 'active'),
+  )
+  const numbers = tasks.map(({ task }) => task.split('_').map(Number))
+  numbers.sort(([part = 0, partition = 0], [otherPart = 0, otherPartition = 0]) =>
+    partition === otherPartition ? part - otherPart : partition - otherPartition,
+  )
+  return numbers.map((task) => task.join('_'))
+}
+
+async function reset(id: string, options: ResetOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { stateDir, dryRun = false } = options
+  const target = resetTargetOf(options, '--')
+  const folder = stateDir === undefined ? undefined : join(stateDir, id)
+  const hasFolder = folder !== undefined && (await isState(folder))
+  const { topics, offsets, subjects } = await withClient(shell, async (client) => {
+    const found = await find(client, id)
+    refuseRunning(id, found.group)
+    const read = new Set(found.group.partitions.map(({ topic }) => topic))
+    const inputs = [...read].filter((topic) => !found.topics.includes(topic))
+    const resets = await Promise.all(
+      inputs.map(async (topic) => client.admin.groups.resetOffsets(id, target, { topic, dryRun })),
+    )
+    if (!dryRun) for (const topic of found.topics) await client.admin.deleteTopic(topic)
+    const subjects = await resetSubjects(client, found.topics, dryRun)
+    return { topics: found.topics, offsets: resets.flat(), subjects }
+  })
+  if (hasFolder && !dryRun) await rm(folder, { recursive: true })
+  const rows = [
+    ...offsets.map(({ topic, partition, from, to }) => [
+      `${topic}-${partition}`,
+      `reset to offset ${to} from ${from ?? 'the beginning'}`,
+    ]),
+    ...topics.map((topic) => [topic, 'delete']),
+    ...subjects.map((subject) => [`subject ${subject}`, 'delete']),
+    ...(hasFolder ? [[folder, 'delete']] : []),
+  ]
+  const json = {
+    applicationId: id,
+    dryRun,
+    offsets,
+    deletedTopics: topics,
+    ...(subjects.length > 0 && { deletedSubjects: subjects }),
+    deletedFolder: hasFolder ? folder : null,
+  }
+  await shell.answerTable(json, { head: ['RESOURCE', 'ACTION'], rows })
+  if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')
+  else
+    shell.note(
+      'Output topics are unchanged, so the application will write its results to them again.',
+    )
+}
+
+/** Deletes the subjects of the application's own topics softly: a changed program would be held against them. */
+async function resetSubjects(
+  { admin }: Client,
+  topics: readonly string[],
+  dryRun: boolean,
+): Promise<readonly string[]> {
+  // Below that level there is no registry, and brokers may not know its requests.
+  const features = await admin.describeFeatures()
+  if (
+    !features.some(({ name, level }) => name === metadataVersionFeature && level >= extensionsLevel)
+  )
+    return []
+  const all = await admin.schemas.list().catch((cause: unknown) => {
+    if (describeFailure(cause).code === 'SCHEMA_REGISTRY_OFF') return []
+    throw cause
+  })
+  const subjects = all
+    .map(({ subject }) => subject)
+    .filter((subject) => topics.includes(topicOfSubject(subject) ?? ''))
+  if (!dryRun) for (const subject of subjects) await admin.schemas.delete(subject)
+  return subjects
+}
+
+function refuseRunning(id: string, { members }: GroupDetail): void {
+  const [first] = members
+  if (first === undefined) return
+  const more = members.length === 1 ? '' : ` and ${members.length - 1} more`
+  const message = `Application ${id} is running in ${first.clientId} at ${first.host}${more}: stop it first.`
+  throw new SluiceError('NON_EMPTY_GROUP', message)
+}
+
+/** True for a folder of stores, false if there is none; anything else is not ours to delete. */
+async function isState(folder: string): Promise<boolean> {
+  const names = await readdir(folder).catch((cause: unknown) => {
+    if (describeFailure(cause).code === 'ENOENT' || String(cause).includes('ENOENT'))
+      return undefined
+    throw cause
+  })
+  const stranger = names?.find((name) => !/^(\d+_\d+|owner)$/.test(name))
+  if (stranger === undefined) return names !== undefined
+  const message = `${folder} contains ${stranger}, which is not a state store. Check that --state-dir is the application's state directory.`
+  throw new CommandError('USAGE', message)
+}

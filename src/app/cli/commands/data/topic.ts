@@ -1,0 +1,259 @@
+/** `sluice topic …`. */
+import { type Command } from 'commander'
+import { type PartitionDetail, type TopicDetail } from '../../../../engine/client/admin-shapes.ts'
+import { mapBounded } from '../../../../engine/runtime/gate.ts'
+import { pairOf } from '../../../config/read-config.ts'
+import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
+import { gatherBrokerFacts, noteAbsentReplicas, withState } from '../../unavailable-nodes.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { noteIdleSettings } from '../../config-warnings.ts'
+import { offsetsOf, partitionsOf, remarkOnPosition } from '../../records/offsets.ts'
+import { collect, Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+import { positionOf } from '../../../operations/positions.ts'
+
+/** Topics that are described at the same time. */
+const atOnceMax = 16
+
+interface CreateOptions {
+  readonly partitions?: string
+  readonly replicationFactor?: string
+  readonly config?: readonly string[]
+  readonly ifNotExists?: boolean
+}
+
+const internalHelp = 'include internal topics'
+
+const help = `
+Examples:
+  sluice topic create orders --partitions 6 --replication-factor 3 --config segment.bytes=1048576
+  sluice topic list
+  sluice topic describe orders --json
+  sluice topic alter orders --partitions 12
+  sluice topic delete orders
+  sluice topic delete-records orders --before 2026-11-23T08:00:00Z
+  sluice topic delete-records orders --partition 0 --before 1000`
+
+export function addCommand(program: Command): void {
+  const topic = program
+    .command('topic')
+    .description('Create, list, describe, alter or delete topics.')
+    .addHelpText('after', help)
+  topic
+    .command('create <name>')
+    .description('Create a topic')
+    .option('--partitions <n>', 'number of partitions (default: num.partitions)')
+    .option(
+      '--replication-factor <n>',
+      'replication factor (default: 3, or the number of brokers if fewer)',
+    )
+    .option('--config <key=value>', 'topic setting (repeatable)', collect)
+    .option('--if-not-exists', 'succeed if the topic already exists')
+    .action(create)
+  topic
+    .command('list')
+    .description('List topic names')
+    .option('--internal', internalHelp)
+    .action(listTopics)
+  topic
+    .command('describe [name]')
+    .description('Show the partitions, leaders and replicas of one topic or of all topics')
+    .option('--internal', internalHelp)
+    .option('--unavailable', 'only partitions without a leader')
+    .option('--under-replicated', 'only partitions with out-of-sync replicas')
+    .action(describe)
+  topic
+    .command('alter <name>')
+    .description('Add partitions or change settings')
+    .option('--partitions <n>', 'new total number of partitions')
+    .option('--config <key=value>', 'topic setting (repeatable)', collect)
+    .action(alter)
+  topic.command('delete <name>').description('Delete a topic and its records').action(remove)
+  topic
+    .command('delete-records <name>')
+    .description('Delete records from the start of partitions')
+    .option('--partition <n>', 'only this partition')
+    .option(
+      '--before <OFFSET|end|-N|TIME>',
+      'delete the records before an offset, the end, the last N of each partition, or a time (default: UTC)',
+    )
+    .action(removeRecords)
+}
+
+async function create(name: string, options: CreateOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { partitions, replicationFactor } = options
+  const config = Object.fromEntries((options.config ?? []).map(pairOf))
+  const made = await withClient(shell, async (client) => {
+    const created = await client.admin.createTopic(name, {
+      ...(partitions !== undefined && { partitions: count(partitions, '--partitions') }),
+      ...(replicationFactor !== undefined && {
+        replicationFactor: count(replicationFactor, '--replication-factor'),
+      }),
+      config,
+      ifNotExists: options.ifNotExists === true,
+    })
+    if (!created.isNew) return created
+    noteIdleSettings(shell, 'topic', config)
+    await noteAbsentReplicas(shell, client, name)
+    return created
+  })
+  shell.answer(
+    { name, id: made.id ?? null, created: made.isNew },
+    made.isNew ? `Topic ${name} created.` : `Topic ${name} already exists.`,
+  )
+}
+
+/** The cluster decides whether the number makes sense, and says why 0 or a billion does not. */
+function count(text: string, what: string): number {
+  return wholeNumber(text, { what, max: 0x7fffffff })
+}
+
+async function listTopics(
+  { internal = false }: { readonly internal?: boolean },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const topics = await withState(shell, async ({ admin }) => admin.listTopics({ internal }))
+  shell.answer(
+    topics.map(({ name, id, partitionCount, replicationFactor }) => ({
+      name,
+      id,
+      partitions: partitionCount,
+      replicationFactor,
+    })),
+    topics.map(({ name }) => name).join('\n'),
+  )
+}
+
+interface DescribeOptions {
+  readonly internal?: boolean
+  readonly unavailable?: boolean
+  readonly underReplicated?: boolean
+}
+
+async function describe(
+  name: string | undefined,
+  options: DescribeOptions,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const { described, brokers } = await withState(shell, async (client) => {
+    const { admin } = client
+    const { internal = false } = options
+    const names =
+      name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]
+    // Each description asks for the metadata of all topics that are described at the same time: without a
+    // bound the work would grow with the square of their number.
+    const topics = await mapBounded(atOnceMax, names, async (one) =>
+      printed(await admin.describeTopic(one), options),
+    )
+    const isLed = topics.every(({ partitions }) =>
+      partitions.every(({ leader }) => leader !== null),
+    )
+    return { described: topics, brokers: isLed ? undefined : await gatherBrokerFacts(client) }
+  })
+  await shell.answerTable(name === undefined ? described : described[0], {
+    head: ['TOPIC', 'PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'ISR', 'ELR', 'HIGH-WATERMARK'],
+    rows: described.flatMap((topic) =>
+      topic.partitions.map((one) => [
+        topic.name,
+        String(one.partition),
+        String(one.leader ?? 'none'),
+        String(one.leaderEpoch),
+        one.replicas.join(','),
+        one.isr.join(','),
+        one.elr.join(','),
+        String(one.highWatermark ?? '?'),
+      ]),
+    ),
+  })
+  if (brokers === undefined) return
+  for (const topic of described) {
+    const leaderless = topic.partitions.filter(({ leader }) => leader === null)
+    if (leaderless.length === 0) continue
+    const names = `${topic.name}-${leaderless.map(({ partition }) => partition).join(',')}`
+    shell.note(`${names} has no leader. ${adviseLeaderless(leaderless, brokers, topic.name)}`)
+  }
+}
+
+interface PrintedTopic extends Omit<TopicDetail, 'partitions'> {
+  readonly partitions: readonly (Omit<PartitionDetail, 'leader' | 'highWatermark'> & {
+    readonly leader: number | null
+    readonly highWatermark: number | null
+  })[]
+}
+
+function printed(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
+  const kept = topic.partitions.filter(
+    (one) =>
+      (options.unavailable !== true || one.leader === undefined) &&
+      (options.underReplicated !== true || one.isr.length < one.replicas.length),
+  )
+  const partitions = kept.map((one) => ({
+    ...one,
+    leader: one.leader ?? null,
+    highWatermark: one.highWatermark ?? null,
+  }))
+  return { ...topic, partitions }
+}
+
+async function alter(
+  name: string,
+  options: { partitions?: string; config?: readonly string[] },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const { partitions, config = [] } = options
+  if (partitions === undefined && config.length === 0)
+    throw new CommandError('USAGE', 'Specify what to change: --partitions N or --config key=value.')
+  const settings = Object.fromEntries(config.map(pairOf))
+  const partitionCount = partitions === undefined ? undefined : count(partitions, '--partitions')
+  await withClient(shell, async (client) => {
+    const { admin } = client
+    // Partitions come last: they could not be taken back if a setting were refused.
+    if (config.length > 0) await admin.alterConfig({ type: 'topic', name }, settings)
+    noteIdleSettings(shell, 'topic', settings)
+    if (partitionCount === undefined) return
+    await admin.createPartitions(name, partitionCount)
+    await noteAbsentReplicas(shell, client, name)
+  })
+  shell.answer({ name, altered: true }, `Topic ${name} altered.`)
+}
+
+async function remove(name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  await withClient(shell, async (client) => client.admin.deleteTopic(name))
+  shell.answer({ name, deleted: true }, `Topic ${name} deleted.`)
+}
+
+async function removeRecords(
+  name: string,
+  options: { partition?: string; before?: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  if (options.before === undefined)
+    throw new CommandError('USAGE', 'Specify what to delete: --before OFFSET, end or a time.')
+  const position = positionOf(options.before, '--before')
+  remarkOnPosition(shell, position, '--before')
+  if (typeof position === 'object' && 'timestampMs' in position && !shell.options.json)
+    shell.note(`Deleting records before ${new Date(position.timestampMs).toISOString()}.`)
+  const deleted = await withClient(shell, async (client) => {
+    const bounds = await offsetsOf(client, name, { position })
+    const partitions = partitionsOf(options.partition, { topic: name, count: bounds.size })
+    const deletions = partitions.map((partition) => ({
+      partition,
+      before: bounds.get(partition) ?? 0,
+    }))
+    return client.admin.deleteRecords(name, deletions)
+  })
+  await shell.answerTable(
+    { name, partitions: deleted },
+    {
+      head: ['TOPIC', 'PARTITION', 'LOW-WATERMARK'],
+      rows: deleted.map((one) => [name, String(one.partition), String(one.lowWatermark)]),
+    },
+  )
+}

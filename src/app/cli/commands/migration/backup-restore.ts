@@ -1,0 +1,275 @@
+/** `sluice backup restore`: restores topics from an object store into a cluster, and lists what it could not bring back. */
+import { type Command } from 'commander'
+import { bytesOf } from '../../../../core/tiered/manifest.ts'
+import {
+  type Backups,
+  type Damage,
+  type FoundBackups,
+  type TopicBackup,
+} from '../../../../engine/backup/backups.ts'
+import { chooseBackups, describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
+import {
+  clusterDifferences,
+  type NotRestored,
+  type RestoredBackup,
+  topicDifferences,
+} from '../../../../engine/backup/not-restored.ts'
+import {
+  type RestoredTopic,
+  type RestoreOptions,
+  restoreTopic,
+} from '../../../../engine/backup/restore.ts'
+import { restoreSchemas } from '../../../../engine/backup/restore-schemas.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
+import { pairOf } from '../../../config/read-config.ts'
+import { roughBytes } from '../../../doctor/roughly.ts'
+import { type Client } from '../../../sdk/client.ts'
+import {
+  defaultTimeoutMs,
+  expiredBytes,
+  findBackups,
+  hasSetAside,
+  lossSentence,
+  type StoreOptions,
+} from './backup-store.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError, describeFailure } from '../../../operations/failure.ts'
+import { Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface RestoreFlags extends StoreOptions {
+  readonly all?: boolean
+  readonly as?: string
+  readonly replicationFactor?: string
+  readonly config?: readonly string[]
+  readonly setAside?: boolean
+  readonly skipDamaged?: boolean
+  readonly schemas?: boolean
+}
+
+interface RestoreRun {
+  readonly shell: Shell
+  readonly client: Client
+  readonly found: FoundBackups & { readonly backups: Backups }
+  readonly flags: RestoreFlags
+  readonly options: RestoreOptions
+}
+
+interface TopicOutcome extends RestoredBackup {
+  readonly notRestored: NotRestored[]
+}
+
+export async function restore(
+  names: readonly string[],
+  flags: RestoreFlags,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const options = restoreOptionsOf(names, flags, shell)
+  const found = await findBackups(shell, flags)
+  const { backups } = found
+  const done: TopicOutcome[] = []
+  const problems: string[] = []
+  await withClient(shell, async (client) => {
+    const liveIds = new Set<string>((await client.admin.listTopics()).flatMap(({ id }) => id ?? []))
+    const wanted = chooseBackups(found, { names, liveIds })
+    if ('why' in wanted)
+      throw new CommandError(wanted.why === 'ambiguous' ? 'USAGE' : 'FAILED', wanted.message)
+    if (flags.setAside === true) checkSetAside(shell, wanted)
+    const clusterIds = new Set(wanted.map(({ clusterId }) => clusterId))
+    const hasSchemas = flags.schemas !== false
+    for (const clusterId of hasSchemas ? clusterIds : [])
+      await bringSchemas(shell, client, { backups, clusterId })
+    for (const chosen of wanted) {
+      const outcome = await restoreOne({ shell, client, found, flags, options }, chosen)
+      if (typeof outcome === 'string') problems.push(outcome)
+      else if (outcome !== undefined) done.push(outcome)
+    }
+    for (const clusterId of clusterIds) {
+      const own = done.filter(({ backup }) => backup.clusterId === clusterId)
+      const source = { clusterId, done: own, hasSchemas }
+      // The JSON output is a list of topics, so the first one carries what concerns their whole cluster.
+      own[0]?.notRestored.push(
+        ...(await clusterDifferences({ admin: client.admin, backups }, source)),
+      )
+    }
+  })
+  if (done.length > 0 || problems.length === 0) report(shell, done)
+  const unreadable = found.unreadable.map(describeUnreadable)
+  if (flags.all === true) problems.push(...unreadable)
+  else for (const sentence of unreadable) shell.note(sentence)
+  if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
+}
+
+/** A string describes a restore that stopped at corrupt data; undefined means that `--all` skipped an existing topic. */
+async function restoreOne(
+  { shell, client, found, flags, options }: RestoreRun,
+  chosen: TopicBackup,
+): Promise<TopicOutcome | string | undefined> {
+  const { backups } = found
+  const backup = flags.setAside === true ? await backups.setAside(chosen) : chosen
+  const name = options.name ?? backup.facts.name
+  const notRestored: NotRestored[] = []
+  const onConfigured: RestoreOptions['onConfigured'] = (config) => {
+    const bytes = expiredBytes(
+      backup,
+      Object.fromEntries(config.map(({ key, value }) => [key, value])),
+    )
+    if (bytes === 0) return
+    const expired = `${roughBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
+    shell.note(
+      `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
+    )
+    const message = `${expired} To keep them, delete the topic and restore it with --config retention.ms=-1.`
+    notRestored.push({ kind: 'expired-records', names: [name], message })
+  }
+  try {
+    const reported = { ...options, ...reporting(shell, backup, flags), onConfigured }
+    const restored = await restoreTopic(client, { backups, backup }, reported)
+    remarkOnChoice(shell, backup, found)
+    notRestored.push(
+      ...(await topicDifferences({ admin: client.admin, backups }, { backup, restored })),
+    )
+    return { backup, restored, notRestored }
+  } catch (cause) {
+    if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
+      return unfinishedSentence(name, cause)
+    if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS') throw cause
+    shell.note(`Topic ${name} already exists and was skipped.`)
+    return undefined
+  } finally {
+    shell.endProgress()
+  }
+}
+
+function report(shell: Shell, done: readonly TopicOutcome[]): void {
+  const json = done.map(({ restored, notRestored, backup }) => {
+    const { clusterId, topicId, deletedAtMs = null } = backup
+    return { ...restored, source: { clusterId, topicId, deletedAtMs }, notRestored }
+  })
+  shell.answer(json, done.map(({ restored }) => sentenceOn(restored)).join('\n'))
+  const lines = done.flatMap(({ notRestored }) =>
+    notRestored.map(({ message }) => `  - ${message}`),
+  )
+  if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
+}
+
+/** Shows the progress, and each loss at once: a restore that is ended and run again does not meet it a second time. */
+function reporting(
+  shell: Shell,
+  backup: TopicBackup,
+  { skipDamaged = false }: RestoreFlags,
+): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
+  const { name } = backup.facts
+  const total = roughBytes(
+    bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
+  )
+  let bytes = 0
+  const onSkipped = (damage: Damage): void => {
+    shell.endProgress()
+    shell.note(lossSentence(name, damage))
+  }
+  return {
+    onCopied: (more) => {
+      shell.progress(`${name}: ${roughBytes((bytes += more))} of ${total}`)
+    },
+    ...(skipDamaged && { onSkipped }),
+  }
+}
+
+function unfinishedSentence(name: string, { message }: ObjectStoreFault): string {
+  return [
+    `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
+    ...message.split('\n').map((line) => `  ${line}`),
+    'Put these objects back and run the command again, or add --skip-damaged to continue without them.',
+  ].join('\n')
+}
+
+/** The schemas come before the records: no reader may meet an id that the registry lacks, or has for another schema. */
+async function bringSchemas(
+  shell: Shell,
+  ...call: Parameters<typeof restoreSchemas>
+): Promise<void> {
+  const whose = `The schemas of cluster ${call[1].clusterId}`
+  try {
+    const restored = await restoreSchemas(...call)
+    if (restored === undefined) return
+    const versions = restored.versionCount === 1 ? '1 version' : `${restored.versionCount} versions`
+    shell.note(
+      [
+        `${whose} were restored with their IDs: ${versions}. The registry is enabled.`,
+        ...restored.findings,
+      ].join('\n'),
+    )
+  } catch (cause) {
+    if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause
+    const advice = 'No topic was restored. If the records use no schemas, add --no-schemas.'
+    throw new CommandError(
+      'FAILED',
+      `${whose} cannot be restored: ${cause.message.replace(/\.$/, '')}. ${advice}`,
+    )
+  }
+}
+
+function restoreOptionsOf(
+  names: readonly string[],
+  flags: RestoreFlags,
+  shell: Shell,
+): RestoreOptions {
+  if (names.length > 0 === (flags.all === true))
+    throw new CommandError('USAGE', 'Specify either the topics to restore or --all.')
+  if (flags.as !== undefined && names.length !== 1)
+    throw new CommandError('USAGE', '--as needs exactly one topic.')
+  const factor = flags.replicationFactor
+  return {
+    ...(flags.as !== undefined && { name: flags.as }),
+    ...(factor !== undefined && {
+      replicationFactor: wholeNumber(factor, { what: '--replication-factor', min: 1, max: 32_767 }),
+    }),
+    config: Object.fromEntries((flags.config ?? []).map(pairOf)),
+    timeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
+  }
+}
+
+/** Refuses `--set-aside` when it means nothing for any of the topics, and else names those for which it does not. */
+function checkSetAside(shell: Shell, wanted: readonly TopicBackup[]): void {
+  const plain = wanted.filter((backup) => !hasSetAside(backup))
+  if (plain.length === 0) return
+  const nothing = `Nothing of ${plain.map(({ facts }) => facts.name).join(', ')} is set aside`
+  if (plain.length === wanted.length)
+    throw new CommandError('FAILED', `${nothing}. Omit --set-aside to restore the newest backup.`)
+  shell.note(`${nothing}, so the newest backup is restored.`)
+}
+
+/** Says which topic was restored when it is a deleted one, or one of several with its name. */
+function remarkOnChoice(shell: Shell, backup: TopicBackup, { topics }: FoundBackups): void {
+  const { facts, topicId, deletedAtMs } = backup
+  const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
+  if (topics.filter((other) => other.facts.name === facts.name).length > 1)
+    shell.note(
+      `The store has several topics named ${facts.name}. Restored ${which}. To restore another, specify its ID.`,
+    )
+  else if (deletedAtMs !== undefined)
+    shell.note(`The backup of ${facts.name} is of topic ${which}.`)
+}
+
+function sentenceOn(restored: RestoredTopic): string {
+  const { name, partitions, groups, groupsLeftOut, settingsLeftOut, skipped } = restored
+  const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
+  const lostCount = skipped.reduce(
+    (sum, { offsets }) => sum + (offsets ? offsets.to - offsets.from : 0),
+    0,
+  )
+  const lost = lostCount === 0 ? '' : ` The records at ${lostCount} of these offsets are lost.`
+  const where = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`
+  const positions = groups.length === 0 ? '' : `, and the committed offsets of ${groups.join(', ')}`
+  const leftOut = groupsLeftOut.map(
+    ({ group, reason }) => ` Group ${group} keeps its current offsets: ${reason}.`,
+  )
+  if (settingsLeftOut.length > 0)
+    leftOut.push(
+      ` Skipped settings that refer to brokers of the old cluster: ${settingsLeftOut.join(', ')}.`,
+    )
+  return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${lost}${leftOut.join('')}`
+}

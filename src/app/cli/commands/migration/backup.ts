@@ -1,0 +1,203 @@
+/** `sluice backup …`: what an object store has of topics, and bringing it back into a cluster. The store is read from this machine. */
+import { type Command } from 'commander'
+import { restoreKey } from '../../../../core/config/remote-settings.ts'
+import { bytesOf, endOf } from '../../../../core/tiered/manifest.ts'
+import { type TopicBackup } from '../../../../engine/backup/backups.ts'
+import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
+import { roughBytes, roughTime } from '../../../doctor/roughly.ts'
+import { restore } from './backup-restore.ts'
+import {
+  expiredBytes,
+  findBackups,
+  hasSetAside,
+  lossSentence,
+  type StoreOptions,
+} from './backup-store.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { collect, Shell } from '../../shell.ts'
+
+/** Timestamps that are ahead by less than this come from ordinary clock skew. */
+const skewMsMax = 60_000
+
+const help = `
+The object store holds the topics that have remote.storage.enable=true. Credentials come from the AWS SDK's default chain,
+such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. An interrupted restore resumes when you run it again. A restore lists
+what it could not restore, such as compacted topics, Streams state and queue state (notRestored with --json).
+
+Examples:
+  sluice backup list --store s3://records/main
+  sluice backup restore --store s3://records/main --all
+  sluice backup restore orders --store file:///var/lib/sluice-store --as orders-again --config retention.ms=-1`
+
+export function addCommand(program: Command): void {
+  const backup = program
+    .command('backup')
+    .description('List and restore topic backups in an object store.')
+    .addHelpText('after', help)
+  withStore(backup.command('list'))
+    .description('List the backups and the age of their newest records; needs no running cluster')
+    .action(list)
+  withStore(backup.command('restore [topics...]'))
+    .description('Restore topics by name or ID, with their offsets, settings, groups and schemas')
+    .option('--all', 'restore every topic that was not deleted and is missing from the cluster')
+    .option('--as <name>', 'restore a single topic under this name')
+    .option(
+      '--replication-factor <n>',
+      'replication factor (default: the original, limited to the number of hosts)',
+    )
+    .option('--config <key=value>', 'override a topic setting (repeatable)', collect)
+    .option('--set-aside', 'restore the log as it was before an unclean leader election')
+    .option('--skip-damaged', 'skip corrupt or missing objects, and report their offsets')
+    .option('--no-schemas', 'do not restore the schema registry')
+    .action(restore)
+}
+
+function withStore(command: Command): Command {
+  return command
+    .option(
+      '--store <url>',
+      'object store URL: s3://BUCKET/PREFIX or file:///DIRECTORY (env SLUICE_REMOTE_LOG_STORAGE_URL)',
+    )
+    .option(
+      '--endpoint <url>',
+      'endpoint of an S3-compatible store (env SLUICE_REMOTE_LOG_STORAGE_ENDPOINT)',
+    )
+    .option('--region <name>', 'region of the bucket (env AWS_REGION)')
+    .option('--node-config <file>', 'read the URL, endpoint and region from a node configuration')
+    .option('--cluster <id>', 'only the topics of this cluster')
+}
+
+async function list(options: StoreOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { backups, topics, unreadable } = await findBackups(shell, options)
+  const rows: BackupSummary[] = []
+  for (const backup of topics) {
+    const { topicDefaults = {} } = (await backups.inventory(backup.clusterId)) ?? {}
+    rows.push(summaryOf(backup, topicDefaults))
+  }
+  const ago = (atMs: number | null): string =>
+    atMs === null ? 'none' : `${roughTime(Math.max(0, Date.now() - atMs))} ago`
+  await shell.answerTable(rows, {
+    head: [
+      'TOPIC',
+      'ID',
+      'CLUSTER',
+      'PARTITIONS',
+      'OFFSETS',
+      'SIZE',
+      'LAST UPLOAD',
+      'NEWEST RECORD',
+      'REMARK',
+    ],
+    rows: rows.map((row) => [
+      ...[row.name, row.id, row.clusterId, String(row.partitions.length)],
+      String(row.partitions.reduce((sum, { start, end }) => sum + end - start, 0)),
+      roughBytes(row.bytes),
+      ago(row.copiedAtMs),
+      newestRecordsIn(row),
+      [
+        ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
+        ...(lackingIn(row) === '' ? [] : [`no backup of ${lackingIn(row)}`]),
+        ...(row.hasSetAside ? ['more with --set-aside'] : []),
+        ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
+          ? ['has timestamps in the future']
+          : []),
+        ...(row.expiredBytes === 0
+          ? []
+          : [`${roughBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
+        ...(restoreKey in row.config ? ['being restored'] : []),
+      ].join(', '),
+    ]),
+  })
+  const problems = [
+    ...unreadable.map(describeUnreadable),
+    ...topics.flatMap(({ facts, damaged }) => damaged.map((one) => lossSentence(facts.name, one))),
+  ]
+  if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
+  if (rows.length === 0)
+    shell.note(
+      'No backups found. Check that the URL and prefix match those of the nodes, and that a topic has remote.storage.enable=true.',
+    )
+}
+
+interface BackupSummary {
+  readonly name: string
+  readonly id: string
+  readonly clusterId: string
+  readonly config: Readonly<Record<string, string>>
+  readonly bytes: number
+  /** The last upload of any partition. It is recent, too, while uploads are hours behind. */
+  readonly copiedAtMs: number | null
+  /** The greatest timestamp of a record in the store. */
+  readonly newestRecordAtMs: number | null
+  readonly deletedAtMs: number | null
+  readonly hasSetAside: boolean
+  /** The bytes that are older than the topic's `retention.ms`. */
+  readonly expiredBytes: number
+  /** Partitions that have no manifest: their leaders never reached the store, or it has lost or damaged them. */
+  readonly partitionsWithoutCopy: readonly number[]
+  readonly partitions: readonly {
+    readonly start: number
+    readonly end: number
+    readonly copiedAtMs: number | null
+    readonly newestRecordAtMs: number | null
+  }[]
+}
+
+function summaryOf(
+  backup: TopicBackup,
+  topicDefaults: Readonly<Record<string, string>>,
+): BackupSummary {
+  const { facts, topicId, clusterId, manifests, deletedAtMs } = backup
+  const all = [...manifests.values()]
+  const indexes = Array.from({ length: facts.partitionCount }, (_, partition) => partition)
+  const timesOf = (some: typeof all): Pick<BackupSummary, 'copiedAtMs' | 'newestRecordAtMs'> => ({
+    copiedAtMs: latestOf(some.map(({ copiedAtMs }) => copiedAtMs)),
+    newestRecordAtMs: latestOf(
+      some.flatMap(({ objects }) => objects.map(({ maxTimestampMs }) => maxTimestampMs)),
+    ),
+  })
+  return {
+    name: facts.name,
+    id: topicId,
+    clusterId,
+    config: facts.configs,
+    bytes: bytesOf(all.flatMap(({ objects }) => objects)),
+    ...timesOf(all),
+    deletedAtMs: deletedAtMs ?? null,
+    hasSetAside: hasSetAside(backup),
+    expiredBytes: expiredBytes(backup, { ...topicDefaults, ...facts.configs }),
+    partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
+    partitions: indexes.map((partition) => {
+      const manifest = manifests.get(partition)
+      if (manifest === undefined) return { start: 0, end: 0, ...timesOf([]) }
+      return { start: manifest.start, end: endOf(manifest), ...timesOf([manifest]) }
+    }),
+  }
+}
+
+/** Null when there is no time; -1 stands for none. */
+function latestOf(timesMs: readonly number[]): number | null {
+  const atMs = timesMs.reduce((latest, one) => Math.max(latest, one), -1)
+  return atMs < 0 ? null : atMs
+}
+
+/** Such as `5 s to 3 hours ago`: one partition that is up to date must not hide another that is behind. */
+function newestRecordsIn({ partitions }: BackupSummary): string {
+  const nowMs = Date.now()
+  const ages = partitions
+    // A record is at least as old as its upload, whatever its timestamp says.
+    .flatMap(({ newestRecordAtMs: atMs, copiedAtMs }) =>
+      atMs === null ? [] : [Math.min(atMs, copiedAtMs ?? atMs)],
+    )
+    .toSorted((one, other) => other - one)
+    .map((atMs) => roughTime(Math.max(0, nowMs - atMs)))
+  return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
+}
+
+/** Such as `partitions 1, 4`; empty when the store has all. */
+function lackingIn({ partitionsWithoutCopy: lacking }: BackupSummary): string {
+  return lacking.length === 0
+    ? ''
+    : `partition${lacking.length === 1 ? '' : 's'} ${lacking.join(', ')}`
+}

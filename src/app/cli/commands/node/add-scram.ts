@@ -1,0 +1,50 @@
+/** Reads `--add-scram` of `sluice format`, which Kafka's storage tool has, too. */
+import { type UserScramCredentialRecord } from '../../../../core/metadata/records/security.ts'
+import { iterationsMax, iterationsMin, scramMechanisms } from '../../../../core/security/scram.ts'
+import { newCredential } from '../../../../engine/client/security-admin.ts'
+import { CommandError } from '../../../operations/failure.ts'
+
+/** The first users of a cluster, each as `SCRAM-SHA-256=[name=admin,password=secret,iterations=4096]`. */
+export async function firstUsers(
+  texts: readonly string[],
+  note: (text: string) => void,
+): Promise<readonly UserScramCredentialRecord[]> {
+  const { systemPasswords } = await import('../../../../edge/system/system-passwords.ts')
+  return Promise.all(
+    texts.map(async (text): Promise<UserScramCredentialRecord> => {
+      const { mechanism, name, password, iterations } = firstUserIn(text, note)
+      const credential = await newCredential(systemPasswords, mechanism, { password, iterations })
+      return { type: 'user-scram-credential', name, mechanism, ...credential }
+    }),
+  )
+}
+
+/** The fields of one `--add-scram`. Quotes around a value are no part of it, as in Kafka. */
+export function firstUserIn(
+  text: string,
+  note: (text: string) => void,
+): {
+  readonly mechanism: UserScramCredentialRecord['mechanism']
+  readonly name: string
+  readonly password: string
+  readonly iterations: number
+} {
+  const [, word, fields = ''] = /^(SCRAM-SHA-\d+)=\[(.*)\]$/.exec(text.trim()) ?? []
+  const mechanism = scramMechanisms.find((each) => each === word)
+  const valueAt = (field: RegExp): string | undefined =>
+    field.exec(fields)?.[1]?.replace(/^"(.*)"$/, '$1')
+  const name = valueAt(/(?:^|,)name=([^,]+)/) ?? ''
+  // A password may have commas. A salt is left out: the password is the same under a random one.
+  const password = valueAt(/(?:^|,)password=(.+?)(?:,(?:name|iterations|salt)=.*)?$/) ?? ''
+  const count = valueAt(/(?:^|,)iterations=([^,]*)/) ?? `${iterationsMin}`
+  const iterations = Number(/^\d+/.exec(count)?.[0] ?? iterationsMin)
+  const isBounded = iterations >= iterationsMin && iterations <= iterationsMax
+  if (mechanism === undefined || name === '' || password === '' || !isBounded)
+    throw new CommandError(
+      'USAGE',
+      "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with optional iterations=4096 to 16384.",
+    )
+  if (!/^\d+$/.test(count))
+    note(`The iteration count of --add-scram is not an integer. Using ${iterations}.`)
+  return { mechanism, name, password, iterations }
+}

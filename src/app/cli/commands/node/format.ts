@@ -1,0 +1,223 @@
+/** `sluice format`: prepares the directories of a new node, and with them the first voters of the quorum. */
+import { type Command } from 'commander'
+import { clusterId, directoryId, isUuid, nodeId } from '../../../../base/id.ts'
+import { type Settings } from '../../../../core/config/settings.ts'
+import { type FormattedNode, type InitialController } from '../../../../engine/node/format-node.ts'
+import { readConfig } from '../../../config/read-config.ts'
+import { firstUsers } from './add-scram.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { collect, Shell } from '../../shell.ts'
+
+/** The options that name the cluster of a new node and the first voters of its quorum. */
+export interface FirstQuorum {
+  readonly clusterId?: string
+  /** False for a controller that joins a quorum that runs. */
+  readonly initialControllers?: string | false
+  readonly standalone?: boolean
+  /** Users with whom the cluster begins. */
+  readonly addScram?: readonly string[]
+}
+
+interface FormatOptions extends FirstQuorum {
+  readonly config?: string
+  readonly set?: readonly string[]
+  readonly ignoreFormatted?: boolean
+}
+
+const help = `
+Generate each ID with sluice random-uuid. Give every node the same --initial-controllers list.
+
+Examples:
+  sluice format --config cluster/one-node/node-1.properties --standalone
+  sluice format --config cluster/three-node/node-1.properties --cluster-id ID \\
+      --initial-controllers 1@127.0.0.1:7093:DIR1,2@127.0.0.1:7193:DIR2,3@127.0.0.1:7293:DIR3
+  sluice format --config node-1.properties --ignore-formatted   # after adding a directory to log.dirs
+  sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # new controller or empty disk`
+
+/** Adds those options to a command, which is `sluice format` or `sluice start`. */
+export function addFirstQuorum(command: Command): Command {
+  return command
+    .option('--cluster-id <id>', 'cluster ID, the same on every node (default: a random ID)')
+    .option('--initial-controllers <id@host:port:dirid,…>', 'initial voters of the metadata quorum')
+    .option(
+      '--no-initial-controllers',
+      'join a running cluster as an observer, to be added as a voter later',
+    )
+    .option('--standalone', 'make this node the only voter')
+    .option(
+      '--add-scram <user>',
+      "initial user: 'SCRAM-SHA-256=[name=admin,password=…]' (repeatable)",
+      collect,
+    )
+}
+
+export function addCommand(program: Command): void {
+  addFirstQuorum(
+    program
+      .command('format')
+      .description(
+        'Format the storage directories of a new node. Never changes a non-empty directory.',
+      )
+      .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+      .option('--set <key=value>', 'override a setting (repeatable)', collect),
+  )
+    .option('--ignore-formatted', 'skip directories that are already formatted for this node')
+    .addHelpText('after', help)
+    .action(async (options: FormatOptions, command: Command) => {
+      await format(options, Shell.of(command))
+    })
+}
+
+async function format(options: FormatOptions, shell: Shell): Promise<void> {
+  const { settings } = await readConfig({ file: options.config, set: options.set ?? [] })
+  const { cluster, formatted } = await formatWith(settings, options, shell)
+  shell.answer(
+    {
+      clusterId: cluster,
+      nodeId: settings['node.id'],
+      metadata: formatted.metadata,
+      data: formatted.data,
+    },
+    describe(settings, cluster, formatted),
+  )
+}
+
+/**
+ * Formats a node whose metadata directory is not formatted, for `sluice start --format-if-new`, and says so.
+ * If there are other files in its directories, it throws and changes nothing.
+ */
+export async function formatIfNew(
+  settings: Settings,
+  quorum: FirstQuorum,
+  shell: Shell,
+): Promise<void> {
+  if ((await clusterOf(settings)) !== undefined) return
+  const { cluster, formatted } = await formatWith(settings, quorum, shell)
+  shell.note(`Formatted. ${describe(settings, cluster, formatted)}`)
+}
+
+async function formatWith(
+  settings: Settings,
+  options: FirstQuorum & Pick<FormatOptions, 'ignoreFormatted'>,
+  shell: Shell,
+): Promise<{ readonly cluster: string; readonly formatted: FormattedNode }> {
+  const { systemEntropy } = await import('../../../../edge/system/system-entropy.ts')
+  const entropy = systemEntropy()
+  const isAdding = options.ignoreFormatted === true
+  const known = isAdding ? await clusterOf(settings) : undefined
+  const cluster = options.clusterId ?? known ?? entropy.uuid()
+  if (!isUuid(cluster))
+    throw new CommandError(
+      'USAGE',
+      `--cluster-id takes 22 characters of base64url, not '${cluster}'. To generate one: sluice random-uuid`,
+    )
+  const isJoining = options.initialControllers === false
+  if (isJoining && options.standalone === true)
+    throw new CommandError(
+      'USAGE',
+      '--standalone creates a quorum and --no-initial-controllers joins an existing one. Use only one of them.',
+    )
+  const initialControllers =
+    options.standalone === true
+      ? [standalone(settings, entropy.uuid())]
+      : parseControllers(isJoining ? '' : (options.initialControllers ?? ''))
+  if (isJoining && options.clusterId === undefined && known === undefined)
+    throw new CommandError(
+      'USAGE',
+      '--no-initial-controllers needs the --cluster-id of the running cluster. To see it: sluice quorum status',
+    )
+  const isNew = known === undefined && !isJoining
+  if (isNew && settings['process.roles'].includes('controller') && initialControllers.length === 0)
+    throw new CommandError(
+      'USAGE',
+      'A controller needs --initial-controllers, --standalone for a single-node quorum, or --no-initial-controllers to join a running cluster.',
+    )
+  const formatted = await formatHere(settings, {
+    cluster,
+    initialControllers,
+    ignoreFormatted: isAdding,
+    users: options.addScram ?? [],
+    note: shell.note.bind(shell),
+  })
+  return { cluster, formatted }
+}
+
+/** Id of the cluster for which the node's metadata directory is formatted; undefined when it is not. */
+async function clusterOf(settings: Settings): Promise<string | undefined> {
+  const [{ clusterAt, pathsOf }, { storagePorts }] = await Promise.all([
+    import('../../../../engine/node/directories.ts'),
+    import('../../../server/storage-ports.ts'),
+  ])
+  return clusterAt(storagePorts().files, pathsOf(settings).metadata)
+}
+
+async function formatHere(
+  settings: Settings,
+  of: {
+    readonly cluster: string
+    readonly initialControllers: readonly InitialController[]
+    readonly ignoreFormatted: boolean
+    readonly users: readonly string[]
+    readonly note: Shell['note']
+  },
+): Promise<FormattedNode> {
+  const [{ formatNode }, { storagePorts }] = await Promise.all([
+    import('../../../../engine/node/format-node.ts'),
+    import('../../../server/storage-ports.ts'),
+  ])
+  return formatNode({
+    ports: storagePorts(),
+    settings,
+    clusterId: clusterId(of.cluster),
+    nodeId: nodeId(settings['node.id']),
+    initialControllers: of.initialControllers,
+    ignoreFormatted: of.ignoreFormatted,
+    firstUsers: await firstUsers(of.users, of.note),
+  })
+}
+
+function describe(settings: Settings, cluster: string, formatted: FormattedNode): string {
+  const paths = [...formatted.data, formatted.metadata].map(
+    (one) => `  ${one.path} (directory ${one.directoryId})`,
+  )
+  return [`Node ${settings['node.id']} of cluster ${cluster}:`, ...paths].join('\n')
+}
+
+/** This node as the only voter: the address of its controller listener, and a new directory id. */
+function standalone(settings: Settings, directory: string): InitialController {
+  const names = settings['controller.listener.names']
+  const all = [...settings['advertised.listeners'], ...settings.listeners]
+  const own = all.find((listener) => names.includes(listener.split('://')[0] ?? ''))
+  const [, listener = '', host = '', port = ''] =
+    /^([A-Za-z_]+):\/\/\[?(.*?)\]?:(\d+)$/.exec(own ?? '') ?? []
+  if (port === '')
+    throw new CommandError(
+      'USAGE',
+      '--standalone needs a controller listener in the listeners setting.',
+    )
+  return {
+    nodeId: nodeId(settings['node.id']),
+    directoryId: directoryId(directory),
+    endpoint: { listener, host, port: Number(port) },
+  }
+}
+
+function parseControllers(text: string): readonly InitialController[] {
+  return text
+    .split(',')
+    .filter((item) => item !== '')
+    .map((item) => {
+      const [, id = '', host = '', port = '', directory = ''] =
+        /^(\d+)@\[?(.+?)\]?:(\d+):([A-Za-z0-9_-]{22})$/.exec(item.trim()) ?? []
+      if (id === '')
+        throw new CommandError(
+          'USAGE',
+          `--initial-controllers takes id@host:port:directory-id, not '${item}'. To generate a directory ID: sluice random-uuid`,
+        )
+      return {
+        nodeId: nodeId(Number(id)),
+        directoryId: directoryId(directory),
+        endpoint: { listener: 'CONTROLLER', host, port: Number(port) },
+      }
+    })
+}

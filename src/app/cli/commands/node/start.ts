@@ -1,0 +1,60 @@
+/** `sluice start`: runs one node in this process until it is told to stop. */
+import { type Command } from 'commander'
+import { shellWord } from '../../../../core/web/command-line.ts'
+import { prepareProcess } from '../../../server/prepare-process.ts'
+import { addFirstQuorum, type FirstQuorum, formatIfNew } from './format.ts'
+import { collect, Shell } from '../../shell.ts'
+
+interface StartOptions extends FirstQuorum {
+  readonly config?: string
+  readonly set?: readonly string[]
+  readonly formatIfNew?: boolean
+}
+
+export function addCommand(program: Command): void {
+  const start = program
+    .command('start')
+    .description(
+      'Run one node until SIGTERM or Ctrl-C. Prints one READY line on stdout and logs on stderr.',
+    )
+    .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+    .option(
+      '--set <key=value>',
+      'override a setting of the environment or the file (repeatable)',
+      collect,
+    )
+    .option(
+      '--format-if-new',
+      'format the node first if it is unformatted, using the options below',
+    )
+  addFirstQuorum(start)
+    .addHelpText(
+      'after',
+      '\nExamples:\n  sluice start --config cluster/three-node/node-1.properties' +
+        '\n  SLUICE_LOG_LEVEL=debug sluice start --config node.yaml --set node.id=4',
+    )
+    .action(async (options: StartOptions, command: Command) => {
+      const { config, set } = options
+      const shell = Shell.of(command)
+      const { timeoutMs } = shell.options
+      prepareProcess()
+      const { serve } = await import('../../../server/serve.ts')
+      const { readConfig } = await import('../../../config/read-config.ts')
+      const read = await readConfig({ file: config, set: set ?? [] })
+      if (options.formatIfNew === true) await formatIfNew(read.settings, options, shell)
+      await serve(read, timeoutMs).catch((cause: unknown) => {
+        throw withSettingsNamed(cause, options)
+      })
+    })
+}
+
+/**
+ * Gives the `sluice format` at the end of a failure the settings of this start: without them it would format the default directories.
+ * The values of `--set` may be secret, so they are left for the reader to add.
+ */
+function withSettingsNamed(cause: unknown, { config, set }: StartOptions): unknown {
+  if (!(cause instanceof Error) || !cause.message.endsWith(' --ignore-formatted')) return cause
+  if (config !== undefined) cause.message += ` --config ${shellWord(config)}`
+  if (set !== undefined) cause.message += ' --set KEY=VALUE'
+  return cause
+}

@@ -1,0 +1,216 @@
+/** `sluice acl …`: who may do what, with Kafka's names. */
+import { type Command } from 'commander'
+import {
+  type Acl,
+  type AclFilter,
+  type AclOperation,
+  clusterName,
+  operationNames,
+  type ResourceType,
+} from '../../../../core/security/acl.ts'
+import { suggest } from './acl-suggest.ts'
+import { withClient } from '../../connect.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { collect, Shell } from '../../shell.ts'
+
+interface AclOptions {
+  readonly topic?: string
+  readonly group?: string
+  readonly transactionalId?: string
+  readonly cluster?: true
+  readonly prefixed?: true
+  readonly principal?: string
+  readonly host?: string
+  readonly operation?: readonly string[]
+  readonly deny?: true
+  readonly producer?: true
+  readonly consumer?: true
+}
+
+const help = `
+Operations: ${operationNames.join(', ')}.
+Allowing read, write, delete or alter also allows describe. A deny ACL overrides any allow ACL.
+ACLs are enforced only when authorizer.class.name is set on every node.
+
+Examples:
+  sluice acl list
+  sluice acl list --topic orders
+  sluice acl add --principal User:ann --producer --topic orders
+  sluice acl add --principal User:bob --consumer --topic orders --group billing
+  sluice acl add --principal User:eve --operation read --topic audit. --prefixed
+  sluice acl add --principal User:eve --operation read --topic audit.pay --deny
+  sluice acl remove --principal User:ann
+  sluice acl suggest --principal User:bob --since 15m`
+
+export function addCommand(program: Command): void {
+  const acl = program
+    .command('acl')
+    .description('Manage access control lists (ACLs).')
+    .addHelpText('after', help)
+  withFilter(acl.command('list').description('List ACLs, optionally filtered')).action(list)
+  withFilter(acl.command('add').description('Add allow or deny ACLs'))
+    .option('--producer', 'add the ACLs that a producer needs on the topic')
+    .option('--consumer', 'add the ACLs that a consumer needs on the topic and the group')
+    .action(add)
+  withFilter(acl.command('remove').description('Remove all matching ACLs')).action(remove)
+  acl
+    .command('suggest')
+    .description('Suggest ACLs for recently denied requests (requires audit.log.topic)')
+    .option('--principal <User:name>', 'only this principal')
+    .option('--since <duration>', 'how far back to read the audit log', '1h')
+    .action(suggest)
+}
+
+function withFilter(command: Command): Command {
+  return command
+    .option('--principal <User:name>', 'principal; User:* means any user')
+    .option('--operation <operation>', 'operation (repeatable)', collect)
+    .option('--topic <name>', 'topic resource; * means any topic')
+    .option('--group <name>', 'group resource; * means any group')
+    .option('--transactional-id <id>', 'transactional ID resource; * means any ID')
+    .option('--cluster', 'cluster resource')
+    .option('--prefixed', 'treat the resource name as a prefix')
+    .option('--host <address>', 'client IP address that the ACL applies to')
+    .option('--deny', 'deny ACLs instead of allow ACLs')
+}
+
+async function list(options: AclOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const acls = await withClient(shell, async ({ admin }) => {
+    const found = await Promise.all(
+      filtersOf(options).map(async (filter) => admin.acls.list(filter)),
+    )
+    return found.flat()
+  })
+  await answer(shell, acls)
+}
+
+async function add(options: AclOptions, command: Command): Promise<void> {
+  const { principal, host = '*', deny } = options
+  if (principal === undefined)
+    throw new CommandError('USAGE', 'Specify the principal: --principal User:NAME.')
+  const entries = wantedOf(options).map(([resource, operation]): Acl => ({
+    ...resource,
+    patternType: patternOf(options),
+    principal,
+    host,
+    operation,
+    permission: deny === true ? 'deny' : 'allow',
+  }))
+  const shell = Shell.of(command)
+  await withClient(shell, async ({ admin }) => admin.acls.add(entries))
+  await answer(shell, entries)
+}
+
+async function remove(options: AclOptions, command: Command): Promise<void> {
+  const filters = filtersOf(options)
+  if (filters.some((filter) => Object.keys(filter).length === 0))
+    throw new CommandError(
+      'USAGE',
+      'Specify which ACLs to remove: --principal User:NAME, --topic NAME, …',
+    )
+  const shell = Shell.of(command)
+  const removed = await withClient(shell, async ({ admin }) => {
+    const all: Acl[] = []
+    for (const filter of filters) all.push(...(await admin.acls.remove(filter)))
+    return all
+  })
+  await answer(shell, removed)
+}
+
+async function answer(shell: Shell, acls: readonly Acl[]): Promise<void> {
+  await shell.answerTable(acls, {
+    head: ['PRINCIPAL', 'PERMISSION', 'OPERATION', 'RESOURCE', 'HOST'],
+    rows: acls.map((acl) => [
+      ...[acl.principal, acl.permission, acl.operation],
+      `${acl.resourceType} ${acl.name}${acl.patternType === 'prefixed' ? '…' : ''}`,
+      acl.host,
+    ]),
+  })
+}
+
+type AclResource = Pick<Acl, 'resourceType' | 'name'>
+
+function resourcesOf({
+  topic,
+  group,
+  transactionalId,
+  cluster,
+}: AclOptions): readonly AclResource[] {
+  const named: readonly (readonly [ResourceType, string | undefined])[] = [
+    ['topic', topic],
+    ['group', group],
+    ['transactional-id', transactionalId],
+    ['cluster', cluster && clusterName],
+  ]
+  return named.flatMap(([resourceType, name]) =>
+    name === undefined ? [] : [{ resourceType, name }],
+  )
+}
+
+function operationsOf({ operation = [] }: AclOptions): readonly AclOperation[] {
+  return operation.map((text) => {
+    // Kafka writes DescribeConfigs and DESCRIBE_CONFIGS.
+    const plain = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '')
+    const known = operationNames.find((name) => plain(name) === plain(text))
+    if (known !== undefined) return known
+    const all = operationNames.join(', ')
+    throw new CommandError('USAGE', `Unknown operation ${text}. Valid operations: ${all}.`)
+  })
+}
+
+/** The resources and operations to add entries for. */
+function wantedOf(options: AclOptions): readonly (readonly [AclResource, AclOperation])[] {
+  const resources = resourcesOf(options)
+  const { producer, consumer } = options
+  const ready = [
+    ...(producer === true
+      ? ([
+          ['topic', 'write'],
+          ['transactional-id', 'write'],
+        ] as const)
+      : []),
+    ...(consumer === true
+      ? ([
+          ['topic', 'read'],
+          ['group', 'read'],
+        ] as const)
+      : []),
+  ].flatMap(([type, operation]) =>
+    resources
+      .filter(({ resourceType }) => resourceType === type)
+      .map((resource) => [resource, operation] as const),
+  )
+  const operations = operationsOf(options)
+  const wanted = [
+    ...ready,
+    ...resources.flatMap((resource) =>
+      operations.map((operation) => [resource, operation] as const),
+    ),
+  ]
+  if (wanted.length > 0) return wanted
+  throw new CommandError(
+    'USAGE',
+    'Specify an operation and a resource, such as --operation read --topic orders, or --producer --topic orders.',
+  )
+}
+
+function patternOf({ prefixed }: AclOptions): Acl['patternType'] {
+  return prefixed === true ? 'prefixed' : 'literal'
+}
+
+/** One filter for each resource and operation that is named; else one for all. */
+function filtersOf(options: AclOptions): readonly AclFilter[] {
+  const { principal, host, deny, prefixed } = options
+  const common: AclFilter = {
+    ...(principal !== undefined && { principal }),
+    ...(host !== undefined && { host }),
+    ...(deny === true && { permission: 'deny' }),
+    ...(prefixed === true && { patternType: 'prefixed' }),
+  }
+  const resources = resourcesOf(options)
+  const operations = operationsOf(options)
+  const named = resources.length === 0 ? [common] : resources.map((one) => ({ ...common, ...one }))
+  if (operations.length === 0) return named
+  return named.flatMap((filter) => operations.map((operation) => ({ ...filter, operation })))
+}

@@ -1,0 +1,132 @@
+/** `sluice cert …`: an authority and its certificates in one folder, for trying out encryption and for tests. */
+import { X509Certificate } from 'node:crypto'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { type Command } from 'commander'
+import { subjectOf } from '../../../../core/certificate/distinguished-name.ts'
+import { commandLine } from '../../../../core/web/command-line.ts'
+import { type Issued, makeAuthority, makeCertificate } from '../../../../edge/tls/issue.ts'
+import { CertificateProblem } from '../../../../edge/tls/store.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { collect, Shell } from '../../shell.ts'
+import { wholeNumber } from '../../../operations/integers.ts'
+
+interface CertOptions {
+  readonly dir: string
+  readonly days: string
+}
+
+const help = `
+The CA key is not encrypted, and certificates cannot be revoked. In production, use your organisation's CA.
+
+Examples:
+  sluice cert authority                                  # writes certs/ca.pem and certs/ca.key
+  sluice cert issue node-1 --host 10.0.0.1 --host node-1.example.com
+  sluice cert issue ann                                  # client certificate for User:CN=ann`
+
+const dayMs = 86_400_000
+
+export function addCommand(program: Command): void {
+  const cert = program
+    .command('cert')
+    .description('Create TLS certificates for development and tests.')
+    .addHelpText('after', help)
+  cert
+    .command('authority')
+    .description('Create a certificate authority (CA): certificate ca.pem and signing key ca.key')
+    .option('--dir <dir>', 'output directory', 'certs')
+    .option('--name <text>', 'common name of the CA', 'Sluice authority')
+    .option('--days <count>', 'validity period in days', '3650')
+    .action(authority)
+  cert
+    .command('issue <name>')
+    .description('Create or renew NAME.pem, which holds a certificate and its key')
+    .option('--dir <dir>', 'directory of the CA and of the new file', 'certs')
+    .option('--host <name>', 'host name or IP address of the node (repeatable)', collect)
+    .option('--days <count>', 'validity period in days', '365')
+    .action(issue)
+}
+
+function authority(options: CertOptions & { readonly name: string }, command: Command): void {
+  const [file, keyFile] = authorityFiles(options)
+  const taken = [file, keyFile].find((path) => existsSync(path))
+  if (taken !== undefined)
+    throw new CommandError(
+      'FAILED',
+      `${taken} already exists, and certificates may depend on it. Use another --dir.`,
+    )
+  const made = asUsage(() => makeAuthority({ name: options.name, ...timesOf(options) }))
+  mkdirSync(options.dir, { recursive: true })
+  writeFileSync(keyFile, made.key, { mode: 0o600, flag: 'wx' })
+  writeFileSync(file, made.certificate, { flag: 'wx' })
+  const { until } = describe(made)
+  const text = `The CA is valid until ${until}. Distribute ${file} to nodes and clients, and keep ${keyFile} private.`
+  Shell.of(command).answer({ file, keyFile, until }, text)
+}
+
+function issue(
+  name: string,
+  options: CertOptions & { readonly host?: readonly string[] },
+  command: Command,
+): void {
+  if (!/^[\p{L}\p{N}_][\p{L}\p{N}_.@ -]*$/u.test(name) || name.toLowerCase() === 'ca')
+    throw new CommandError(
+      'USAGE',
+      `Invalid certificate name '${name}'. It is also a file name: use letters, digits and _ . @ -, and do not use ca.`,
+    )
+  const [trusted, keyFile] = authorityFiles(options)
+  if (!existsSync(trusted) || !existsSync(keyFile))
+    throw new CommandError(
+      'FAILED',
+      `${resolve(options.dir)} has no ca.pem and ca.key. Specify their directory with --dir, or create them: ${commandLine('cert authority', [], { dir: options.dir })}`,
+    )
+  const by = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
+  const file = resolve(options.dir, `${name}.pem`)
+  const hosts = options.host ?? hostsIn(file)
+  const made = asUsage(() => makeCertificate(by, { name, hosts, ...timesOf(options) }))
+  // A node that runs must never read half of the file.
+  rmSync(`${file}.new`, { force: true })
+  writeFileSync(`${file}.new`, made.certificate + made.key, { mode: 0o600 })
+  renameSync(`${file}.new`, file)
+  const { principal, until } = describe(made)
+  const use =
+    hosts.length === 0
+      ? 'It has no host names, so it is a client certificate.'
+      : `It is valid for ${hosts.join(', ')}.`
+  const text = `${file} holds the certificate and key of ${principal}, valid until ${until}. ${use}`
+  Shell.of(command).answer({ file, principal, hosts, until }, text)
+}
+
+function authorityFiles({ dir }: CertOptions): readonly [certificate: string, key: string] {
+  return [resolve(dir, 'ca.pem'), resolve(dir, 'ca.key')]
+}
+
+/** The hosts of the certificate that is renewed; none where there is none. */
+function hostsIn(file: string): readonly string[] {
+  try {
+    const names = new X509Certificate(readFileSync(file)).subjectAltName?.split(', ') ?? []
+    return names.flatMap((name) => /^(?:DNS|IP Address):(.*)$/.exec(name)?.[1] ?? [])
+  } catch {
+    return []
+  }
+}
+
+function timesOf({ days }: CertOptions): { readonly nowMs: number; readonly validMs: number } {
+  return {
+    nowMs: Date.now(),
+    validMs: dayMs * wholeNumber(days, { what: '--days', min: 1, max: 36_500 }),
+  }
+}
+
+function describe({ certificate }: Issued): { readonly principal: string; readonly until: string } {
+  const { raw, validToDate } = new X509Certificate(certificate)
+  return { principal: `User:${subjectOf(raw)}`, until: validToDate.toISOString() }
+}
+
+function asUsage(make: () => Issued): Issued {
+  try {
+    return make()
+  } catch (cause) {
+    throw cause instanceof CertificateProblem ? new CommandError('USAGE', cause.message) : cause
+  }
+}

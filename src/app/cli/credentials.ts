@@ -1,0 +1,110 @@
+/** Where commands get names, passwords and access tokens: options, the environment, a file, or a prompt that does not show the letters. */
+import { readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline/promises'
+import { Writable } from 'node:stream'
+import { decodeLoosely } from '../../base/encoding.ts'
+import { CommandError } from '../operations/failure.ts'
+
+/** Prints a remark for people. */
+type Note = (text: string) => void
+
+/** The login of a command, as the SDK takes it. */
+export type CommandLogin =
+  | { readonly username: string; readonly password: string }
+  | { readonly token: () => string }
+
+/**
+ * The login of a command: an access token in a file, or `--user NAME` with `SLUICE_PASSWORD` or a file; undefined
+ * without either.
+ */
+export function loginOf(
+  options: Readonly<Record<string, unknown>>,
+  note: Note,
+): CommandLogin | undefined {
+  const { user, passwordFile, tokenFile } = options
+  // Read at every login: whoever renews tokens replaces the file.
+  if (typeof tokenFile === 'string') return { token: () => tokenIn(tokenFile) }
+  if (typeof user !== 'string' || user === '') return undefined
+  if (typeof passwordFile === 'string')
+    return { username: user, password: passwordIn(passwordFile, note) }
+  const password = process.env['SLUICE_PASSWORD']
+  if (password !== undefined) return { username: user, password }
+  throw new CommandError(
+    'USAGE',
+    '--user needs a password: set SLUICE_PASSWORD or use --password-file FILE.',
+  )
+}
+
+/** The beginning of a key or certificate in PEM, and that of an access token (JWT). */
+const secretText = /-----BEGIN |^eyJ[\w-]+\./
+
+/** The bytes of a file with a secret; `-` is standard input. A secret that is given in place of its path is not repeated. */
+export function secretIn(path: string): Uint8Array {
+  if (secretText.test(path))
+    throw new CommandError(
+      'USAGE',
+      'Specify keys, certificates and tokens by file path, not by content.',
+    )
+  try {
+    return readFileSync(path === '-' ? 0 : path)
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    throw new CommandError('USAGE', `Cannot read the file ${path}: ${reason}.`)
+  }
+}
+
+/** Characters of a password that its writer does not see in an editor. */
+const unseen: readonly (readonly [RegExp, string])[] = [
+  [/\0/, 'zero bytes, as in UTF-16'],
+  [/^\uFEFF/, 'a byte-order mark'],
+  [/\uFFFD/, 'a replacement character for bytes that are not UTF-8'],
+  [/\r/, 'a carriage return'],
+]
+
+/**
+ * The first line of a file, read as UTF-8 with nothing taken off; `-` is standard input. A cluster may hold a password
+ * that was set from this very file, so to take off a byte-order mark would lock its user out.
+ */
+export function passwordIn(path: string, note: Note): string {
+  const line = firstLine(Buffer.from(secretIn(path)).toString().split(/\r?\n/), path)
+  const what = unseen.find(([pattern]) => pattern.test(line))?.[1]
+  if (what !== undefined)
+    note(
+      `The password in ${path === '-' ? 'standard input' : path} contains ${what}, which is treated as part of the password. If that is unintended, save a copy as UTF-8 without a byte-order mark and with an LF or CRLF line ending. A password that was set from the original must be set again from the copy.`,
+    )
+  return line
+}
+
+function tokenIn(path: string): string {
+  return firstLine(decodeLoosely(secretIn(path)).split(/[\r\n]/), path)
+}
+
+function firstLine([line = '']: readonly string[], path: string): string {
+  if (line === '') throw new CommandError('USAGE', `The first line of ${path} is empty.`)
+  return line
+}
+
+/** Asks for a new password twice, on a terminal; else takes the first line of standard input. */
+export async function newPassword(username: string, note: Note): Promise<string> {
+  if (!process.stdin.isTTY) return passwordIn('-', note)
+  const password = await ask(`New password for ${username}: `)
+  if (password === '') throw new CommandError('USAGE', 'The password must not be empty.')
+  if ((await ask('Repeat the password: ')) === password) return password
+  throw new CommandError('USAGE', 'The passwords do not match.')
+}
+
+async function ask(question: string): Promise<string> {
+  process.stderr.write(question)
+  const silent = new Writable({
+    write: (_chunk, _encoding, done) => {
+      done()
+    },
+  })
+  const terminal = createInterface({ input: process.stdin, output: silent, terminal: true })
+  try {
+    return await terminal.question('')
+  } finally {
+    terminal.close()
+    process.stderr.write('\n')
+  }
+}

@@ -1,0 +1,124 @@
+/** `sluice consume --group`: records of a topic on stdout, as one member of a group. */
+import { once } from 'node:events'
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { withClient } from '../connect.ts'
+import { CommandError } from '../../operations/failure.ts'
+import { remarkOnPosition } from './offsets.ts'
+import { type RecordPrinter, recordPrinter, schemaLines } from './record-format.ts'
+import { type Shell } from '../shell.ts'
+import { requireTopic } from './topic-rules.ts'
+import { visibleBytes } from '../terminal-escape.ts'
+import { wholeNumber } from '../../operations/integers.ts'
+import { positionOf } from '../../operations/positions.ts'
+import { type SchemaLinesParts } from './schema-lines.ts'
+
+/** The options that a member of a group can have; others are refused by name. */
+export interface MemberOptions {
+  readonly group: string
+  readonly from?: string
+  readonly until?: string
+  readonly max?: string
+  readonly partition?: string
+  readonly format?: string
+  readonly raw?: boolean
+  readonly schemas: boolean
+  readonly isolation: string
+}
+
+/**
+ * Prints records until Ctrl-C, `--max` or `--timeout`, then commits and leaves the group. A record is done
+ * once it is printed.
+ */
+export async function consumeAsMember(
+  topic: string,
+  options: MemberOptions,
+  shell: Shell,
+): Promise<void> {
+  const position = positionOf(options.from ?? 'earliest', '--from')
+  remarkOnPosition(shell, position, '--from')
+  if (typeof position === 'object' && 'beforeEnd' in position) {
+    throw new CommandError(
+      'USAGE',
+      '--from takes earliest, latest, an offset or a time with --group.',
+    )
+  }
+  const { isolation, countMax, writerFor, signal } = printingOf(options, shell)
+  await withClient(shell, async (client) => {
+    await requireTopic(client, topic)
+    const write = await writerFor({ client, topic })
+    const consumer = client.consumer({
+      group: options.group,
+      from: position,
+      isolation,
+      onEvent: ({ type, partitions, cause }) => {
+        if (consumer.isClosed) return // the command ends, as it was told to
+        const names = partitions.map((one) => `${one.topic}-${one.partition}`).join(', ')
+        shell.note(`${type}: ${names}. ${cause}`)
+      },
+    })
+    let count = 0
+    try {
+      if (countMax === 0) return
+      for await (const record of consumer.subscribe(topic, { signal })) {
+        await write(record)
+        record.done()
+        count += 1
+        if (count >= countMax) return
+      }
+    } catch (cause) {
+      if (!signal.aborted) throw cause
+      if (shell.signal.aborted) process.exitCode = shell.endedStatus
+    } finally {
+      await consumer.close()
+    }
+  })
+}
+
+/** How a member of a group of either kind prints, and when it stops. */
+interface Printing {
+  readonly isolation: Isolation
+  readonly countMax: number
+  readonly writerFor: (
+    of: Omit<SchemaLinesParts, 'shell'>,
+  ) => Promise<(record: Parameters<RecordPrinter>[0]) => Promise<void>>
+  /** Aborted by Ctrl-C, and when the time of --timeout is over. */
+  readonly signal: AbortSignal
+}
+
+/** Checks the options that both kinds of members have, and catches Ctrl-C from now on. */
+export function printingOf(options: MemberOptions, shell: Shell): Printing {
+  for (const name of ['until', 'partition'] as const) {
+    if (options[name] === undefined) continue
+    const message = `--${name} cannot be used with --group, because the group assigns the partitions.`
+    throw new CommandError('USAGE', message)
+  }
+  const { isolation } = options
+  if (isolation !== 'committed' && isolation !== 'uncommitted') {
+    throw new CommandError(
+      'USAGE',
+      `--isolation takes committed or uncommitted, not '${isolation}'.`,
+    )
+  }
+  const format = options.format ?? (shell.options.json ? 'json' : 'value')
+  const print = recordPrinter(format)
+  const isQuoted = process.stdout.isTTY && options.raw !== true
+  const countMax =
+    options.max === undefined ? Infinity : wholeNumber(options.max, { what: '--max' })
+  shell.catchInterrupt()
+  shell.endWithReader()
+  const { timeoutMs } = shell.options
+  const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
+  const signal = late === undefined ? shell.signal : AbortSignal.any([shell.signal, late])
+  const writerFor: Printing['writerFor'] = async (of) => {
+    const schemas = options.schemas ? await schemaLines(format, { ...of, shell }) : undefined
+    return async (record) => {
+      if (schemas?.lacks(record) === true) await schemas.learn(record)
+      const printed = schemas?.print(record) ?? print(record)
+      const bytes = isQuoted ? visibleBytes(printed) : printed
+      if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
+        await once(process.stdout, 'drain')
+      }
+    }
+  }
+  return { isolation, countMax, writerFor, signal }
+}

@@ -1,0 +1,40 @@
+/** `sluice consume --share --group`: records of a topic on stdout, as one worker of a share group. */
+import { commandLine } from '../../../core/web/command-line.ts'
+import { withClient } from '../connect.ts'
+import { type MemberOptions, printingOf } from './consume-group.ts'
+import { CommandError } from '../../operations/failure.ts'
+import { type Shell } from '../shell.ts'
+import { positionOf } from '../../operations/positions.ts'
+import { requireTopic } from './topic-rules.ts'
+
+/** Prints records until Ctrl-C, `--max` or `--timeout`. A record is done once it is printed; the others go back. */
+export async function consumeAsWorker(
+  topic: string,
+  options: MemberOptions,
+  shell: Shell,
+): Promise<void> {
+  const from = positionOf(options.from ?? 'earliest', '--from')
+  if (from !== 'earliest' && from !== 'latest') {
+    const to = typeof from === 'object' && 'beforeEnd' in from ? 'OFFSET' : options.from
+    const reset = commandLine('group reset-offsets', [options.group], { topic, to })
+    // For a group that does not exist yet, a reset makes one of consumers, which no worker can join.
+    const message = `--from takes earliest or latest with --share. For another position, let the group consume once, then run: ${reset}`
+    throw new CommandError('USAGE', message)
+  }
+  const { isolation, countMax, writerFor, signal } = printingOf(options, shell)
+  await withClient(shell, async (client) => {
+    await requireTopic(client, topic)
+    const write = await writerFor({ client, topic })
+    if (countMax === 0) return
+    const queue = client.queue(topic, { group: options.group, from, isolation })
+    let count = 0
+    const print: Parameters<typeof queue.run>[0] = async (record) => {
+      await write(record)
+      if (++count >= countMax) await queue.close()
+    }
+    // A record is printed however often other workers have tried it.
+    const retry = { attempts: Number.MAX_SAFE_INTEGER, when: () => false }
+    await queue.run(print, { signal, retry, onFailure: () => 'stop' })
+    if (shell.signal.aborted) process.exitCode = shell.endedStatus
+  })
+}

@@ -1,0 +1,98 @@
+/** Finds partitions without a leader while a topic is read. The command names them and reads the others. */
+import { setTimeout as pause } from 'node:timers/promises'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { type Client } from '../../sdk/client.ts'
+import { describeFailure } from '../../operations/failure.ts'
+import { partitionsOf } from './offsets.ts'
+
+const lookEveryMs = 250
+const triesMax = 4
+/** Codes after which the SDK has waited itself. */
+const isFinal = new Set(['BROKER_UNREACHABLE', 'UNKNOWN_TOPIC_OR_PARTITION'])
+/** When nothing came for so long, the command looks whether partitions lost their leaders. */
+const quietMs = 5000
+
+/**
+ * Asks again when the answer failed because a leader had just died: until the cluster notices, it still
+ * counts as the leader.
+ */
+export async function withLeaders<T>(ask: () => Promise<T>): Promise<T> {
+  for (let left = triesMax; ; left--) {
+    try {
+      return await ask()
+    } catch (cause) {
+      const { code, isRetriable } = describeFailure(cause)
+      if (left === 1 || !isRetriable || isFinal.has(code)) throw cause
+    }
+  }
+}
+
+/**
+ * The partitions to read (all without `text`): those that have a leader, and those that found none within
+ * `patienceMs`.
+ */
+export async function partitionsToRead(
+  client: Client,
+  topic: string,
+  {
+    text,
+    patienceMs,
+    signal,
+  }: {
+    readonly text: string | undefined
+    readonly patienceMs: number
+    readonly signal: AbortSignal
+  },
+): Promise<{ readonly led: readonly number[]; readonly leaderless: readonly number[] }> {
+  const untilMs = performance.now() + patienceMs
+  for (;;) {
+    const { partitions } = await client.admin.describeTopic(topic, { signal })
+    const wanted = partitionsOf(text, { topic, count: partitions.length })
+    const hasLeader = (partition: number): boolean => partitions[partition]?.leader !== undefined
+    const leaderless = wanted.filter((partition) => !hasLeader(partition))
+    if (leaderless.length === 0 || performance.now() > untilMs)
+      return { led: wanted.filter(hasLeader), leaderless }
+    await pause(lookEveryMs, undefined, { signal })
+  }
+}
+
+/** The error that names partitions without a leader. */
+export function leaderlessError(
+  topic: string,
+  partitions: readonly number[],
+  consequence: string,
+): SluiceError {
+  const names = partitions.map((partition) => `${topic}-${partition}`).join(', ')
+  const has = partitions.length === 1 ? 'has' : 'have'
+  const message = `${names} ${has} no leader, ${consequence}: sluice topic describe ${topic}`
+  return new SluiceError('LEADER_NOT_AVAILABLE', message)
+}
+
+/** When nothing came for a while, names once those partitions among the awaited ones that lost their leader. */
+export async function watchLeaders(
+  client: Client,
+  topic: string,
+  reading: {
+    readonly waitsFor: () => readonly number[]
+    readonly heardAtMs: () => number
+    readonly tell: (text: string) => void
+    readonly signal: AbortSignal
+  },
+): Promise<void> {
+  const { signal } = reading
+  const told = new Set<number>()
+  for (;;) {
+    const dueMs = reading.heardAtMs() + quietMs - performance.now()
+    await pause(dueMs > 0 ? dueMs : quietMs, undefined, { signal }).catch(() => undefined)
+    if (signal.aborted) return
+    if (performance.now() - reading.heardAtMs() < quietMs) continue
+    const detail = await client.admin.describeTopic(topic, { signal }).catch(() => undefined)
+    const lost = reading
+      .waitsFor()
+      .filter((partition) => detail?.partitions[partition]?.leader === undefined)
+    const news = detail === undefined ? [] : lost.filter((partition) => !told.has(partition))
+    for (const partition of news) told.add(partition)
+    if (news.length > 0)
+      reading.tell(leaderlessError(topic, news, 'so the command waits for one').message)
+  }
+}

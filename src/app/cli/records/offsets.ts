@@ -1,0 +1,71 @@
+/** Resolves the partitions and positions given on the command line to offsets. */
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { type Client } from '../../sdk/client.ts'
+import { CommandError } from '../../operations/failure.ts'
+import { type Shell } from '../shell.ts'
+import { wholeNumber } from '../../operations/integers.ts'
+import { type StartPosition } from '../../operations/positions.ts'
+
+/** After so long without an answer the caller looks again which brokers lead. */
+const leadersLimitMs = 4000
+
+/** Offsets between these would be times of the years 2001 to 2100, if they were milliseconds. */
+const timeLikeMin = 1e12
+const timeLikeMax = 4.1e12
+
+/** The offset of a position in each partition, or in those of `within`. */
+export async function offsetsOf(
+  client: Client,
+  topic: string,
+  {
+    position,
+    within,
+    isolation = 'uncommitted',
+  }: {
+    readonly position: StartPosition
+    readonly within?: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
+    /** Readers whose end counts: those of committed records go as far as the first open transaction. */
+    readonly isolation?: Isolation
+  },
+): Promise<ReadonlyMap<number, number>> {
+  const { admin } = client
+  const options = within === undefined ? {} : { ...within, timeoutMs: leadersLimitMs }
+  const latest = await admin.listOffsets(topic, { type: 'latest' }, { ...options, isolation })
+  const ends = new Map(latest.map(({ partition, offset }) => [partition, offset ?? 0]))
+  if (typeof position === 'number') return new Map([...ends.keys()].map((key) => [key, position]))
+  if (position === 'latest') return ends
+  if (typeof position === 'object' && 'beforeEnd' in position)
+    return new Map(Array.from(ends, ([key, end]) => [key, Math.max(0, end - position.beforeEnd)]))
+  const question =
+    typeof position === 'object'
+      ? ({ type: 'at-time', ...position } as const)
+      : ({ type: 'earliest' } as const)
+  const found = await admin.listOffsets(topic, question, options)
+  return new Map(
+    found.map(({ partition, offset }) => [partition, offset ?? ends.get(partition) ?? 0]),
+  )
+}
+
+/** The partition that `text` names, which must exist, or all partitions. */
+export function partitionsOf(
+  text: string | undefined,
+  of: { readonly topic: string; readonly count: number },
+): readonly number[] {
+  if (text === undefined) return Array.from({ length: of.count }, (_, index) => index)
+  const partition = wholeNumber(text, { what: '--partition' })
+  if (partition < of.count) return [partition]
+  throw new CommandError(
+    'USAGE',
+    `Topic ${of.topic} has partitions 0 to ${of.count - 1}, not ${partition}.`,
+  )
+}
+
+/** Says how a number was understood that looks like a time in ms but is an offset. */
+export function remarkOnPosition(shell: Shell, position: StartPosition, option: string): void {
+  const isTime = typeof position === 'number' && position >= timeLikeMin && position < timeLikeMax
+  if (!isTime) return
+  const time = new Date(position).toISOString()
+  shell.note(
+    `${option} ${position} is treated as an offset: use @${position} for the time ${time}.`,
+  )
+}

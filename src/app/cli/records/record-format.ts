@@ -1,0 +1,69 @@
+/**
+ * Formats records for `sluice consume`: as their value, as JSON, or by a template. The bytes of a record are
+ * printed as they are.
+ */
+import { utf8 } from '../../../base/bytes.ts'
+import { CommandError } from '../../operations/failure.ts'
+import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import { unescaped } from '../shell.ts'
+import { type SchemaLines, type SchemaLinesParts } from './schema-lines.ts'
+
+/** Makes the text of one record, without the line end. */
+export type RecordPrinter = (record: PrintableRecord) => Uint8Array
+
+const nothing = new Uint8Array(0)
+
+/** The printer for a format: `value`, `json`, or a template with `{key}` and the like. */
+export function recordPrinter(format: string): RecordPrinter {
+  if (format === 'value') return ({ value }) => value ?? nothing
+  if (format === 'json') return (record) => utf8(JSON.stringify(jsonOf(record)))
+  return templatePrinter(format)
+}
+
+/** For the format `json`, what reads and writes records of registered schemas. It is loaded only then. */
+export async function schemaLines(
+  format: string,
+  parts: SchemaLinesParts,
+): Promise<SchemaLines | undefined> {
+  if (format !== 'json') return undefined
+  const { SchemaLines: Lines } = await import('./schema-lines.ts')
+  return new Lines(parts)
+}
+
+const fields: Readonly<Record<string, RecordPrinter>> = {
+  topic: ({ topic }) => utf8(topic),
+  partition: ({ partition }) => utf8(String(partition)),
+  offset: ({ offset }) => utf8(String(offset)),
+  timestamp: ({ timestampMs }) => utf8(new Date(timestampMs).toISOString()),
+  timestampMs: ({ timestampMs }) => utf8(String(timestampMs)),
+  key: ({ key }) => key ?? nothing,
+  value: ({ value }) => value ?? nothing,
+  headers: ({ headers }) =>
+    Buffer.concat(
+      headers.flatMap(({ name, value }, index) => [
+        utf8(`${index === 0 ? '' : ','}${name}=`),
+        value ?? nothing,
+      ]),
+    ),
+}
+
+function templatePrinter(template: string): RecordPrinter {
+  const stranger = [...template.matchAll(/\{(\w*)\}/g)].find(
+    ([, name = '']) => !Object.hasOwn(fields, name),
+  )
+  if (stranger !== undefined || !template.includes('{'))
+    throw new CommandError(
+      'USAGE',
+      `--format takes value, json or a template with ${Object.keys(fields)
+        .map((name) => `{${name}}`)
+        .join(' ')}, not '${template}'.`,
+    )
+  // The parts are texts and names of fields in turn.
+  const printers = unescaped(template)
+    .split(/\{(\w+)\}/)
+    .map((part, index): RecordPrinter => {
+      const bytes = utf8(part)
+      return (index % 2 === 1 ? fields[part] : undefined) ?? (() => bytes)
+    })
+  return (record) => Buffer.concat(printers.map((print) => print(record)))
+}

@@ -1,0 +1,189 @@
+/**
+ * Makes records of the input of `sluice produce`. `--format` says whether a record is a line, a line of JSON,
+ * or a file.
+ */
+import { equalBytes, utf8 } from '../../../base/bytes.ts'
+import { settings } from '../../../core/config/settings.ts'
+import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { pairOf } from '../../config/read-config.ts'
+import { CommandError } from '../../operations/failure.ts'
+import { type EncodedSides, type RecordToSend, recordOfJson } from '../../operations/json-record.ts'
+import { LineLook } from './input-warnings.ts'
+import { plainText, readInputs, splitLines } from './record-lines.ts'
+import { unescaped } from '../shell.ts'
+import { wholeNumber } from '../../operations/integers.ts'
+import { type SchemaLines } from './schema-lines.ts'
+
+/** The options that say how the input becomes records. */
+export interface RecordOptions {
+  readonly format: string
+  readonly keySeparator?: string
+  readonly nullMarker?: string
+  readonly keepCr?: boolean
+  readonly header?: readonly string[]
+  readonly partition?: string
+}
+
+/** A record of the input, or the error because of which it cannot be sent; the others are sent all the same. */
+export interface InputRecord {
+  /** The number of the line, counted from 1 over all files; with `--format file`, that of the file. */
+  readonly number: number
+  readonly record: RecordToSend | SluiceError
+}
+
+/** The largest batch that any topic takes. Lines of JSON may be longer, because of base64 and escapes. */
+const recordBytesMax = settings['message.max.bytes'].max
+const jsonBytesMax = 2 * recordBytesMax
+
+export class RecordInput {
+  readonly #format: 'lines' | 'json' | 'file'
+  readonly #keySeparator: Uint8Array | undefined
+  readonly #nullMarker: Uint8Array | undefined
+  readonly #keepCr: boolean
+  readonly #headers: readonly RecordHeader[] | undefined
+  readonly #partition: number | undefined
+  readonly #look = new LineLook()
+  #lineCount = 0
+  #keyedCount = 0
+  #oldestMs: number | undefined
+
+  /** Throws when options do not go together, before any input is read. */
+  constructor(options: RecordOptions) {
+    const { format, keySeparator, nullMarker, keepCr, header, partition } = options
+    if (format !== 'lines' && format !== 'json' && format !== 'file')
+      throw new CommandError('USAGE', `--format takes lines, json or file, not '${format}'.`)
+    const ofLines = {
+      '--key-separator': keySeparator,
+      '--null-marker': nullMarker,
+      '--keep-cr': keepCr,
+    }
+    const [stray] = Object.entries(ofLines).filter(([, value]) => value !== undefined)
+    if (format !== 'lines' && stray !== undefined)
+      throw new CommandError(
+        'USAGE',
+        `${stray[0]} applies only to --format lines, not to ${format}.`,
+      )
+    if (keySeparator === '')
+      throw new CommandError('USAGE', '--key-separator takes at least one character.')
+    this.#format = format
+    this.#keySeparator = keySeparator === undefined ? undefined : utf8(unescaped(keySeparator))
+    this.#nullMarker = nullMarker === undefined ? undefined : utf8(unescaped(nullMarker))
+    this.#keepCr = keepCr === true
+    this.#headers = header?.map((text) => {
+      const [name, value] = pairOf(text)
+      return { name, value: utf8(value) }
+    })
+    this.#partition =
+      partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
+  }
+
+  /** The records of the files, in order. `-`, or no file, stands for stdin. */
+  async *read(
+    files: readonly string[],
+    signal: AbortSignal,
+    schemas?: SchemaLines,
+  ): AsyncGenerator<InputRecord> {
+    let number = 0
+    const pieces = readInputs(files, signal, (chunks, name) =>
+      this.#format === 'file' ? wholeFile(chunks) : this.#linesOf(chunks, name),
+    )
+    for await (const piece of pieces) {
+      number += 1
+      const encoded =
+        piece !== undefined && schemas?.mayEncode(piece) === true ? await schemas.encode(piece) : {}
+      const record = encoded instanceof SluiceError ? encoded : this.#recordOf(piece, encoded)
+      if (record !== undefined) yield { number, record }
+    }
+  }
+
+  /** The earliest timestamp that a record of the input has; undefined when none has one. */
+  get oldestMs(): number | undefined {
+    return this.#oldestMs
+  }
+
+  /** Sentences about lines that were probably meant otherwise. */
+  remarks(): readonly string[] {
+    const remarks = this.#look.remarks()
+    if (this.#keySeparator === undefined || this.#lineCount === 0 || this.#keyedCount > 0)
+      return remarks
+    const separator = JSON.stringify(Buffer.from(this.#keySeparator).toString())
+    return [...remarks, `No line contains the key separator ${separator}, so no record has a key.`]
+  }
+
+  #linesOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncIterable<Uint8Array | undefined> {
+    const isJson = this.#format === 'json'
+    const bytesMax = isJson ? jsonBytesMax : recordBytesMax
+    return splitLines(plainText(chunks, name), { keepCr: this.#keepCr, bytesMax })
+  }
+
+  /** Undefined for a blank line between lines of JSON. */
+  #recordOf(
+    bytes: Uint8Array | undefined,
+    encoded: EncodedSides,
+  ): RecordToSend | SluiceError | undefined {
+    if (bytes === undefined)
+      return new SluiceError(
+        'MESSAGE_TOO_LARGE',
+        `the record exceeds the maximum of ${recordBytesMax} bytes for any topic`,
+      )
+    if (this.#format === 'json' && isBlank(bytes)) return undefined
+    try {
+      const record = this.#format === 'json' ? recordOfJson(bytes, encoded) : this.#plain(bytes)
+      const { timestampMs } = record
+      if (timestampMs !== undefined)
+        this.#oldestMs = Math.min(timestampMs, this.#oldestMs ?? Infinity)
+      const headers = [record.headers ?? [], this.#headers ?? []].flat() as readonly RecordHeader[]
+      return {
+        ...record,
+        ...(headers.length > 0 && { headers }),
+        ...(this.#partition !== undefined && { partition: this.#partition }),
+      }
+    } catch (cause) {
+      if (cause instanceof SluiceError) return cause
+      throw cause
+    }
+  }
+
+  #plain(bytes: Uint8Array): RecordToSend {
+    if (this.#format === 'file') return { value: bytes }
+    const { key, value } = splitLine(bytes, this.#keySeparator)
+    this.#lineCount += 1
+    this.#look.see(value)
+    if (key !== undefined) this.#keyedCount += 1
+    const isNull = this.#nullMarker !== undefined && equalBytes(value, this.#nullMarker)
+    return { key, value: isNull ? undefined : value }
+  }
+}
+
+/** Splits a line into key and value. Without a separator, or when the line has none, there is no key. */
+export function splitLine(
+  bytes: Uint8Array,
+  separator: Uint8Array | undefined,
+): { readonly key: Uint8Array | undefined; readonly value: Uint8Array } {
+  if (separator === undefined) return { key: undefined, value: bytes }
+  const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(separator)
+  if (at < 0) return { key: undefined, value: bytes }
+  return { key: bytes.subarray(0, at), value: bytes.subarray(at + separator.length) }
+}
+
+/** The bytes of a file as one piece; undefined when they are more than a record may have. */
+async function* wholeFile(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array | undefined> {
+  const pieces: Uint8Array[] = []
+  let length = 0
+  for await (const chunk of chunks) {
+    length += chunk.length
+    if (length > recordBytesMax) {
+      yield undefined
+      return
+    }
+    pieces.push(chunk)
+  }
+  yield Buffer.concat(pieces)
+}
+
+function isBlank(bytes: Uint8Array): boolean {
+  return bytes.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d)
+}

@@ -1,0 +1,171 @@
+/**
+ * Reads the input of `sluice produce` as bytes, from files or stdin, and cuts it into lines. Bytes are
+ * decoded only after a byte-order mark which says that they are UTF-16. A line ends at a line feed; a
+ * carriage return before that is not part of it.
+ */
+import { createReadStream, fstatSync } from 'node:fs'
+import { access, constants, stat } from 'node:fs/promises'
+import { type Readable } from 'node:stream'
+import { concatBytes, utf8 } from '../../../base/bytes.ts'
+import { encodingOf, mayBecomeMark } from '../../../base/encoding.ts'
+import { CommandError } from '../../operations/failure.ts'
+
+/** How the input is cut into lines. */
+export interface LineCut {
+  /** Keeps a carriage return before the line feed as part of the line. */
+  readonly keepCr: boolean
+  /** The bytes of a longer line are skipped and not kept in memory. */
+  readonly bytesMax: number
+}
+
+type Decoder = InstanceType<typeof TextDecoder>
+
+const lineFeed = 0x0a
+const carriageReturn = 0x0d
+const stdin = '-'
+const nothing = Buffer.alloc(0)
+
+/** Throws when an input cannot be read, before any record is sent. */
+export async function checkInputs(files: readonly string[]): Promise<void> {
+  const inputs = inputsOf(files)
+  if (inputs.filter((file) => file === stdin).length > 1)
+    throw new CommandError('USAGE', 'The input - (stdin) can be read only once.')
+  for (const file of inputs) {
+    const isDirectory = file === stdin ? fstatSync(0).isDirectory() : await check(file)
+    if (!isDirectory) continue
+    throw new CommandError('USAGE', `The input ${nameOf(file)} is a directory: specify files.`)
+  }
+}
+
+/**
+ * Calls `read` with the bytes of each file, in order, and passes its results on. `-`, or no file, stands for
+ * stdin. Ends early and without an error when `signal` aborts.
+ */
+export async function* readInputs<T>(
+  files: readonly string[],
+  signal: AbortSignal,
+  read: (chunks: AsyncIterable<Uint8Array>, name: string) => AsyncIterable<T>,
+): AsyncGenerator<T> {
+  const isOver = (): boolean => signal.aborted
+  for (const file of inputsOf(files)) {
+    if (isOver()) return
+    const input: Readable = file === stdin ? process.stdin : createReadStream(file)
+    const end = (): void => {
+      input.destroy()
+    }
+    signal.addEventListener('abort', end, { once: true })
+    try {
+      yield* read(input, nameOf(file)) // streams without encoding give bytes
+    } catch (cause) {
+      if (isOver()) return
+      if (cause instanceof CommandError) throw cause
+      throw new CommandError(
+        'FAILED',
+        `The input ${nameOf(file)} cannot be read: ${reasonOf(cause)}.`,
+      )
+    } finally {
+      signal.removeEventListener('abort', end)
+      input.destroy()
+    }
+  }
+}
+
+/** The input as UTF-8, without its byte-order mark. Without such a mark, bytes pass unchanged. */
+export async function* plainText(
+  chunks: AsyncIterable<Uint8Array>,
+  name: string,
+): AsyncGenerator<Uint8Array> {
+  let start: Uint8Array | undefined = nothing
+  let decoder: Decoder | undefined
+  for await (const chunk of chunks) {
+    let bytes = chunk
+    if (start !== undefined) {
+      start = start.length === 0 ? chunk : concatBytes([start, chunk])
+      if (mayBecomeMark(start)) continue
+      ;({ bytes, decoder } = opened(start, name))
+      start = undefined
+    }
+    yield decoder === undefined ? bytes : utf8(decoder.decode(bytes, { stream: true }))
+  }
+  if (start !== undefined && start.length > 0) yield opened(start, name).bytes
+  if (decoder !== undefined) yield utf8(decoder.decode())
+}
+
+/**
+ * The lines between line feeds. The bytes after the last one are a line too, unless there are none. Undefined
+ * stands for a line that is too long.
+ */
+export async function* splitLines(
+  chunks: AsyncIterable<Uint8Array>,
+  { keepCr, bytesMax }: LineCut,
+): AsyncGenerator<Uint8Array | undefined> {
+  let pieces: Uint8Array[] = []
+  let heldBytes = 0
+  const hold = (piece: Uint8Array): void => {
+    heldBytes += piece.length
+    if (heldBytes > bytesMax) pieces = []
+    else if (piece.length > 0) pieces.push(piece)
+  }
+  const take = (): Uint8Array | undefined => {
+    const [only = nothing] = pieces
+    const line = pieces.length > 1 ? concatBytes(pieces) : only
+    const isTooLong = heldBytes > bytesMax
+    pieces = []
+    heldBytes = 0
+    return isTooLong ? undefined : line
+  }
+  for await (const bytes of chunks) {
+    let start = 0
+    for (let at = bytes.indexOf(lineFeed); at >= 0; at = bytes.indexOf(lineFeed, start)) {
+      hold(bytes.subarray(start, at))
+      const line = take()
+      yield keepCr || line?.at(-1) !== carriageReturn ? line : line.subarray(0, -1)
+      start = at + 1
+    }
+    hold(bytes.subarray(start))
+  }
+  if (heldBytes > 0) yield take()
+}
+
+/** The bytes after the byte-order mark, and the decoder for them. */
+function opened(
+  start: Uint8Array,
+  name: string,
+): { readonly bytes: Uint8Array; readonly decoder: Decoder | undefined } {
+  const encoding = encodingOf(start)
+  if ('refused' in encoding)
+    throw new CommandError(
+      'USAGE',
+      `The input ${name} is ${encoding.refused}: convert it to UTF-8, or send its raw bytes with --format file.`,
+    )
+  const bytes = start.subarray(encoding.markBytes)
+  if (encoding.name === 'utf-8') return { bytes, decoder: undefined }
+  return { bytes, decoder: new TextDecoder(encoding.name, { fatal: true, ignoreBOM: true }) }
+}
+
+function inputsOf(files: readonly string[]): readonly string[] {
+  return files.length === 0 ? [stdin] : files
+}
+
+function nameOf(file: string): string {
+  return file === stdin ? 'stdin' : file
+}
+
+/** Whether the file is a directory. Throws when it cannot be read. */
+async function check(file: string): Promise<boolean> {
+  try {
+    await access(file, constants.R_OK)
+    return (await stat(file)).isDirectory()
+  } catch (cause) {
+    throw new CommandError('USAGE', `The input ${file} cannot be read: ${reasonOf(cause)}.`)
+  }
+}
+
+function reasonOf(cause: unknown): string {
+  if (!(cause instanceof Error)) return String(cause)
+  const code = 'code' in cause ? cause.code : undefined
+  if (code === 'ENOENT') return 'it does not exist'
+  if (code === 'ERR_ENCODING_INVALID_ENCODED_DATA')
+    return 'it has a UTF-16 byte-order mark but is not valid UTF-16'
+  return code === 'EACCES' ? 'permission denied' : cause.message
+}

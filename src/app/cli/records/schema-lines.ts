@@ -1,0 +1,148 @@
+/**
+ * Lines of JSON for records of registered schemas. `consume` prints such a value as JSON, with `valueSchemaId` beside it;
+ * `produce` writes a value by that id, and an object without one by the latest schema of the topic's subject. Keys alike.
+ */
+import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import { SchemaError } from '../../../core/schema/bounds.ts'
+import { subjectOf } from '../../../core/schema/framing.ts'
+import {
+  isObject,
+  type Json,
+  JsonNumber,
+  type JsonObject,
+  parseJson,
+  printJson,
+} from '../../../core/schema/json-value.ts'
+import { SluiceError, sluiceErrorOf } from '../../../engine/client/errors.ts'
+import { type Client } from '../../sdk/client.ts'
+import { ReadableRecords } from '../../sdk/readable-records.ts'
+import { type EncodedSides, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import { type Shell } from '../shell.ts'
+
+export interface SchemaLinesParts {
+  readonly client: Client
+  readonly shell: Pick<Shell, 'note'>
+  readonly topic: string
+}
+
+type Side = 'key' | 'value'
+type Sides = Pick<PrintableRecord, Side>
+
+const sides = ['key', 'value'] as const
+/** A line without this has only texts, nulls and base64 for its key and value. */
+const maybeBySchema = /SchemaId"|"(key|value)"\s*:\s*(?![\s"n]|\{\s*"base64")/
+
+export class SchemaLines {
+  readonly #parts: SchemaLinesParts
+  readonly #records: ReadableRecords
+  readonly #latest = new Map<Side, Promise<number | undefined>>()
+
+  constructor(parts: SchemaLinesParts) {
+    this.#parts = parts
+    this.#records = new ReadableRecords(parts.client)
+  }
+
+  /** Whether `learn` has to come before `print`. */
+  lacks({ key, value }: Sides): boolean {
+    return this.#records.lacks(key) || this.#records.lacks(value)
+  }
+
+  async learn({ key, value }: Sides): Promise<void> {
+    for (const bytes of [key, value]) await this.#records.read(bytes)
+    const { failure } = this.#records
+    if (failure !== undefined && failure.code !== 'SCHEMA_REGISTRY_OFF')
+      this.#parts.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
+  }
+
+  /** Undefined for a record that no schema reads. */
+  print(record: PrintableRecord): Uint8Array | undefined {
+    const readable = {
+      key: this.#records.readKnown(record.key),
+      value: this.#records.readKnown(record.value),
+    }
+    if (readable.key === undefined && readable.value === undefined) return undefined
+    const fields = Object.entries(jsonOf(record)).flatMap(([name, plain]) => {
+      const read = name === 'key' || name === 'value' ? readable[name] : undefined
+      if (read === undefined) return [`"${name}":${JSON.stringify(plain)}`]
+      const message =
+        read.message === undefined ? [] : [`"${name}Message":${JSON.stringify(read.message)}`]
+      return [`"${name}":${read.json}`, `"${name}SchemaId":${read.schemaId}`, ...message]
+    })
+    return utf8(`{${fields.join(',')}}`)
+  }
+
+  /** False for most lines that `encode` would leave as they are. */
+  mayEncode(line: Uint8Array): boolean {
+    return maybeBySchema.test(
+      Buffer.from(line.buffer, line.byteOffset, line.length).toString('latin1'),
+    )
+  }
+
+  /** The bytes of the sides that have a schema, or what is wrong with the line. Rejects when the registry does not answer. */
+  async encode(line: Uint8Array): Promise<EncodedSides | SluiceError> {
+    const fields = fieldsOf(line)
+    const encoded: Partial<Record<Side, Uint8Array>> = {}
+    for (const side of sides) {
+      const [json, message] = [fields.get(side), fields.get(`${side}Message`)]
+      try {
+        const schemaId =
+          json === undefined
+            ? undefined
+            : await this.#idFor(side, json, fields.get(`${side}SchemaId`))
+        if (json === undefined || schemaId === undefined) continue
+        const named = typeof message === 'string' && { message }
+        encoded[side] = await this.#records.write({ schemaId, json: printJson(json), ...named })
+      } catch (cause) {
+        const error = sluiceErrorOf(cause, 'querying the schema registry')
+        if (error.code !== 'INVALID_RECORD') throw error
+        return new SluiceError(error.code, `the ${side}: ${error.message}`)
+      }
+    }
+    return encoded
+  }
+
+  async #idFor(side: Side, json: Json, given: Json | undefined): Promise<number | undefined> {
+    if (
+      given instanceof JsonNumber &&
+      /^\d{1,10}$/.test(given.text) &&
+      Number(given.text) < 2 ** 31
+    )
+      return Number(given.text)
+    if (given !== undefined)
+      throw new SluiceError('INVALID_RECORD', `${side}SchemaId is not a valid schema ID`)
+    const isBytes =
+      json === null ||
+      typeof json === 'string' ||
+      (isObject(json) && json.size === 1 && json.has('base64'))
+    if (isBytes) return undefined
+    const latest = this.#latest.get(side) ?? this.#askLatest(side)
+    this.#latest.set(side, latest)
+    return latest
+  }
+
+  /** Undefined when the topic has no schema: then the line is refused as any other. */
+  async #askLatest(side: Side): Promise<number | undefined> {
+    const { client, topic } = this.#parts
+    try {
+      return (await client.admin.schemas.version(subjectOf(topic, side))).id
+    } catch (cause) {
+      if (
+        cause instanceof SluiceError &&
+        ['SUBJECT_NOT_FOUND', 'SCHEMA_REGISTRY_OFF'].includes(cause.code)
+      )
+        return undefined
+      throw cause
+    }
+  }
+}
+
+/** None for a line that is no JSON object: `recordOfJson` says what is wrong with it. */
+function fieldsOf(line: Uint8Array): JsonObject {
+  try {
+    const json = parseJson(textOf(line))
+    return isObject(json) ? json : new Map()
+  } catch (cause) {
+    if (cause instanceof SchemaError || cause instanceof MalformedBytesError) return new Map()
+    throw cause
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Turns errors into what a command prints and exits with: one sentence for people, a code for programs, an
+ * exit status. Every error that reaches the top of the command line passes through `describeFailure` once.
+ */
+
+/** The exit statuses of all commands. Scripts rely on them. */
+export const exitStatus = { done: 0, failed: 1, usage: 2, timedOut: 3, interrupted: 130 } as const
+
+/** An error of the command line itself. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError'
+  readonly code: string
+  readonly status: number
+
+  constructor(code: 'USAGE' | 'TIMED_OUT' | 'INTERRUPTED' | 'FAILED', message: string) {
+    super(message)
+    this.code = code
+    this.status = statusOf(code)
+  }
+}
+
+/** The output and the exit status for an error. */
+export interface CommandFailure {
+  readonly code: string
+  readonly message: string
+  readonly isRetriable: boolean
+  readonly status: number
+}
+
+/** The failure that stands for a thrown error. Decides by its `code`, never by its text. */
+export function describeFailure(cause: unknown): CommandFailure {
+  if (!(cause instanceof Error))
+    return { code: 'FAILED', message: String(cause), isRetriable: false, status: exitStatus.failed }
+  const code = 'code' in cause && typeof cause.code === 'string' ? cause.code : 'FAILED'
+  return {
+    code,
+    message: sentence(cause),
+    isRetriable: 'isRetriable' in cause && cause.isRetriable === true,
+    status: cause instanceof CommandError ? cause.status : statusOf(code, cause.name),
+  }
+}
+
+/**
+ * The exit status for a code. Wrong settings of a node are wrong input of the user (`StartFailure`); those of
+ * a topic are refused by the cluster.
+ */
+function statusOf(code: string, name = ''): number {
+  switch (code) {
+    case 'USAGE':
+    case 'INVALID_ARGUMENT':
+      return exitStatus.usage
+    case 'INVALID_CONFIG':
+      return name === 'StartFailure' ? exitStatus.usage : exitStatus.failed
+    case 'TIMED_OUT':
+    case 'REQUEST_TIMED_OUT':
+    // Brokers look for the controller until the deadline, so this is a time-out.
+    case 'NOT_CONTROLLER':
+      return exitStatus.timedOut
+    case 'INTERRUPTED':
+    case 'CANCELLED':
+      return exitStatus.interrupted
+    default:
+      return exitStatus.failed
+  }
+}
+
+/**
+ * The message as a sentence: it begins with a capital, unless its first word is a name (a setting, `topic-0`,
+ * an address), and ends with a full stop or a command.
+ */
+function sentence(cause: Error): string {
+  const text = cause.message.trim()
+  const isWord = /^[a-z]+[ ,;:]/.test(text)
+  const large = isWord ? text.charAt(0).toUpperCase() + text.slice(1) : text
+  // A full stop behind a command would be copied with it.
+  return /[.!?]\)?$|\bsluice [a-z][^\n]*$/.test(large) ? large : `${large}.`
+}
+
+/** True if a broker did not respond. Other brokers still may. */
+export function isUnreachable(cause: unknown): boolean {
+  return ['BROKER_UNREACHABLE', 'TIMED_OUT'].includes(describeFailure(cause).code)
+}

@@ -1,0 +1,36 @@
+/** The status of brokers and quorum replicas, as both the command line and the JSON API report it. */
+import { type BrokerDescription } from '../../core/api/metadata.ts'
+import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
+
+export type BrokerState = 'running' | 'draining' | 'fenced' | 'stopping'
+
+export function brokerStateOf(broker: BrokerDescription): BrokerState {
+  if (broker.isFenced) return 'fenced'
+  if (broker.inControlledShutdown) return 'stopping'
+  return broker.isDraining === true ? 'draining' : 'running'
+}
+
+export interface ReplicaStatus {
+  readonly id: number
+  readonly directoryId: string
+  readonly logEndOffset: number
+  readonly lag: number
+  readonly lagMs: number
+  readonly lastFetchMs: number
+}
+
+/** A replica of the metadata log as JSON output shows it. */
+export function replicaStatusOf(
+  replica: QuorumReplica,
+  quorum: DescribeQuorumResponse,
+): ReplicaStatus {
+  const leader = quorum.voters.find((one) => one.nodeId === quorum.leaderId)
+  return {
+    id: replica.nodeId,
+    directoryId: replica.directoryId,
+    logEndOffset: replica.logEndOffset,
+    lag: Math.max(0, (leader?.logEndOffset ?? quorum.highWatermark) - replica.logEndOffset),
+    lagMs: replica.lagMs,
+    lastFetchMs: replica.lastFetchMs,
+  }
+}

@@ -1,0 +1,32 @@
+/** Times and places as people type them. */
+import { expect, test } from 'vitest'
+import { instantOf } from '../../../../src/app/operations/times.ts'
+import { positionOf } from '../../../../src/app/operations/positions.ts'
+
+test('a time without a zone is UTC, whether it has a clock time or not', () => {
+  const instants = {
+    '2026-11-23': '2026-11-23T00:00:00.000Z',
+    '2026-11-23T08:00': '2026-11-23T08:00:00.000Z',
+    '2026-11-23 08:00:01': '2026-11-23T08:00:01.000Z',
+    '2026-11-23T08:00:00.5Z': '2026-11-23T08:00:00.500Z',
+    '2026-11-23T08:00:00+01:00': '2026-11-23T07:00:00.000Z',
+    '2026-11-23T08:00-0330': '2026-11-23T11:30:00.000Z',
+    '@1797638400000': '2026-12-19T00:00:00.000Z',
+  }
+  for (const [text, instant] of Object.entries(instants))
+    expect(new Date(instantOf(text) ?? NaN).toISOString()).toBe(instant)
+})
+
+test('a day or an hour that is in no calendar is refused, not moved', () => {
+  const wrong = ['2026-02-31', '2026-02-29', '2026-13-01', '2026-01-01T24:00', '2026-01-01T08:60']
+  for (const text of [...wrong, '2026-01-01T08:00+99:00', '2026-1-1', '26-01-01', 'soon', '@', ''])
+    expect(() => positionOf(text, '--before')).toThrow('--before takes')
+  expect(positionOf('2028-02-29', '--before')).toEqual({ timestampMs: Date.UTC(2028, 1, 29) })
+})
+
+test('a place is an offset, an end, or so many records before the end', () => {
+  const placesOf = (...texts: string[]) => texts.map((text) => positionOf(text, '--from'))
+  expect(placesOf('7', '-10')).toEqual([7, { beforeEnd: 10 }])
+  expect(placesOf('earliest', 'beginning')).toEqual(['earliest', 'earliest'])
+  expect(placesOf('latest', 'end')).toEqual(['latest', 'latest'])
+})
