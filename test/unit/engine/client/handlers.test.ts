@@ -4,9 +4,8 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
-import { errorCodes } from '../../../../src/core/api/error-code.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
-import { SluiceError, type SluiceErrorCode } from '../../../../src/engine/client/errors.ts'
+import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import {
   type HandledRecord,
   type RunOptions,
@@ -290,26 +289,18 @@ test.each(ways)('%s, one bad record among 20 costs only itself', async (way) => 
   }
 })
 
-/** Errors that each record would meet: the run ends with them. */
-const ofProgram: readonly SluiceErrorCode[] = [
-  ...([
-    'UNKNOWN_TOPIC_OR_PARTITION',
-    'INVALID_TOPIC_EXCEPTION',
-    'TOPIC_AUTHORIZATION_FAILED',
-  ] as const),
-  ...(['GROUP_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED', 'CLOSED'] as const),
-  ...(['TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'SASL_AUTHENTICATION_FAILED'] as const),
-  ...(['ILLEGAL_SASL_STATE', 'UNSUPPORTED_SASL_MECHANISM', 'UNSUPPORTED_VERSION'] as const),
-  ...(['INCONSISTENT_CLUSTER_ID', 'INVALID_TRANSACTION_TIMEOUT', 'PRODUCER_FENCED'] as const),
-]
-/** Errors of the record, though the same bytes may have been damaged on their way. */
-const ofRecord: readonly SluiceErrorCode[] = ['CORRUPT_MESSAGE']
-
-function fateOf(code: SluiceErrorCode): 'run ends' | 'tried until it passes' | 'dead letter' {
-  if (ofProgram.includes(code)) return 'run ends'
-  const passes = new SluiceError(code, '').isRetriable && !ofRecord.includes(code)
-  return passes ? 'tried until it passes' : 'dead letter'
-}
+/** One error code of each class. `handler/error-classification.test.ts` checks the class of every code. */
+const outcomes = {
+  TOPIC_AUTHORIZATION_FAILED: 'run ends',
+  NOT_LEADER_OR_FOLLOWER: 'retried until it succeeds',
+  MESSAGE_TOO_LARGE: 'dead letter',
+  // These two have a different class than their `isRetriable` suggests.
+  UNKNOWN_TOPIC_OR_PARTITION: 'run ends',
+  CORRUPT_MESSAGE: 'dead letter',
+  // A transactional run has its own rules for these two when its transaction fails with them.
+  UNKNOWN_MEMBER_ID: 'dead letter',
+  PRODUCER_FENCED: 'run ends',
+} as const
 
 test.each(ways)(
   '%s, an error counts against a record only if the next one would not meet it',
@@ -319,14 +310,7 @@ test.each(ways)(
     await client.admin.createTopic('dead', { partitions: 1 })
     await client.admin.createTopic('t', { partitions: 1 })
     await client.producer().send('t', { value: 'x' })
-    const codes = [
-      ...errorCodes,
-      'TIMED_OUT',
-      'BROKER_UNREACHABLE',
-      'BUFFER_FULL',
-      'CLOSED',
-      'SERIALIZATION_FAILED',
-    ] as const
+    const codes = Object.keys(outcomes) as (keyof typeof outcomes)[]
     // Each code has a group of its own, so all of them wait out the same two seconds.
     const stop = new AbortController()
     setMaxListeners(0, stop.signal)
@@ -346,7 +330,9 @@ test.each(ways)(
     const states = runs.map(({ state }) => state)
     await cluster.waitUntil(() =>
       states.every(({ code, tryCount, failure }) => {
-        return failure !== '' || tryCount >= (fateOf(code) === 'tried until it passes' ? 6 : 3)
+        return (
+          failure !== '' || tryCount >= (outcomes[code] === 'retried until it succeeds' ? 6 : 3)
+        )
       }),
     )
     await cluster.advance(2000)
@@ -360,11 +346,11 @@ test.each(ways)(
     }
     for (const { code, tryCount, failure } of states) {
       if (failure !== '') expect(failure).toContain('wrapped')
-      const otherwise = tryCount === 6 ? 'tried until it passes' : 'dead letter'
+      const otherwise = tryCount === 6 ? 'retried until it succeeds' : 'dead letter'
       const end = failure === '' ? otherwise : 'run ends'
       expect([code, end, groups.includes(code)]).toEqual([
         code,
-        fateOf(code),
+        outcomes[code],
         end === 'dead letter',
       ])
     }
