@@ -14,6 +14,7 @@ import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { unlessDoneBefore } from './lost-answer.ts'
+import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { type Deadline, deadlineOf, leftMs } from './waiting.ts'
 
@@ -111,7 +112,10 @@ export class MirrorAdmin {
    * repeated call returns the same list. `INVALID_REQUEST` for a stopped partition.
    */
   async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
+    checkSelector('mirrors.promote', options, ['from', 'topics', 'now', 'onWaiting'])
     const { now = false, topics: pattern, signal } = options
+    checkType('mirrors.promote', { now }, 'boolean')
+    if (pattern !== undefined) checkType('mirrors.promote', { topics: pattern }, 'string')
     const asking = signal === undefined ? {} : { signal }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
     const until = async (
@@ -154,6 +158,8 @@ export class MirrorAdmin {
    * earliest offsets.
    */
   async restart(topics: string, choice: MirrorChoice = {}): Promise<readonly string[]> {
+    checkType('mirrors.restart', { topics }, 'string')
+    checkSelector('mirrors.restart', choice, ['from'])
     const mirror = narrowed(await this.describe(choice), topics)
     const names = mirror.topics.map(({ name }) => name)
     return this.#alter({ sourceId: mirror.sourceId, action: 'restart', topics: names }, choice)
@@ -164,6 +170,7 @@ export class MirrorAdmin {
    * their end offsets.
    */
   async stop(choice: MirrorChoice = {}): Promise<void> {
+    checkSelector('mirrors.stop', choice, ['from'])
     const { sourceId } = await this.describe(choice)
     // A mirror without topics is gone once it has stopped.
     await this.#alter({ sourceId, action: 'stop', topics: [] }, choice).catch(
@@ -199,6 +206,13 @@ export class MirrorAdmin {
   #deadline(options: CallOptions): Deadline {
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
   }
+}
+
+/** Without this, a JavaScript caller's missing pattern would select every topic, and `now: 'false'` would count as true. */
+function checkType(owner: string, values: object, type: 'string' | 'boolean'): void {
+  const [name] = Object.entries(values).find(([, value]) => typeof value !== type) ?? []
+  if (name !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', `${name} of ${owner} must be a ${type}`)
 }
 
 function chosenMirror(all: readonly MirrorStatus[], from: string | undefined): MirrorStatus {
