@@ -1,7 +1,7 @@
 /**
- * Holds clients to their quotas of bytes, of this node's time, and of changes to topics. A request over a quota is answered, and its client
- * pauses until all is paid for: protocols that can tell a client so do it, for the others the answer comes late. Only changes to topics are
- * refused, and fetches of a client that owes more than pauses make up for. Replicas of other brokers have no quota.
+ * Enforces client quotas on bytes, request time and topic changes. A client over its quota pauses until the excess is paid for: Kafka's
+ * protocol tells it to, and the other protocols delay the response. A delay cannot slow down parallel requests, so a client that owes more
+ * than `owedMsMax` gets no records and has its writes rejected. Replica fetches have no quota.
  */
 import { Budget } from '../../base/budget.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -16,6 +16,8 @@ import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts
 import { type FetchResponse } from '../../core/api/fetch.ts'
 import { type ProduceRequest } from '../../core/api/produce.ts'
 import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
+import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
+import { type ShareFetchResponse } from '../../core/api/share-groups.ts'
 import {
   clientQuotaKeys,
   type ClientQuotaKey,
@@ -114,7 +116,7 @@ export class ClientQuotas {
     budgets: Budgets,
   ): Promise<Outcome<Apis[A]['response']>> {
     const { clock } = this.#options
-    const { api, request, context } = call
+    const { api, context } = call
     const startMs = clock.nowMs()
     const answer = this.#begin(handler, call, budgets) as ReturnType<typeof handler.handle<A>>
     const time = budgets.request_percentage
@@ -122,7 +124,8 @@ export class ClientQuotas {
     const bytes = bytesBudget(api, budgets)
     if (bytes === undefined && time === undefined) return answer
     return answer.then(async (outcome) => {
-      bytes?.spend(bytesOf(api, request, outcome), clock.nowMs())
+      if (outcome.ok && !isWrite(api))
+        bytes?.spend(bytesRead(outcome.value as FetchResponse), clock.nowMs())
       await this.#pause(context, waitMs([bytes, time], clock.nowMs()))
       return outcome
     })
@@ -132,14 +135,45 @@ export class ClientQuotas {
   #begin(
     handler: RequestHandler,
     call: LimitedCall<ApiName>,
-    { controller_mutation_rate: changes, consumer_byte_rate: bytes }: Budgets,
+    budgets: Budgets,
   ): Promise<Outcome<unknown>> {
     const { api, request, context } = call
+    const [changes, bytes] = [budgets.controller_mutation_rate, bytesBudget(api, budgets)]
     if (changes !== undefined && isMutation(api))
       return this.#change(handler, call as LimitedCall<MutationName>, changes)
     if (bytes !== undefined && api === 'fetch')
       return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
-    return handler.handle(api, request, context)
+    if (bytes !== undefined && api === 'share-fetch')
+      return this.#shareFetch(handler, call as LimitedCall<'share-fetch'>, bytes)
+    const refusal = bytes && this.#chargeWrite(call, bytes)
+    return refusal === undefined ? handler.handle(api, request, context) : Promise.resolve(refusal)
+  }
+
+  /** Charges a write before it is handled, so that parallel requests see each other. Kafka clients are paused, never rejected. */
+  #chargeWrite(
+    { api, request, context }: LimitedCall<ApiName>,
+    budget: Budget,
+  ): Refusal | undefined {
+    const nowMs = this.#options.clock.nowMs()
+    const owedMs = budget.waitMs(nowMs)
+    if (owedMs > owedMsMax && context.pause === undefined) {
+      const message = `The produce quota (producer_byte_rate) is exceeded, and nothing was appended: retry in ${owedMs - owedMsMax} ms.`
+      return refuse('THROTTLED', message)
+    }
+    budget.spend(bytesWritten(api, request), nowMs)
+    return undefined
+  }
+
+  /** Limits the records as `#fetch` does. The acknowledgements in the request always pass. */
+  async #shareFetch(
+    handler: RequestHandler,
+    { request, context }: LimitedCall<'share-fetch'>,
+    budget: Budget,
+  ): Promise<Outcome<ShareFetchResponse>> {
+    const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
+    const owesTooMuch = budget.waitMs(this.#options.clock.nowMs()) > owedMsMax
+    const recordCountMax = owesTooMuch ? 0 : request.recordCountMax
+    return handler.handle('share-fetch', { ...request, bytesMax, recordCountMax }, context)
   }
 
   /** Gives a second's worth of records at most, and none to a client that owes too much: as in Kafka, its answer is empty. */
@@ -255,22 +289,22 @@ function waitMs(budgets: readonly (Budget | undefined)[], nowMs: number): number
   return Math.max(...budgets.map((budget) => budget?.waitMs(nowMs) ?? 0))
 }
 
+function isWrite(api: ApiName): boolean {
+  return api === 'produce' || api === 'restore-records'
+}
+
 function bytesBudget(api: ApiName, budgets: Budgets): Budget | undefined {
-  if (api === 'produce') return budgets.producer_byte_rate
+  if (isWrite(api)) return budgets.producer_byte_rate
   return api === 'fetch' || api === 'share-fetch' ? budgets.consumer_byte_rate : undefined
 }
 
-function bytesOf<A extends ApiName>(
-  api: A,
-  request: Apis[A]['request'],
-  outcome: Outcome<Apis[A]['response']>,
-): number {
-  if (api === 'produce') return bytesWritten(request as ProduceRequest)
-  return outcome.ok ? bytesRead(outcome.value as FetchResponse) : 0
-}
-
-function bytesWritten({ partitions }: ProduceRequest): number {
-  return partitions.reduce((sum, { records }) => sum + records.length, 0)
+function bytesWritten(api: ApiName, request: Apis[ApiName]['request']): number {
+  if (api === 'produce')
+    return (request as ProduceRequest).partitions.reduce(
+      (sum, { records }) => sum + records.length,
+      0,
+    )
+  return (request as RestoreRecordsRequest).records.reduce((sum, slice) => sum + slice.length, 0)
 }
 
 function bytesRead({ partitions }: FetchResponse): number {

@@ -102,6 +102,34 @@ test('a consumer gets a second’s worth at a time, and nothing while it owes mo
   expect(handled).toHaveLength(2)
 })
 
+test.each([
+  ['produce', { partitions: [{ records: new Uint8Array(3000) }] }],
+  ['restore-records', { records: [new Uint8Array(1000), new Uint8Array(2000)] }],
+] as const)('parallel %s requests get at most 15 s of quota in advance', async (api, request) => {
+  const { ask, handled, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
+  const flood = async () =>
+    Promise.all(Array.from({ length: 50 }, async () => ask(api, {}, request)))
+  expect((await flood()).at(-1)).toMatchObject({ code: 'THROTTLED' })
+  expect(handled).toHaveLength(6)
+  // A rejected request costs nothing, so 30 s pay for ten more.
+  for (let round = 0; round < 10; round++) {
+    time.nowMs += 3 * second
+    await flood()
+  }
+  expect(handled).toHaveLength(16)
+})
+
+test('a share consumer that is far over its quota can acknowledge, but acquires no records', async () => {
+  const { ask, handled } = quotas([client('a'), 'consumer_byte_rate', '10'])
+  const request = { bytesMax: 1_000_000, recordCountMax: 500 }
+  await ask('share-fetch', {}, request)
+  await ask('share-fetch', {}, request)
+  expect(handled).toMatchObject([
+    { request: { bytesMax: 10, recordCountMax: 500 } },
+    { request: { recordCountMax: 0 } },
+  ])
+})
+
 test('clients without a quota, and brokers that copy, never pause; who only says that it is a broker does', async () => {
   const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '1'])
   const broker = { brokerId: 2 } as unknown as NonNullable<RequestContext['broker']>
