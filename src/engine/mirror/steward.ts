@@ -18,7 +18,14 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { liveBrokers } from './reports.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { askQuotas, type SourceQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
+import {
+  askHiddenGroups,
+  askQuotas,
+  type SourceQuotas,
+  type Survey,
+  survey,
+  syncRequestOf,
+} from './survey.ts'
 
 const timeoutMs = 5000
 const retryMs = 500
@@ -97,7 +104,7 @@ export class Steward {
       await this.#promote({ promoted }, signal)
       return
     }
-    const result = await orFault(this.#survey(layout, chosen))
+    const result = await orFault(this.#survey(layout, chosen, sealed.length > 0))
     const surveyed = result instanceof TransportFault ? undefined : result
     const problems =
       result instanceof TransportFault
@@ -113,7 +120,7 @@ export class Steward {
     if (surveyed === undefined || sealed.length > 0) this.#source.doubt()
   }
 
-  async #survey(layout: SourceLayout, chosen: Chosen): Promise<Survey> {
+  async #survey(layout: SourceLayout, chosen: Chosen, isFinal: boolean): Promise<Survey> {
     const { metadata } = this.#parts
     const { sourceId, settings } = this.#mirror
     // A mirror topic is still copied when the pattern is changed and no longer matches it.
@@ -122,11 +129,16 @@ export class Steward {
     const surveyed = await survey(layout, { ...chosen, topics }, settings.copiesAcls)
     // The mirror needs no permission to see quotas, and each denial would be a line in the source's audit log.
     if (this.#quotas?.isTold !== false) this.#quotas = await askQuotas(layout.link)
+    const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
+    const hidden = checksGroups ? await askHiddenGroups(layout.link) : []
     const { problems, leftOut } = surveyed
     return {
       ...surveyed,
       problems: [...problems, ...this.#quotas.problems],
-      leftOut: { ...leftOut, problems: [...leftOut.problems, ...this.#quotas.problems] },
+      leftOut: {
+        differences: [...leftOut.differences, ...hidden],
+        problems: [...leftOut.problems, ...this.#quotas.problems],
+      },
     }
   }
 

@@ -86,8 +86,21 @@ async function surveyAcls(
       ...(typeof users !== 'string' && { logins: { users } }),
     },
     problems,
-    differences: typeof acls === 'string' ? [{ kind: 'unchecked', message: acls }] : [],
+    differences:
+      typeof acls === 'string' ? [{ kind: 'unchecked', message: acls }, hiddenGroups] : [],
   }
+}
+
+/** ListGroups needs the same permission as DescribeAcls to list every group, but omits groups instead of returning an error. */
+const hiddenGroups: MirrorDifference = {
+  kind: 'unchecked',
+  message:
+    'Committed offsets may be missing: without the Describe permission on the cluster, the source hides the groups that the mirror may not describe.',
+}
+
+/** For a mirror that does not copy ACLs, and so has not yet learned whether it sees all groups. Rejects with `TransportFault`. */
+export async function askHiddenGroups(link: SourceLink): Promise<readonly MirrorDifference[]> {
+  return typeof (await askRights(link)) === 'string' ? [hiddenGroups] : []
 }
 
 /** A topic whose settings are unknown is not created: this cluster's retention could delete what the source keeps. */

@@ -50,6 +50,8 @@ export interface KafkaState {
   /** Groups that ListGroups omits, because their coordinator is moving or the mirror may not describe them. */
   readonly unlistedGroups: ReadonlyMap<string, 'moving' | 'denied'>
   readonly acls: readonly Acl[]
+  /** Whether the mirror lacks Describe on the cluster. */
+  readonly isClusterDenied?: boolean
   readonly users: readonly string[]
   /** Topics whose settings the mirror may not see. */
   readonly deniedTopics: ReadonlySet<string>
@@ -197,7 +199,7 @@ const served: readonly Served[] = [
     groups: groups.map((one) => ({ groupId: one.groupId, ...fetchOffsets(asked, one.groupId) })),
   })),
   serve(describeAclsApi, [1, 3], (_, { kafka }) => ({
-    errorCode: 0,
+    errorCode: kafka.isClusterDenied === true ? errorNumbers.CLUSTER_AUTHORIZATION_FAILED : 0,
     errorMessage: null,
     resources: kafka.acls.map(({ name, principal, host, ...acl }) => ({
       resourceType: resourceTypeNumbers[acl.resourceType],

@@ -30,6 +30,7 @@ export class SimKafka implements KafkaState {
   acls: readonly Acl[] = []
   users: readonly string[] = []
   readonly deniedTopics = new Set<string>()
+  isClusterDenied = false
   /** Brokers that refuse connections, or take requests and never answer. */
   readonly away = new Map<number, 'down' | 'silent'>()
   /** How often an exchange ends with a broken connection, and how often with a flipped bit in its records. */

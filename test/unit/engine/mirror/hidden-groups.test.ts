@@ -1,0 +1,25 @@
+/** A source lists all its groups only to a user who may describe the cluster. Other users get a shorter list and no error. */
+import { expect, test } from 'vitest'
+import { besideKafka } from './stage.ts'
+
+test.each([
+  { mirror: { copiesAcls: true }, isClusterDenied: true, isReported: true },
+  { mirror: { copiesAcls: false }, isClusterDenied: true, isReported: true },
+  { mirror: { copiesAcls: false, groups: '' }, isClusterDenied: true, isReported: false },
+  { mirror: { copiesAcls: false }, isClusterDenied: false, isReported: false },
+])(
+  'a promotion reports that groups may be hidden: $isReported ($mirror, cluster denied: $isClusterDenied)',
+  async ({ mirror, isClusterDenied, isReported }) => {
+    await besideKafka(1, async (stage) => {
+      const { kafka } = stage
+      stage.fill(stage.log(), 3)
+      kafka.commit('billing', 'orders-0', 2)
+      kafka.isClusterDenied = isClusterDenied
+      if (isClusterDenied) kafka.unlistedGroups.set('billing', 'denied')
+      await stage.start(mirror)
+      const { differences } = await stage.mirrors.promote()
+      const hidden = { kind: 'unchecked', message: expect.stringContaining('groups') as unknown }
+      expect(differences).toEqual(isReported ? expect.arrayContaining([hidden]) : [])
+    })
+  },
+)
