@@ -33,3 +33,7 @@ test('a node that a commit did not count may cut those entries for a leader that
 test('faults spare the only snapshot of a node that is installing it', async () => {
   expect((await runRaftSeed({ seed: 179831909323279 })).violations).toEqual([])
 })
+
+test('a node installs the snapshot that its core chose, although an older one arrives meanwhile', async () => {
+  expect((await runRaftSeed({ seed: 179836591278268 })).violations).toEqual([])
+})

@@ -248,7 +248,7 @@ export class SimRaftNode implements WatchedNode {
         this.step({ type: 'response', requestId, response: answer })
       }
       if (answer.loaded === undefined) step()
-      else this.#afterKeeping(this.#snapshots.loaded(), step)
+      else this.#afterKeeping(this.#snapshots.loaded(answer.loaded.snapshot), step)
       return
     }
     if (response.api !== 'quorum-fetch') {
@@ -265,7 +265,7 @@ export class SimRaftNode implements WatchedNode {
 
   #checkOperation(operation: LogOperation): void {
     if (operation.type === 'install-snapshot') {
-      this.#world.checker.installing(this, this.#snapshots.loaded())
+      this.#world.checker.installing(this, this.#snapshots.loaded(operation.snapshot))
     }
     if (operation.type === 'truncate') this.#world.checker.truncating(this, operation.endOffset)
     if (operation.type === 'append-voters') {

@@ -39,7 +39,8 @@ export class RaftSnapshots {
   #applied: SimBatch[] = []
   #hasLostState = false
   #gathered: { readonly snapshot: SnapshotId; readonly batches: readonly SimBatch[] } | undefined
-  #loaded: SimSnapshot | undefined
+  /** Snapshots received from leaders, by end offset. A late response may complete one while another is being installed. */
+  readonly #loaded = new Map<Offset, SimSnapshot>()
 
   constructor(disk: RaftDisk) {
     this.#disk = disk
@@ -94,7 +95,8 @@ export class RaftSnapshots {
   /** Applies what is committed. Where the log starts behind the state, that comes from the leader's snapshot. */
   applyTo(highWatermark: Offset): void {
     const { start, batches } = this.#disk.contents()
-    if (this.#state.offset < start && this.#loaded !== undefined) this.#beginWith(this.#loaded)
+    const installed = this.#loaded.get(start)
+    if (this.#state.offset < start && installed !== undefined) this.#beginWith(installed)
     const { offset: from } = this.#state
     for (const batch of batches.slice(batches.findLastIndex((one) => one.baseOffset < from) + 1)) {
       if (batch.endOffset > highWatermark) return
@@ -144,19 +146,20 @@ export class RaftSnapshots {
     this.#gathered = undefined
     const whole = batches.reduce(applied, emptyState)
     if (whole.chain !== state.chain) return { position: 0, error: 'CORRUPT_MESSAGE' }
-    this.#loaded = { id: snapshot, state: whole, voters, batches, isDamaged: false }
+    const loaded = { id: snapshot, state: whole, voters, batches, isDamaged: false }
+    this.#loaded.set(snapshot.endOffset, loaded)
     return { position: sizeBytes, loaded: { snapshot, voters } }
   }
 
-  /** The leader's snapshot that is to take the place of the log. */
-  loaded(): SimSnapshot {
-    return present(this.#loaded, 'the loaded snapshot')
+  /** A snapshot that was received from a leader. */
+  loaded({ endOffset }: SnapshotId): SimSnapshot {
+    return present(this.#loaded.get(endOffset), 'the loaded snapshot')
   }
 
   /** The process ends. */
   crash(): void {
     this.#gathered = undefined
-    this.#loaded = undefined
+    this.#loaded.clear()
     this.#beginWith(undefined)
   }
 
