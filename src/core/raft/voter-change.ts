@@ -20,6 +20,16 @@ export interface SeenReplica {
   readonly endpoint?: Endpoint
   /** True when it fetches, and had the whole log a moment ago. */
   readonly keepsUp: boolean
+  /** Absent for the leader itself. */
+  readonly fetches?: FetchTimes
+}
+
+/** When a replica has fetched from this leader. */
+interface FetchTimes {
+  readonly firstAtMs: number
+  readonly lastAtMs: number
+  /** A running node would have fetched again by now. `keepsUp` tolerates a much longer pause. */
+  readonly isOverdue: boolean
 }
 
 /** The facts from which the next set follows. */
@@ -55,8 +65,10 @@ function planAdd(
   const observers = replicas.filter(
     ({ key }) => key.nodeId === nodeId && isMeant(change, key) && !voters.has(key),
   )
-  const alive = observers.filter(({ keepsUp }) => keepsUp)
-  const [chosen = observers[0]] = alive
+  const replaced = observers.filter((one) => observers.some((other) => startedAfter(other, one)))
+  const current = observers.filter((one) => !replaced.includes(one))
+  const alive = current.filter(({ keepsUp }) => keepsUp)
+  const [chosen = current[0]] = alive
   const present = voters.ofNode(nodeId)
   if (present !== undefined) return refuseSecondVote(present, chosen)
   if (chosen === undefined) {
@@ -65,6 +77,13 @@ function planAdd(
     return refuse(
       'OPERATION_NOT_ATTEMPTED',
       `No node ${nodeId}${which} is replicating the metadata log. Start it first. To list the replicas, run: sluice quorum replication`,
+    )
+  }
+  const unsure = replaced.find(({ fetches }) => fetches?.isOverdue === false)
+  if (unsure !== undefined) {
+    return refuse(
+      'OPERATION_NOT_ATTEMPTED',
+      `Node ${nodeId} may still be running with its former directory ${unsure.key.directoryId}. Retry shortly.`,
     )
   }
   if (alive.length > 1) {
@@ -81,13 +100,18 @@ function planAdd(
       `Node ${nodeId} is not a controller. Add controller to its process.roles, and configure a controller listener.`,
     )
   }
-  if (!chosen.keepsUp) {
+  if (!chosen.keepsUp || chosen.fetches?.isOverdue === true) {
     return refuse(
       'OPERATION_NOT_ATTEMPTED',
       `Node ${nodeId} has not caught up with the metadata log, or is down. To see its lag, run: sluice quorum replication`,
     )
   }
   return { ok: true, value: new VoterSet([...voters.voters, { ...key, endpoints: [endpoint] }]) }
+}
+
+/** Whether `later` first fetched after the last fetch of `earlier`, as after a disk replacement. Two running nodes overlap. */
+function startedAfter({ fetches: later }: SeenReplica, { fetches: earlier }: SeenReplica): boolean {
+  return later !== undefined && earlier !== undefined && later.firstAtMs > earlier.lastAtMs
 }
 
 /** A node has one vote: two directories of one node could not be told apart by its id. */

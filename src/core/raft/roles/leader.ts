@@ -31,6 +31,7 @@ import { type Next, type Role } from './role.ts'
 interface VoterProgress {
   readonly key: ReplicaKey
   endOffset: Offset
+  readonly firstFetchAtMs: number
   lastFetchAtMs: number
   /** End of the leader's log at that fetch; absent before the first. */
   endThen: Offset | undefined
@@ -256,10 +257,17 @@ export class Leader implements Role {
     }
     const { local } = this.#state
     const sinceMs = nowMs - this.#silentMsMax()
-    const others = this.#replicas.map(({ key, endpoint, hasCaughtUp, caughtUpAtMs }) => ({
-      key,
-      ...(endpoint && { endpoint }),
-      keepsUp: hasCaughtUp && caughtUpAtMs >= sinceMs,
+    // A long poll, then a round trip and a sync, which must fit in an election timeout too.
+    const { fetchWaitMsMax, electionTimeoutMs } = this.#state.times()
+    const others = this.#replicas.map((one) => ({
+      key: one.key,
+      ...(one.endpoint && { endpoint: one.endpoint }),
+      keepsUp: one.hasCaughtUp && one.caughtUpAtMs >= sinceMs,
+      fetches: {
+        firstAtMs: one.firstFetchAtMs,
+        lastAtMs: one.lastFetchAtMs,
+        isOverdue: nowMs - one.lastFetchAtMs > fetchWaitMsMax + electionTimeoutMs,
+      },
     }))
     const replicas = [{ key: local, keepsUp: true }, ...others]
     return planVoterChange(change, { voters: this.#state.voters(), replicas })
@@ -316,6 +324,7 @@ export class Leader implements Role {
     return {
       key,
       endOffset: offset(0),
+      firstFetchAtMs: this.#electedAtMs,
       lastFetchAtMs: this.#electedAtMs,
       endThen: undefined,
       caughtUpAtMs: this.#electedAtMs,
@@ -329,7 +338,7 @@ export class Leader implements Role {
   #progressOf(key: ReplicaKey, nowMs: number): VoterProgress {
     const known = this.#replicas.find((one) => isSameReplica(one.key, key))
     if (known !== undefined) return known
-    const added = this.#unheard(key)
+    const added = { ...this.#unheard(key), firstFetchAtMs: nowMs }
     const kept = this.#replicas.filter(
       (one) => this.#state.voters().has(one.key) || nowMs - one.lastFetchAtMs < observerLifeMs,
     )
