@@ -185,7 +185,7 @@ test('following gives all records from a place on, or a sample with the number t
   }
 })
 
-test('the marker of a transaction is no lag, an open one can be aborted, and dead letters go back', async () => {
+test('a trailing transaction marker does not make a group stuck, an open transaction can be aborted, and dead letters go back', async () => {
   await expect(
     api.ask('POST /groups/{group}/reset', { name: group, asked: { to: '0' } }),
   ).rejects.toThrow('409 NON_EMPTY_GROUP')
@@ -197,7 +197,7 @@ test('the marker of a transaction is no lag, an open one can be aborted, and dea
   await client.admin.groups.resetOffsets('careful', { offset: 1 }, { topic: 'pay' })
   await expect
     .poll(async () => api.ask('GET /groups/{group}', { name: 'careful' }), patiently)
-    .toMatchObject({ lag: 0, standstill: null, partitions: [{ committed: 1, end: 2 }] })
+    .toMatchObject({ lag: 1, standstill: null, partitions: [{ committed: 1, end: 2 }] })
   await api.ask('POST /groups/{group}/reset', { name: 'careful', asked: { shift: -1 } })
   expect(await api.ask('GET /groups/{group}', { name: 'careful' })).toMatchObject({
     lag: 2,

@@ -8,6 +8,7 @@ import { ownNode } from '../../core/api/request-context.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
+import { consumerLag } from '../../core/coordinator/lag.ts'
 import { type BrokerParts } from './broker-parts.ts'
 
 /** One broker tells the lag of at most 5000 partitions of groups, so that a scrape stays small. */
@@ -21,9 +22,7 @@ export interface GroupPosition {
   readonly topic: string
   readonly partition: PartitionIndex
   readonly committed: number
-  /** Absent when the partition's leader did not say. */
-  readonly end?: number
-  /** The number of records that a share group is not done with. It may be done with some behind `committed`. */
+  /** Absent if the partition's leader did not respond. For a share group, the number of unprocessed records. */
   readonly lag?: number
 }
 
@@ -33,10 +32,16 @@ export async function groupProgress(
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
   const positions = await groups.positions(partitionCountMax, timeoutMs)
-  const ends = await endsOf(parts, positions)
+  const [starts, ends] = await Promise.all([
+    endsOf(parts, positions, 'earliest'),
+    endsOf(parts, positions),
+  ])
   const ofConsumers = positions.map(({ group, topic, topicId, partition, committed }) => {
-    const end = ends.get(partitionKey({ topicId, partition }))
-    return { group, topic, partition, committed, ...(end !== undefined && { end }) }
+    const key = partitionKey({ topicId, partition })
+    const [logStart, highWatermark] = [starts.get(key), ends.get(key)]
+    const position = { group, topic, partition, committed }
+    if (logStart === undefined || highWatermark === undefined) return position
+    return { ...position, lag: consumerLag({ committed, logStart, highWatermark }) }
   })
   return [...ofConsumers, ...(await sharePositions(parts, groups))].slice(0, partitionCountMax)
 }

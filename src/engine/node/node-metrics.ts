@@ -142,7 +142,7 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
   return [
     metric(
       'kafka_consumergroup_lag',
-      ofEach(({ committed, end, lag }) => (end === undefined ? lag : Math.max(0, end - committed))),
+      ofEach(({ lag }) => lag),
     ),
     metric(
       'kafka_consumergroup_current_offset',

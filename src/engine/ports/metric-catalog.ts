@@ -114,7 +114,7 @@ export const metricCatalog = {
   ),
 
   kafka_consumergroup_lag: gauge(
-    'Consumer lag: the high watermark minus the committed offset, or the undelivered records of a share group. Exported by the group coordinator.',
+    'Consumer lag: the high watermark minus the committed offset, or minus the log start offset if that is higher. For a share group, the unprocessed records. Exported by the group coordinator.',
     'consumergroup',
     'topic',
     'partition',

@@ -1,6 +1,6 @@
 /**
- * Takes the marker of a transaction out of a group's lag. Many clients commit the offset behind their last record, and the marker behind
- * that has an offset too: such a group would seem to be one record behind, and to stand still, for ever.
+ * Finds groups whose lag consists only of transaction markers and aborted records. Many clients commit the offset after their
+ * last record, which leaves the marker as lag indefinitely. Such a group must not be reported as stuck.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { offset as offsetOf } from '../../../base/id.ts'
@@ -62,16 +62,17 @@ export async function markersAtEnds(
   return markers
 }
 
-export function withoutMarkers(
+/** Advances the next offset of such groups past the markers. Their lag is unchanged. */
+export function skipTrailingMarkers(
   groups: Survey['groups'],
   markers: Survey['markers'],
 ): Survey['groups'] {
-  const mended = (place: GroupPlace): GroupPlace =>
+  const skipped = (place: GroupPlace): GroupPlace =>
     markers.get(keyOf(place)) === true
-      ? { ...place, offset: place.offset + (place.lag ?? 0), lag: 0 }
+      ? { ...place, offset: place.offset + (place.lag ?? 0), hasOnlyMarkers: true }
       : place
   return new Map(
-    Array.from(groups, ([name, group]) => [name, { ...group, places: group.places.map(mended) }]),
+    Array.from(groups, ([name, group]) => [name, { ...group, places: group.places.map(skipped) }]),
   )
 }
 

@@ -12,6 +12,7 @@ import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { clusterOf, placesOf, type SeenTopic } from '../known-topics.ts'
 import { brokerMsMax, offsetsAt } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
+import { consumerLag } from '../../../core/coordinator/lag.ts'
 import {
   type GroupPlace,
   type Survey,
@@ -19,7 +20,7 @@ import {
   type SurveyedPartition,
   type SurveyedTopic,
 } from './surveyed.ts'
-import { markersAtEnds, withoutMarkers } from './markers.ts'
+import { markersAtEnds, skipTrailingMarkers } from './markers.ts'
 
 type FoundPlace = Pick<GroupPlace, 'topicId' | 'partition' | 'committed' | 'shared'> &
   Partial<Pick<GroupPlace, 'lag'>>
@@ -91,7 +92,7 @@ export async function takeSurvey(
   return {
     atMs,
     topics,
-    groups: withoutMarkers(groups, markers),
+    groups: skipTrailingMarkers(groups, markers),
     unheardBrokers: [...unheard].toSorted((one, other) => one - other),
     directories,
     markers,
@@ -228,10 +229,13 @@ function placesOfGroup(
     if (surveyed === undefined) return []
     const { start = 0, end } = surveyed
     const offset = Math.max(committed ?? 0, start)
-    const lag = end === undefined ? undefined : (undoneCount ?? Math.max(0, end - offset))
+    const lag =
+      end === undefined
+        ? undefined
+        : (undoneCount ?? consumerLag({ committed, logStart: start, highWatermark: end }))
     const was = earlier.get(key)
-    const isStill =
-      was !== undefined && was.committed === committed && (was.lag ?? 0) > 0 && lag !== 0
+    const hadBacklog = was !== undefined && (was.lag ?? 0) > 0 && was.hasOnlyMarkers !== true
+    const isStill = hadBacklog && was.committed === committed && lag !== 0
     // A share group gets on behind a record that is not done.
     const stillSinceMs = isStill && shared === undefined ? was.stillSinceMs : atMs
     return {

@@ -28,6 +28,8 @@ export interface GroupPlace {
   /** The next record that it has to deal with. */
   readonly offset: number
   readonly lag: number | undefined
+  /** The lag contains no record to consume, so the group is not stuck. */
+  readonly hasOnlyMarkers?: true
   readonly memberId: string | undefined
   /** Since then it is at this offset while records wait. */
   readonly stillSinceMs: number

@@ -24,6 +24,7 @@ import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
 import { checkReset } from './check-reset.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
+import { consumerLag } from '../../../core/coordinator/lag.ts'
 
 /** A group's progress in one partition. */
 export interface GroupProgress extends TopicPartition {
@@ -31,7 +32,7 @@ export interface GroupProgress extends TopicPartition {
   readonly committed?: Offset
   /** The end offset visible to consumers. */
   readonly end: Offset
-  /** Records between the committed offset and the end offset. Without a commit, all records in the partition. */
+  /** The end offset minus the committed offset, or minus the log start offset if that is higher or there is no commit. */
   readonly lag: number
   /** ID of the member to which the partition is assigned. */
   readonly memberId?: string
@@ -340,8 +341,10 @@ export class GroupAdmin {
       for (const partition of partitions) {
         const facts = factsOf({ topic, partition })
         const end = ends.get(partition) ?? offset(0)
-        const from = Math.max(facts.committed ?? 0, starts.get(partition) ?? 0)
-        rows.push({ topic, partition, ...facts, end, lag: facts.lag ?? Math.max(0, end - from) })
+        const logStart = starts.get(partition) ?? 0
+        const lag =
+          facts.lag ?? consumerLag({ committed: facts.committed, logStart, highWatermark: end })
+        rows.push({ topic, partition, ...facts, end, lag })
       }
     }
     return rows
