@@ -29,6 +29,8 @@ export interface Ballot {
   readonly reportOf: (replica: NodeId) => LogEnd | 'offline' | 'pending' | 'unsupported'
   /** Whether the replica's broker is registered without the replica's directory. */
   readonly isOnLostDisk: (replica: NodeId) => boolean
+  /** Whether a reassignment adds the replica, and it is not known to have every committed record. */
+  readonly isBeingAdded: (replica: NodeId) => boolean
   readonly isActiveFor: (replica: NodeId, ms: number) => boolean
 }
 
@@ -74,6 +76,8 @@ export function ballotOf(
       return report.isOffline === true ? 'offline' : report
     },
     isOnLostDisk: (id) => !hasDirectory(image, partition, id),
+    isBeingAdded: (id) =>
+      partition.addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id),
     isActiveFor: (id, ms) => logReports?.isActiveFor(id, ms) === true,
   }
 }

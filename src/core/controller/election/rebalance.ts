@@ -79,7 +79,7 @@ function describeObstacle(
   if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
   if (obstacle === undefined || isForced) return undefined
   if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
-  return `Its online replicas are empty because their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${place.topic.name} --force`
+  return `Its online replicas are empty because they are new or their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${place.topic.name} --force`
 }
 
 function failed(

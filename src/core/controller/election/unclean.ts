@@ -42,7 +42,7 @@ export interface Candidates {
   readonly pending: readonly NodeId[]
   /** The live replica with the most complete log, as far as the logs are known. */
   readonly best: NodeId | undefined
-  /** `best` has lost its log, and has copied nothing since. */
+  /** `best` has lost its log or is the target of a reassignment, and has copied nothing since. */
   readonly isBestWiped: boolean
 }
 
@@ -56,7 +56,8 @@ export function candidatesOf(ballot: Ballot): Candidates {
     logs.push({ replica, log: typeof report === 'string' ? ballot.uncleanLogOf(replica) : report })
   }
   const isWiped = ({ replica, log }: Candidate): boolean =>
-    isLostLog(ballot.uncleanLogOf(replica)) && log?.endOffset === 0
+    (isLostLog(ballot.uncleanLogOf(replica)) || ballot.isBeingAdded(replica)) &&
+    log?.endOffset === 0
   // A log of unknown length, on a broker of an older release, is preferred to one that is known to be wiped.
   const best = longest(logs.filter((each) => !isWiped(each))) ?? logs[0]
   const live = logs.map(({ replica }) => replica)
@@ -70,7 +71,7 @@ export function candidatesOf(ballot: Ballot): Candidates {
 }
 
 /**
- * Why an unclean election has to wait. `wiped`: the only live replicas are on replaced disks, and the election would
+ * Why an unclean election has to wait. `wiped`: the only live replicas are new or on replaced disks, and the election would
  * erase the log of an offline replica when that returns.
  */
 export function obstacleOf(candidates: Candidates): 'offline' | 'pending' | 'wiped' | undefined {
