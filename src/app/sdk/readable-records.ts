@@ -1,5 +1,6 @@
 /** Shows keys and values that were written by a registered schema as JSON, and writes JSON as such: for the command line and the console. */
 import { RecentMap } from '../../base/recent-map.ts'
+import { type Effort } from '../../core/schema/bounds.ts'
 import { schemaIdAt } from '../../core/schema/framing.ts'
 import { recordJson, type RecordJson } from '../../edge/schema/record-json.ts'
 import { type ClusterView } from '../../engine/client/cluster-view.ts'
@@ -35,15 +36,15 @@ export class ReadableRecords {
     return this.#failure
   }
 
-  /** Undefined for bytes that no schema of the registry reads. Never rejects. */
-  async read(bytes: Uint8Array | undefined): Promise<ReadableValue | undefined> {
+  /** Undefined for bytes that no schema of the registry reads, or that take more than `effort`. Never rejects. */
+  async read(bytes: Uint8Array | undefined, effort?: Effort): Promise<ReadableValue | undefined> {
     const id = this.#lacking(bytes)
     try {
       if (id !== undefined) await this.#translation(id)
     } catch (cause) {
       this.#failure = sluiceErrorOf(cause, 'querying the schema registry')
     }
-    return this.readKnown(bytes)
+    return this.readKnown(bytes, effort)
   }
 
   /** Whether `read` would ask the registry. */
@@ -52,12 +53,14 @@ export class ReadableRecords {
   }
 
   /** As `read`, without asking. */
-  readKnown(bytes: Uint8Array | undefined): ReadableValue | undefined {
+  readKnown(bytes: Uint8Array | undefined, effort?: Effort): ReadableValue | undefined {
     const schemaId = bytes && schemaIdAt(bytes)
     if (bytes === undefined || schemaId === undefined) return undefined
     const translation = this.#known.get(schemaId)
     try {
-      return typeof translation === 'object' ? { schemaId, ...translation.read(bytes) } : undefined
+      return typeof translation === 'object'
+        ? { schemaId, ...translation.read(bytes, effort) }
+        : undefined
     } catch {
       return undefined // the bytes only begin like a record of that schema
     }

@@ -21,14 +21,20 @@ export class SchemaError extends Error {
 
 /** Counts the steps and the depth of the walks for one request. */
 export class Effort {
-  #leftCount = stepCountMax
+  readonly #countMax: number
+  #leftCount: number
   #depth = 0
+
+  constructor(countMax = stepCountMax) {
+    this.#countMax = countMax
+    this.#leftCount = countMax
+  }
 
   /** Throws `SchemaError` when there were too many. */
   spend(count = 1): void {
     this.#leftCount -= count
     if (this.#leftCount < 0)
-      throw new SchemaError(`it takes more than ${stepCountMax} steps to check: simplify it`)
+      throw new SchemaError(`it takes more than ${this.#countMax} steps to check: simplify it`)
   }
 
   /** Runs a step one level further down. */
@@ -43,6 +49,11 @@ export class Effort {
       this.#depth -= 1
     }
   }
+}
+
+/** The extra steps for a name from the schema that a record's JSON repeats. */
+export function stepsOfName(name: string): number {
+  return Math.floor(name.length / 32)
 }
 
 /** `line 3, column 7` for a place in a text. */

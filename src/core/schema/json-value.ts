@@ -2,7 +2,7 @@
  * Reads and prints JSON without loss. `JSON.parse` rounds 9223372036854775807, which is a default of many Avro schemas, moves
  * keys that look like numbers to the front, and has no bound for depth.
  */
-import { depthMax, placeIn, quoted, SchemaError } from './bounds.ts'
+import { depthMax, type Effort, placeIn, quoted, SchemaError } from './bounds.ts'
 
 /** A number as it was written. */
 export class JsonNumber {
@@ -39,8 +39,8 @@ export function textsOf(json: Json | undefined): readonly string[] {
 }
 
 /** Throws `SchemaError` with line and column. A byte-order mark is passed over; of two equal keys the last counts. */
-export function parseJson(text: string): Json {
-  return new JsonParser(text).whole()
+export function parseJson(text: string, effort?: Effort): Json {
+  return new JsonParser(text, effort).whole()
 }
 
 /** Prints without spaces; with `isSorted` the keys of each object come in the order of their characters. */
@@ -69,10 +69,12 @@ const words = new Map([
 
 class JsonParser {
   readonly #text: string
+  readonly #effort: Effort | undefined
   #at = 0
 
-  constructor(text: string) {
+  constructor(text: string, effort: Effort | undefined) {
     this.#text = text
+    this.#effort = effort
   }
 
   whole(): Json {
@@ -83,6 +85,7 @@ class JsonParser {
 
   #value(depth: number): Json {
     if (depth > depthMax) throw new SchemaError(`it is nested more than ${depthMax} deep`)
+    this.#effort?.spend()
     const first = this.#peek()
     if (first === '"') return this.#string()
     if (first === '[') return this.#items(']', () => this.#value(depth + 1))

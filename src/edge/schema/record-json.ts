@@ -11,12 +11,19 @@ import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/frami
 import { parseJson, printJson } from '../../core/schema/json-value.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { jsonCheck } from './json-codec.ts'
+import { spendOnProtobuf } from './protobuf-effort.ts'
 import { indexesOf, messageIn, protobufLibrary, writerFile } from './protobuf-library.ts'
 
 /** Both functions throw errors that say what does not fit. */
 export interface RecordJson {
-  /** A key or value with its head, as JSON on one line. `message` is there for a message of Protobuf that is not its file's first. */
-  readonly read: (bytes: Uint8Array) => { readonly json: string; readonly message?: string }
+  /**
+   * A key or value with its head, as JSON on one line. `message` is there for a message of Protobuf that is not its file's first.
+   * `effort` limits the values that are built.
+   */
+  readonly read: (
+    bytes: Uint8Array,
+    effort?: Effort,
+  ) => { readonly json: string; readonly message?: string }
   readonly write: (json: string, message: string | undefined) => Uint8Array
 }
 
@@ -33,7 +40,9 @@ export function recordJson(id: number, writer: WriterSchema): RecordJson {
 function ofAvro({ schema, imports }: WriterSchema): RecordJson {
   const type = parseAvro({ text: schema.text, imports }, { effort: new Effort(), isNew: false })
   return {
-    read: (bytes) => ({ json: printJson(avroToJson(type, bytes.subarray(headBytes))) }),
+    read: (bytes, effort) => ({
+      json: printJson(avroToJson(type, bytes.subarray(headBytes), effort)),
+    }),
     write: (json) => avroFromJson(type, parseJson(json)),
   }
 }
@@ -41,7 +50,9 @@ function ofAvro({ schema, imports }: WriterSchema): RecordJson {
 function ofJson({ schema, imports }: WriterSchema): RecordJson {
   let check: ReturnType<typeof jsonCheck> | undefined
   return {
-    read: (bytes) => ({ json: printJson(parseJson(textOf(bytes.subarray(headBytes)))) }),
+    read: (bytes, effort) => ({
+      json: printJson(parseJson(textOf(bytes.subarray(headBytes)), effort)),
+    }),
     write: (json) => {
       check ??= jsonCheck(schema.text, { imports })
       const misfit = check(JSON.parse(json))
@@ -56,12 +67,13 @@ function ofProtobuf(writer: WriterSchema): RecordJson {
   const linked = writerFile(writer)
   const { file, types: registry } = linked
   return {
-    read: (bytes) => {
+    read: (bytes, effort) => {
       const { message, at } = messageAt(bytes, {
         top: file.messages,
         nested: (one) => one.nestedMessages,
       })
       if (message === undefined) throw new Error('the schema has no message')
+      if (effort !== undefined) spendOnProtobuf(message, bytes.subarray(at), { registry, effort })
       const options = { registry, useProtoFieldName: true, alwaysEmitImplicit: true }
       const json = toJsonString(message, fromBinary(message, bytes.subarray(at)), options)
       return message === file.messages[0] ? { json } : { json, message: message.typeName }

@@ -14,6 +14,12 @@ export const shownHeaderCountMax = 10_000
 /** A page ends with the record that takes its JSON beyond this size. */
 export const pageBytesMax = 4 * 1024 * 1024
 
+/** Values in the decoded form of one key or value. A larger one is shown only as bytes. */
+export const decodedValueCountMax = 200_000
+
+/** Decoded JSON in one page. Further records are shown only as bytes. */
+export const decodedCharactersMax = 4 * pageBytesMax
+
 /** A record with the length of its JSON. */
 export interface FoundRecord {
   readonly record: RecordView

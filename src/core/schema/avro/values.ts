@@ -7,15 +7,15 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { halfCharacter, isWholeText } from '../../../base/whole-text.ts'
-import { Effort, quoted, SchemaError } from '../bounds.ts'
+import { Effort, quoted, SchemaError, stepsOfName } from '../bounds.ts'
 import { isList, isObject, type Json, JsonNumber, shownJson } from '../json-value.ts'
 import { isWholeOf, notFinite } from './parse.ts'
 import { type AvroRecord, type AvroType, branchName, shownType } from './types.ts'
 
 /** Throws `SchemaError` or `MalformedBytesError`. */
-export function avroToJson(schema: AvroType, bytes: Uint8Array): Json {
+export function avroToJson(schema: AvroType, bytes: Uint8Array, effort = new Effort()): Json {
   const reader = new ByteReader(bytes)
-  const json = read(schema, reader, new Effort())
+  const json = read(schema, reader, effort)
   if (reader.remaining > 0) throw new MalformedBytesError('trailing bytes after the value')
   return json
 }
@@ -32,6 +32,10 @@ export function avroFromJson(schema: AvroType, json: Json): Uint8Array {
 
 function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
   const inner = (type: AvroType): Json => effort.descend(() => read(type, reader, effort))
+  const named = (name: string): string => {
+    effort.spend(stepsOfName(name))
+    return name
+  }
   switch (schema.type) {
     case 'null':
       return null
@@ -51,7 +55,7 @@ function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
       return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')
     }
     case 'enum':
-      return chosen(schema.symbols, reader)
+      return named(chosen(schema.symbols, reader))
     case 'array':
       return readBlocks(reader, () => inner(schema.of))
     case 'map':
@@ -62,14 +66,14 @@ function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
         ),
       )
     case 'record':
-      return new Map(schema.fields.map((field) => [field.name, inner(field.schema)]))
+      return new Map(schema.fields.map((field) => [named(field.name), inner(field.schema)]))
     case 'union': {
       const branch = chosen(schema.branches, reader)
       const value = inner(branch)
       const isPlain = branchFor(schema.branches, value, effort)?.branch === branch
       return isPlain && !isWrapped(schema.branches, value)
         ? value
-        : new Map([[branchName(branch), value]])
+        : new Map([[named(branchName(branch)), value]])
     }
   }
 }
