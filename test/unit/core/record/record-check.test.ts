@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import * as header from '../../../../src/core/record/batch-header.ts'
+import { headerCountMax } from '../../../../src/core/record/batch-reader.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { RecordCheck } from '../../../../src/core/record/record-check.ts'
 
@@ -75,4 +76,18 @@ test('a repacked batch keeps everything but its codec, length and CRC', () => {
   expect(header.compression(packed, 0)).toBe('lz4')
   expect(packed.subarray(header.batchHeaderBytes)).toEqual(records)
   expect(header.repackBatch(packed, 0, { codec: 'none', records: plain })).toEqual(batch)
+})
+
+test('a record has a limited number of headers', () => {
+  const verdictWith = (length: number): unknown => {
+    const headers = Array.from({ length }, () => ({ name: '', value: undefined }))
+    const records = [{ timestampMs: 1, headers }]
+    const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
+    return verdictOn(bytes.subarray(header.batchHeaderBytes), bytes)
+  }
+  expect(verdictWith(headerCountMax)).toBe('sound')
+  expect(verdictWith(headerCountMax + 1)).toHaveProperty(
+    'message',
+    expect.stringContaining(`more than ${headerCountMax} headers`),
+  )
 })

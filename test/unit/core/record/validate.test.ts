@@ -6,7 +6,7 @@ import { setInt32 } from '../../../../src/base/fields.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { writeBatchHeader } from '../../../../src/core/record/batch-header.ts'
 import { BatchWriter, encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { validateClaim } from '../../../../src/core/record/validate.ts'
+import { batchCountMax, validateClaim } from '../../../../src/core/record/validate.ts'
 import { ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
 const limits = { batchBytesMax: 1000, timestampMinMs: 0, timestampMaxMs: Infinity }
@@ -52,3 +52,13 @@ test.each(['none', 'zstd'] as const)(
     expect(validateClaim(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
   },
 )
+
+test('a partition takes a limited number of batches in one request', () => {
+  const batch = batchOfProducer(5)
+  const bytes = Buffer.alloc((batchCountMax + 1) * batch.length, batch)
+  expect(validateClaim(bytes.subarray(batch.length), limits).ok).toBe(true)
+  expect(validateClaim(bytes, limits)).toHaveProperty(
+    'message',
+    expect.stringContaining(`more than ${batchCountMax} batches`),
+  )
+})
