@@ -1,31 +1,49 @@
-/** A node with a 256 MB heap rejects oversized requests of each protocol, and `/livez` keeps responding. */
+/** A node with a 256 MB heap serves the largest requests that it admits, rejects oversized requests of each protocol, and `/livez` keeps responding. */
 import { once } from 'node:events'
 import { gzipSync } from 'node:zlib'
-import { expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { errorNumbers } from '../../src/core/wire/error-numbers.ts'
 import { listGroupsApi } from '../../src/core/wire/schemas/groups.ts'
 import { grpcCall, kafkaFrame, varint } from '../limits/large-requests.ts'
-import { patientQuorum, startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { itemCountMax, sendHttp, type SmallNode, startSmallNode } from '../limits/small-node.ts'
+import { grpcCase } from '../limits/sweep.ts'
 import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
 
+const tooMany = `more than ${itemCountMax}`
+
+let node: SmallNode
+
+beforeAll(async () => {
+  node = await startSmallNode()
+})
+
+afterAll(async () => {
+  await node[Symbol.asyncDispose]()
+})
+
+test('requests just under the item limit are served, also from two connections at once', async () => {
+  const { countMax, build } = grpcCase('list-offsets', ['partitions'])
+  const send = build(countMax)
+  const outcomes = await Promise.all([send(node), send(node)])
+  expect(outcomes).toContain('ok')
+  for (const outcome of outcomes) expect(outcome).toMatch(/^(ok|THROTTLED)/)
+  expect(await sendHttp(node, 'GET /livez')).toMatch(/^200/)
+})
+
+test('a large request that is forwarded to the controller is not throttled by its own items', async () => {
+  const send = grpcCase('list-reassignments', ['partitions']).build(20_000)
+  await expect.poll(async () => send(node), { timeout: 30_000 }).toBe('ok')
+})
+
 test('oversized requests get a clear error, and a huge record is truncated', async () => {
-  vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=256')
-  await using running = await startTemporaryCluster({ nodeCount: 1, set: [patientQuorum] }).finally(
-    () => vi.unstubAllEnvs(),
-  )
-  const port = Number(running.bootstrap.split(':')[1])
-  const http = `http://${running.status.nodes[0]?.http ?? ''}`
-  const post = async (path: string, body: string): Promise<string> =>
-    (await fetch(`${http}${path}`, { method: 'POST', body })).text()
-  await post('/api/v1/topics', '{"name":"t","partitions":1}')
+  const { port, http } = node
+  const post = async (path: string, body: string) => sendHttp(node, `POST ${path}`, body)
 
   const publish = Buffer.concat([Buffer.of(10, 1, 116), Buffer.alloc(60e6, Buffer.of(26, 0))])
-  expect(await grpcCall(port, '/sluice.v1.Log/Publish', [publish])).toContain(
-    'more than 250000 items',
-  )
+  expect(await grpcCall(port, '/sluice.v1.Log/Publish', [publish])).toContain(tooMany)
   expect(await grpcCall(port, '/sluice.v1.Log/Publish', [gzipSync(publish)], 'gzip')).toContain(
-    'more than 250000 items',
+    tooMany,
   )
 
   await using peer = await KafkaPeer.connect(port)
@@ -45,10 +63,10 @@ test('oversized requests get a clear error, and a huge record is truncated', asy
 
   const records = '/api/v1/topics/t/records'
   expect(await post(records, `{"records":${'['.repeat(6e6)}`)).toContain('nested more than 64')
-  expect(await post(records, `{"records":[${'{},'.repeat(2e6)}{}]}`)).toContain('more than 250000')
+  expect(await post(records, `{"records":[${'{},'.repeat(2e6)}{}]}`)).toContain(tooMany)
   expect(await post('/subjects/t-value/versions', '['.repeat(2e6))).toContain('nested more than 64')
 
-  const client = new Client({ bootstrap: running.bootstrap })
+  const client = new Client({ bootstrap: node.bootstrap })
   await client.producer({ compression: 'gzip' }).send('t', { value: new Uint8Array(15e6) })
   await client.close()
   for (const order of ['oldest', 'newest']) {

@@ -2,7 +2,7 @@
 import { settings, type Settings } from '../../core/config/settings.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { limitedCompressor } from '../../edge/compression/limited-compressor.ts'
-import { itemBudgetOf } from '../../core/config/memory-plan.ts'
+import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { memoryLimits } from '../../edge/system/memory-limits.ts'
 import { nodeCallerLogin } from '../../edge/grpc/login/node-caller.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
@@ -67,7 +67,7 @@ export function systemPorts(
     telemetry,
     messageBytesMax,
     heldBytesMax,
-    itemCountMax: itemBudgetOf(memoryLimits().heapBytes),
+    itemLimits: itemLimitsOf(memoryLimits().heapBytes),
     plainDoor,
     entranceTls: tls.entrance,
     isServing,

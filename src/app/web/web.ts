@@ -1,7 +1,7 @@
 /** Puts the door of `edge/http` before the families of routes, for one node, and says which status an error of the SDK is. */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { type WebRefusal } from '../../core/web/admission.ts'
-import { itemBudgetOf } from '../../core/config/memory-plan.ts'
+import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { ItemBudget } from '../../edge/listener/item-budget.ts'
 import { memoryLimits } from '../../edge/system/memory-limits.ts'
 import { WebDoor } from '../../edge/http/web-door.ts'
@@ -33,7 +33,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
     rules: protection.rules,
     logins,
     telemetry,
-    bodyBudget: new ItemBudget(clock, itemBudgetOf(memoryLimits().heapBytes)),
+    bodyBudget: new ItemBudget(clock, itemLimitsOf(memoryLimits().heapBytes)),
     familyOf,
     reachOf: (request) => new Reach(shared, request),
     refusalOf,

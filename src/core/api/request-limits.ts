@@ -6,17 +6,19 @@ import { MalformedBytesError } from '../../base/bytes.ts'
 
 /**
  * Items of one request. An item is an element of a list or map at any depth. A request that names 100,000 partitions, each of
- * another topic, has 200,000.
+ * another topic, has 200,000. A process with a small heap has a lower limit (`config/memory-plan.ts`).
  */
 export const requestItemCountMax = 250_000
 
 /** A broker lists every unclean log when it registers, and a Streams member lists each of its tasks up to three times. */
 const largeRequests = ['RegisterBroker', 'StreamsGroupHeartbeat']
-const largeRequestItemCountMax = 500_000
 
-/** The item limit of a request, by the name that it has in the .proto files and in Kafka's protocol. */
-export function itemCountMaxOf(name: string): number {
-  return largeRequests.includes(name) ? largeRequestItemCountMax : requestItemCountMax
+/**
+ * The item limit of a request, by the name that it has in the .proto files and in Kafka's protocol. `requestCountMax` is the
+ * process's limit for ordinary requests.
+ */
+export function itemCountMaxOf(name: string, requestCountMax: number): number {
+  return largeRequests.includes(name) ? 2 * requestCountMax : requestCountMax
 }
 
 /** A string or opaque byte field counts as one more item for each this many bytes. Record batches do not count. */

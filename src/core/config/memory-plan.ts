@@ -2,6 +2,7 @@
  * Sizes the buffers and caches of a broker process by the memory that it may use. This is the only place that does. The defaults of
  * the settings suit 2 GiB a process and more; with less, they shrink in proportion. A setting that was given is never changed.
  */
+import { requestItemCountMax } from '../api/request-limits.ts'
 import { type Settings, settings as table } from './settings.ts'
 
 const mib = 1024 * 1024
@@ -18,13 +19,16 @@ export const bufferSettings = [
   'remote.log.cache.bytes',
 ] as const
 
-/** Heap that an item of a request takes at most while the request is served, and the same again for everything else. */
-const heapBytesPerItem = 2048
+/**
+ * Heap for each item of a request. The costliest items take 1 to 2 KiB while they are served, response included. A replica
+ * takes three times as much memory, so a request can still name every partition that the process can host.
+ */
+const heapBytesPerItem = 4096
 
 export interface MemoryLimits {
   /** The limit of the container (cgroup v1 or v2), or the memory of the host if that is less. */
   readonly totalBytes: number
-  /** V8's heap limit in this process. */
+  /** V8's heap limit in this process: the size of the old generation, if a flag sets it. */
   readonly heapBytes: number
 }
 
@@ -52,7 +56,17 @@ export function planMemory(
   return { settings: { ...given, ...Object.fromEntries(sized) }, processBytes, brokerHeapMib }
 }
 
-/** The items that the requests of a process with this heap limit may have in flight. */
-export function itemBudgetOf(heapBytes: number): number {
-  return Math.floor(heapBytes / heapBytesPerItem)
+export interface ItemLimits {
+  /** Items of one request. */
+  readonly requestCountMax: number
+  /** Items in flight from which further large requests wait. The request that reaches it is still admitted whole. */
+  readonly inFlightCountMax: number
+}
+
+/** The item limits of a process with this heap limit. */
+export function itemLimitsOf(heapBytes: number): ItemLimits {
+  const count = Math.floor(heapBytes / heapBytesPerItem)
+  const requestCountMax = Math.min(requestItemCountMax, count)
+  const inFlightCountMax = Math.max(count - requestCountMax, Math.floor(count / 4))
+  return { requestCountMax, inFlightCountMax }
 }

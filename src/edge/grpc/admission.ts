@@ -33,7 +33,7 @@ export function admitRequest<T>(
   bytes: Buffer,
 ): Outcome<AdmittedRequest<T>> {
   try {
-    const count = decoder.countItems(bytes)
+    const count = decoder.countItems(bytes, budget.requestCountMax)
     if (decoder.isInternal !== true && count > budget.available(connection)) return throttled
     const request = decoder.readRequest(bytes)
     return { ok: true, value: { request, release: budget.take(connection, count) } }

@@ -13,7 +13,7 @@ import { type WireField, type WireTypes, wireTypesOf } from './mapping/wire-type
 import type { ServiceFile } from './proto.ts'
 
 /** Returns the number of items of an encoded request. Throws `MalformedBytesError`, also for too many. */
-export type CountItems = (bytes: Uint8Array) => number
+export type CountItems = (bytes: Uint8Array, requestCountMax: number) => number
 
 interface FieldRule {
   readonly type: 'varint32' | 'varint64' | 'fixed32' | 'fixed64' | 'message' | LengthType
@@ -55,10 +55,11 @@ const handDecoded = ['ProduceRequest', 'FetchRequest', 'ReplicaFetchRequest']
 
 /** The counter for a message of a service's file. The descriptor is read at the first call. */
 export function itemCounterOf(file: ServiceFile, name: string): CountItems {
-  const countMax = itemCountMaxOf(name.replace(/Request$/, ''))
+  const method = name.replace(/Request$/, '')
   const isHandDecoded = handDecoded.includes(name)
   let rule: MessageRule | undefined
-  return (bytes) => {
+  return (bytes, requestCountMax) => {
+    const countMax = itemCountMaxOf(method, requestCountMax)
     rule ??= messageRuleOf(name, wireTypesOf(file))
     return new RequestWalk(bytes, countMax, isHandDecoded).count(rule)
   }

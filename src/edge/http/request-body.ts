@@ -3,7 +3,6 @@
  * as three bytes, so the text is measured first, and large bodies wait for a budget before they are read.
  */
 import { type IncomingMessage } from 'node:http'
-import { requestItemCountMax } from '../../core/api/request-limits.ts'
 import { type ItemBudget } from '../listener/item-budget.ts'
 import { HttpRefusal } from './routes.ts'
 
@@ -31,7 +30,7 @@ export async function withBody<T>(
   if (Number(length) > bytesMax) throw tooLarge(bytesMax)
   const bytes = chunked === undefined ? Number(length) : bytesMax
   if (bytes <= smallBodyBytes) return use(await readBody(request, bytesMax))
-  const count = Math.min(requestItemCountMax, Math.ceil(bytes / bytesPerItemMin))
+  const count = Math.min(budget.requestCountMax, Math.ceil(bytes / bytesPerItemMin))
   const release = await budget.takeWhenAvailable(count)
   try {
     signal.throwIfAborted()
@@ -63,9 +62,9 @@ function tooLarge(bytesMax: number): HttpRefusal {
 }
 
 /** Undefined for an empty body. A byte order mark is skipped. Throws `HttpRefusal`. */
-export function jsonOf(body: Uint8Array): unknown {
+export function jsonOf(body: Uint8Array, itemCountMax: number): unknown {
   if (body.length === 0) return undefined
-  checkStructure(body)
+  checkStructure(body, itemCountMax)
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body))
   } catch {
@@ -78,7 +77,7 @@ const [quote, backslash, comma, openArray, closeArray, openObject, closeObject] 
   Buffer.from('"\\,[]{}')
 
 /** Counts array elements and object members; an empty array or object counts as one. Other errors are left to the parser. */
-function checkStructure(body: Uint8Array): void {
+function checkStructure(body: Uint8Array, itemCountMax: number): void {
   let depth = 0
   let count = 0
   for (let at = 0; at < body.length; at++) {
@@ -92,8 +91,8 @@ function checkStructure(body: Uint8Array): void {
         const message = `The body is nested more than ${jsonDepthMax} levels deep: send nested data as a string.`
         throw new HttpRefusal(400, 'INVALID_JSON', message)
       }
-      if (count > requestItemCountMax) {
-        const message = `The body has more than ${requestItemCountMax} array elements and object members: split it into smaller requests.`
+      if (count > itemCountMax) {
+        const message = `The body has more than ${itemCountMax} array elements and object members: split it into smaller requests.`
         throw new HttpRefusal(413, 'BODY_TOO_LARGE', message)
       }
     }

@@ -107,7 +107,7 @@ export class WebDoor<Reach> {
         query: new URLSearchParams((request.url ?? '').slice(path.length)),
         header: (name) => headerOf(request, name),
         body,
-        json: () => jsonOf(body),
+        json: () => jsonOf(body, this.#options.bodyBudget.requestCountMax),
         caller: callerOf(request, principal),
         signal: abort.signal,
       }

@@ -199,7 +199,8 @@ export class KafkaConnection {
       this.#answerBare(this.#login, frame)
       return true
     }
-    const decoded = decodeRequest(frame, served, service.itemBudget.available(share))
+    const budget = service.itemBudget
+    const decoded = decodeRequest(frame, served, budget.requestCountMax, budget.available(share))
     if (decoded.type === 'request') this.#begin(decoded, frame.length)
     else if (decoded.type === 'invalid') this.#reject(decoded)
     return decoded.type !== 'wait'

@@ -31,6 +31,7 @@ export interface InvalidRequest {
 export function decodeRequest(
   frame: Uint8Array,
   served: ServedApis,
+  requestCountMax: number,
   availableCount: number,
 ): DecodedRequest | InvalidRequest | { readonly type: 'wait' } {
   let kind: RequestKind | undefined
@@ -40,7 +41,8 @@ export function decodeRequest(
     const api = served.find(header)
     if (typeof api === 'string') return { type: 'invalid', reason: api }
     kind = { header, api }
-    const items = new ItemCounter(Math.min(itemCountMaxOf(api.schema.name), availableCount))
+    const countMax = itemCountMaxOf(api.schema.name, requestCountMax)
+    const items = new ItemCounter(Math.min(countMax, availableCount))
     const codec = codecOf(api.schema, api.schema.request, api.version)
     const request = codec.read(new WireReader(frame, headerReader.at, items))
     return { type: 'request', header, api, request, itemCount: items.count }

@@ -3,10 +3,12 @@
  * for their bytes on the wire.
  *
  * A request is admitted while the budget is not used up, so the total exceeds the budget by one request at most. Beyond that, each
- * connection may have `connectionItemCount` items in flight, so that large requests never block small ones.
+ * connection may have `connectionItemCount` items in flight, so that large requests never block small ones. That allowance
+ * drops to `connectionItemCountMin` when many connections use it at once.
  */
+import type { ItemLimits } from '../../core/config/memory-plan.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
-import { connectionItemCount } from './limits.ts'
+import { connectionItemCount, connectionItemCountMin } from './limits.ts'
 
 /** The items that one connection has in flight. */
 export interface ConnectionItems {
@@ -14,28 +16,38 @@ export interface ConnectionItems {
 }
 
 export class ItemBudget {
+  /** The item limit of one ordinary request. */
+  readonly requestCountMax: number
   readonly #clock: Clock
   readonly #countMax: number
   readonly #waiting = new Set<() => void>()
   #count = 0
+  /** The part of `#count` in requests of at most `connectionItemCount` items. */
+  #smallCount = 0
 
-  constructor(clock: Clock, countMax: number) {
+  constructor(clock: Clock, limits: ItemLimits) {
+    this.requestCountMax = limits.requestCountMax
     this.#clock = clock
-    this.#countMax = countMax
+    this.#countMax = limits.inFlightCountMax
   }
 
   /** The most items that the connection's next request may have to be admitted now. */
   available(connection: ConnectionItems): number {
     if (this.#count < this.#countMax) return Infinity
-    return Math.max(0, connectionItemCount - connection.itemCount)
+    const allowance =
+      this.#smallCount < this.requestCountMax ? connectionItemCount : connectionItemCountMin
+    return Math.max(0, allowance - connection.itemCount)
   }
 
   /** Holds the items of an admitted request until the returned function is called. */
   take(connection: ConnectionItems, count: number): () => void {
+    const smallCount = count <= connectionItemCount ? count : 0
     this.#count += count
+    this.#smallCount += smallCount
     connection.itemCount += count
     const release = (): void => {
       this.#count -= count
+      this.#smallCount -= smallCount
       connection.itemCount -= count
       if (this.#waiting.size > 0 && this.#count < this.#countMax) this.#notify()
     }

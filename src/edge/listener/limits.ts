@@ -36,3 +36,6 @@ export const strangerFrameBytesMax = 512 * 1024
 
 /** Items that a connection may have in flight when the node's item budget is used up (`item-budget.ts`). */
 export const connectionItemCount = 1000
+
+/** The same, when the small requests of all connections together have as many items as the largest request. */
+export const connectionItemCountMin = 20

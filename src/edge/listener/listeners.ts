@@ -19,6 +19,7 @@ import { connectionBytesMax, frameStallMsMax, strangerCountMax } from './limits.
 import { Refusals } from './refusals.ts'
 import { ItemBudget } from './item-budget.ts'
 import { requestItemCountMax } from '../../core/api/request-limits.ts'
+import type { ItemLimits } from '../../core/config/memory-plan.ts'
 import { Strangers } from './strangers.ts'
 
 export interface SocketListenersOptions extends Pick<
@@ -29,10 +30,15 @@ export interface SocketListenersOptions extends Pick<
   readonly telemetry: Telemetry
   /** Most bytes that the connections of all listeners make this process hold, beyond a fair share of each. */
   readonly heldBytesMax: number
-  /** Items that the requests of all listeners may have in flight (`item-budget.ts`). Default: those of one request. */
-  readonly itemCountMax?: number
+  /** For the broker listeners together, and again for the controller listeners. Default: `requestItemCountMax`, for one request and in flight. */
+  readonly itemLimits?: ItemLimits
   /** How to take connections on an encrypted listener of this name. */
   readonly entranceTls?: (listener: string) => EntranceTls | undefined
+}
+
+const defaultItemLimits: ItemLimits = {
+  requestCountMax: requestItemCountMax,
+  inFlightCountMax: requestItemCountMax,
 }
 
 type Shared = Pick<GrpcDoorOptions, 'holdings' | 'flowControl'> & {
@@ -41,9 +47,11 @@ type Shared = Pick<GrpcDoorOptions, 'holdings' | 'flowControl'> & {
 
 export class SocketListeners implements Listeners {
   readonly #options: SocketListenersOptions & Shared
+  /** A request that the broker forwards to the controller in the same process must not wait for the items that it holds itself. */
+  readonly #controllerBudget: ItemBudget
 
   constructor(options: SocketListenersOptions) {
-    const { clock, heldBytesMax } = options
+    const { clock, heldBytesMax, itemLimits = defaultItemLimits } = options
     const unreadBytesMax = heldBytesMax / 5
     const holdings = new Holdings({
       clock,
@@ -52,12 +60,15 @@ export class SocketListeners implements Listeners {
       stallMsMax: frameStallMsMax,
     })
     const flowControl = new FlowControl({ bytesMax: unreadBytesMax, connectionBytesMax })
-    const itemBudget = new ItemBudget(clock, options.itemCountMax ?? requestItemCountMax)
+    const itemBudget = new ItemBudget(clock, itemLimits)
+    this.#controllerBudget = new ItemBudget(clock, itemLimits)
     this.#options = { ...options, holdings, flowControl, itemBudget }
   }
 
   async listen(options: ListenOptions): Promise<Listener> {
-    return SocketListener.open(options, this.#options)
+    const isController = options.topics === undefined
+    const itemBudget = isController ? this.#controllerBudget : this.#options.itemBudget
+    return SocketListener.open(options, { ...this.#options, itemBudget })
   }
 }
 

@@ -1,7 +1,7 @@
 /** The values in `docs/reference/limits.md` equal the constants that enforce them. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { shownBytesMax } from '../../../src/app/web/records/shown-record.ts'
+import { decodedValueCountMax, shownBytesMax } from '../../../src/app/web/records/shown-record.ts'
 import {
   idCountMax,
   adminEntryCountMax,
@@ -14,6 +14,7 @@ import {
   requestItemCountMax,
   stringBytesMax,
 } from '../../../src/core/api/request-limits.ts'
+import { itemLimitsOf } from '../../../src/core/config/memory-plan.ts'
 import { embeddedItemCountMax } from '../../../src/core/coordinator/group/embedded-items.ts'
 import { headerCountMax } from '../../../src/core/record/batch-reader.ts'
 import { inflatedBytesMax } from '../../../src/core/record/compression.ts'
@@ -30,7 +31,7 @@ test.each([
   ['| Kafka request ', requestBytesMax.withRecords / mib],
   ['one more item', bytesPerItem],
   ['Items in a request', requestItemCountMax],
-  ['Items in a broker registration', itemCountMaxOf('RegisterBroker')],
+  ['Items in a broker registration', itemCountMaxOf('RegisterBroker', requestItemCountMax)],
   ['Nesting of a JSON body', jsonDepthMax],
   ['in an administrative request', adminEntryCountMax],
   ['Group or transactional IDs', idCountMax],
@@ -41,6 +42,8 @@ test.each([
   ['Record batch after decompression', inflatedBytesMax / mib],
   ['Batches for one partition', batchCountMax],
   ['Headers of a record', headerCountMax],
+  ['decoded by its schema only if', decodedValueCountMax],
+  ['That is', itemLimitsOf(256 * mib).requestCountMax],
   ['A record with more than', shownBytesMax / mib],
 ])('the first number after "%s" is %d', (label, value) => {
   expect(page).toContain(label)

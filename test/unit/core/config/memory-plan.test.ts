@@ -1,6 +1,10 @@
 import { totalmem } from 'node:os'
 import { expect, test } from 'vitest'
-import { bufferSettings, planMemory } from '../../../../src/core/config/memory-plan.ts'
+import {
+  bufferSettings,
+  itemLimitsOf,
+  planMemory,
+} from '../../../../src/core/config/memory-plan.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { memoryLimits } from '../../../../src/edge/system/memory-limits.ts'
 
@@ -39,3 +43,18 @@ test('the container’s limit counts when it is below the memory of the host', (
   // No cgroup, `max` in cgroup v2, and no limit in cgroup v1.
   for (const none of [0, 2 ** 64, 2 ** 63]) expect(memoryLimits(none).totalBytes).toBe(totalmem())
 })
+
+test.each([
+  [256, 65_536, 16_384],
+  [512, 131_072, 32_768],
+  [1024, 250_000, 65_536],
+  [4096, 250_000, 798_576],
+])(
+  'a heap of %d MiB takes %d items in a request and %d in flight',
+  (heapMib, request, inFlight) => {
+    expect(itemLimitsOf(heapMib * mib)).toEqual({
+      requestCountMax: request,
+      inFlightCountMax: inFlight,
+    })
+  },
+)

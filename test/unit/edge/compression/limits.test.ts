@@ -8,13 +8,14 @@ import {
   splitXerial,
   xerialBlockCountMax,
 } from '../../../../src/edge/compression/xerial.ts'
+import { deferred } from '../grpc/fixture.ts'
 
 const mib = 1024 * 1024
 const native = nativeCompressor()
 
 /** A limited compressor whose decompressions with a limit above `heldAboveBytes` wait for `release`. */
 function held(heldAboveBytes: number) {
-  const { promise, resolve } = Promise.withResolvers<undefined>()
+  const { promise, resolve } = deferred<undefined>()
   const counts = { held: 0, done: 0 }
   const compressor = limitedCompressor({
     ...native,

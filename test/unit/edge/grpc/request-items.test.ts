@@ -91,7 +91,7 @@ test('the table has the lists of unary, streaming and plain methods', () => {
 test.each(cases)(
   '$path rejects too many $field',
   async ({ file, path, request, requestStream, encode }) => {
-    const countMax = itemCountMaxOf(request.replace(/Request$/, ''))
+    const countMax = itemCountMaxOf(request.replace(/Request$/, ''), requestItemCountMax)
     const body = encode(countMax + 1)
     const messages = requestStream
       ? [
@@ -117,7 +117,7 @@ test('each list element of a valid request counts as one item', () => {
         const message = mappings[api].requestMessage(request as never)
         const bytes = Buffer.alloc(message.length)
         message.copy(bytes, 0)
-        return mappings[api].countItems(bytes)
+        return mappings[api].countItems(bytes, requestItemCountMax)
       }
       expect(countOf(12) - countOf(2), `${api} ${path.join('.')}`).toBe(10)
     }
@@ -138,7 +138,7 @@ test.each([
     /beyond 32 bits/,
   ],
 ])('a request with %s is rejected before it is decoded', (_, bytes, message) => {
-  expect(() => mappings['find-coordinator'].countItems(bytes)).toThrow(message)
+  expect(() => mappings['find-coordinator'].countItems(bytes, requestItemCountMax)).toThrow(message)
 })
 
 test.each([
@@ -162,6 +162,7 @@ test('a long group ID counts once more for each offset that would be stored unde
   const count = (bytes: number): number =>
     mappings['commit-offsets'].countItems(
       Buffer.concat([offsets, protobufField(1, Buffer.alloc(bytes))]),
+      requestItemCountMax,
     )
   expect(count(20)).toBe(10_000)
   expect(() => count(30_000)).toThrow('more than 250000 items')

@@ -20,7 +20,10 @@ const door = new WebDoor({
   },
   logins: new WebLogins({ clock: systemClock(), logins: undefined, takeKey: () => true }),
   telemetry: { log: () => undefined },
-  bodyBudget: new ItemBudget(systemClock(), 1_000_000),
+  bodyBudget: new ItemBudget(systemClock(), {
+    requestCountMax: 250_000,
+    inFlightCountMax: 1_000_000,
+  }),
   familyOf: async () => Promise.resolve(debugRoutes),
   reachOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
   refusalOf: () => undefined,

@@ -117,7 +117,10 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
     rules,
     logins,
     telemetry: surroundings.telemetry,
-    bodyBudget: new ItemBudget(surroundings.clock, 1_000_000),
+    bodyBudget: new ItemBudget(surroundings.clock, {
+      requestCountMax: 250_000,
+      inFlightCountMax: 1_000_000,
+    }),
     familyOf: async (path) =>
       Promise.resolve(family(path.startsWith('/all') ? 'all' : path === '/page' ? 'page' : 'near')),
     reachOf: () => undefined,

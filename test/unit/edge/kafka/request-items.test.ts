@@ -25,14 +25,14 @@ const lists = kafkaLists().map((list) => ({
 }))
 
 test.each(lists)('$name is rejected by its count', (list) => {
-  const countMax = itemCountMaxOf(list.api.name)
+  const countMax = itemCountMaxOf(list.api.name, requestItemCountMax)
   const claimed = { length: countMax + 1, [Symbol.iterator]: () => [].values() }
   const frame = kafkaFrame(
     list,
     kafkaRequest(list, () => claimed),
   )
   padded.set(frame)
-  const decoded = decodeRequest(padded, served, Infinity)
+  const decoded = decodeRequest(padded, served, requestItemCountMax, Infinity)
   padded.fill(0, 0, frame.length)
   expect(decoded).toMatchObject({ type: 'invalid' })
   expect(decoded).toHaveProperty('reason', expect.stringContaining(`more than ${countMax} items`))
@@ -43,7 +43,9 @@ test('tagged fields and long strings count as items', () => {
   const frame = kafkaFrame(call, { clientSoftwareName: 'a'.repeat(6400) })
   const threeUnknownTags = [3, 7, 0, 8, 0, 9, 0]
   const tagged = Uint8Array.of(...frame.subarray(0, -1), ...threeUnknownTags)
-  expect(decodeRequest(tagged, served, Infinity)).toMatchObject({ itemCount: 103 })
+  expect(decodeRequest(tagged, served, requestItemCountMax, Infinity)).toMatchObject({
+    itemCount: 103,
+  })
 })
 
 test('a long name counts once more for each partition that an error message would repeat it for', () => {
@@ -52,6 +54,7 @@ test('a long name counts once more for each partition that an error message woul
     decodeRequest(
       kafkaFrame({ api: produceApi, version: 9 }, { topicData: [{ name, partitionData }] }),
       served,
+      requestItemCountMax,
       Infinity,
     )
   expect(decode('t'.repeat(249))).toMatchObject({ type: 'request' })
@@ -65,7 +68,9 @@ test('a fetch of 100,000 partitions, each of another topic, is within the limit'
     topic: `orders-${index}`,
     partitions: [{}],
   }))
-  expect(decodeRequest(kafkaFrame(list, { topics: each }), served, Infinity)).toMatchObject({
+  expect(
+    decodeRequest(kafkaFrame(list, { topics: each }), served, requestItemCountMax, Infinity),
+  ).toMatchObject({
     itemCount: 200_000,
   })
 })

@@ -1,0 +1,217 @@
+/** Fills each list of each request up to the item limit, sends it to a node with a 256 MB heap, and checks that the node survives. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Client } from '../../src/app/sdk/index.ts'
+import { concatBytes } from '../../src/base/bytes.ts'
+import { type ApiName, apis } from '../../src/core/api/apis.ts'
+import { apisOfBrokers } from '../../src/core/api/operations.ts'
+import { bytesPerItem, itemCountMaxOf } from '../../src/core/api/request-limits.ts'
+import { type Kind } from '../../src/core/api/shape.ts'
+import { codecOf } from '../../src/core/wire/codecs.ts'
+import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
+import { WireWriter } from '../../src/core/wire/writer.ts'
+import { mappings } from '../../src/edge/grpc/mapping/table.ts'
+import { kafkaFrame, kafkaLists, kafkaRequest, shapePaths, shapeValue } from './large-requests.ts'
+import {
+  itemCountMax,
+  sendGrpc,
+  sendHttp,
+  sendKafka,
+  type SmallNode,
+  startSmallNode,
+} from './small-node.ts'
+
+/** Items left for the rest of the request. */
+const marginCount = 100
+
+/** Without these, a heartbeat or a join is rejected before its lists are read. Other requests have no such fields. */
+const joining = { rebalanceTimeoutMs: 100, sessionTimeoutMs: 6000 }
+
+export interface SweepCase {
+  readonly name: string
+  readonly countMax: number
+  /** Builds a request whose list has `count` elements, and returns the function that sends it. */
+  readonly build: (count: number) => (node: SmallNode) => Promise<string>
+}
+
+function listOf<T>(length: number, element: (index: number) => T): T[] {
+  return Array.from({ length }, (_, index) => element(index))
+}
+
+export function grpcCase(api: ApiName, path: readonly string[]): SweepCase {
+  return {
+    name: `grpc ${api} ${path.join('.')}`,
+    countMax: itemCountMaxOf(mappings[api].method, itemCountMax) - marginCount,
+    build: (count) => {
+      const leaf = (kind: Kind): unknown =>
+        kind.is === 'list'
+          ? listOf(count, (index) => shapeValue(kind.of, undefined, index))
+          : Object.fromEntries(listOf(count, (index) => [`k${index}`, 'v']))
+      const request = { ...(shapeValue(apis[api].request, { path, leaf }) as object), ...joining }
+      return async (node) => sendGrpc(node, api, request)
+    },
+  }
+}
+
+function grpcCases(): readonly SweepCase[] {
+  return apisOfBrokers().flatMap((api) =>
+    shapePaths(apis[api].request, ({ is }) => is === 'list' || is === 'dictionary').map((path) =>
+      grpcCase(api, path),
+    ),
+  )
+}
+
+/** The subscription inside a join is opaque bytes to the request, so only its size counts there. */
+const subscriptionCase: SweepCase = {
+  name: 'grpc join-group subscription',
+  countMax: Math.floor(((itemCountMax - marginCount) * bytesPerItem) / 6),
+  build: (count) => {
+    const to = new WireWriter()
+    to.int16(0)
+    const topics = listOf(count, (at) => at.toString(36))
+    codecOf(consumerSubscription, consumerSubscription.fields, 0).write(to, { topics } as never)
+    const request = {
+      ...(shapeValue(apis['join-group'].request, undefined) as object),
+      ...joining,
+      groupId: 'classic',
+      memberId: '',
+      protocolType: 'consumer',
+      protocols: [{ name: 'range', metadata: concatBytes(to.finish()) }],
+    }
+    return async (node) => sendGrpc(node, 'join-group', request)
+  },
+}
+
+/** Each list in the last version that has it. */
+function kafkaCases(): readonly SweepCase[] {
+  const lists = new Map(kafkaLists().map((one) => [`${one.api.name} ${one.path.join('.')}`, one]))
+  return [...lists].map(([name, list]) => ({
+    name: `kafka ${name}`,
+    countMax: itemCountMaxOf(list.api.name, itemCountMax) - marginCount,
+    build: (count) => {
+      const request = kafkaRequest(list, (element) => listOf(count, element))
+      // A Produce request with the default, acks=0, gets no response.
+      const frame = kafkaFrame(list, { ...request, ...joining, acks: 1 })
+      return async (node) => sendKafka(node, frame)
+    },
+  }))
+}
+
+const records = 'POST /api/v1/topics/t/records'
+const versions = 'POST /subjects/t-value/versions'
+const members = (count: number): object => Object.fromEntries(listOf(count, (at) => [`k${at}`, '']))
+
+/** A route, the list in its body, the items of one element, and the body. A schema is a string, so only its size limits it. */
+const httpBodies: readonly (readonly [string, string, number, (count: number) => object])[] = [
+  [records, 'records', 2, (count) => ({ records: listOf(count, () => ({ value: '' })) })],
+  [records, 'headers', 1, (count) => ({ records: [{ value: '', headers: members(count) }] })],
+  ['POST /api/v1/topics', 'config', 1, (count) => ({ name: 'u', config: members(count) })],
+  [
+    versions,
+    'references',
+    4,
+    (count) => ({
+      schema: '"int"',
+      references: listOf(count, (at) => ({ name: `n${at}`, subject: `s${at}`, version: 1 })),
+    }),
+  ],
+  [
+    versions,
+    'Avro symbols',
+    1,
+    (count) => ({
+      schema: JSON.stringify({ type: 'enum', name: 'E', symbols: Object.keys(members(count)) }),
+    }),
+  ],
+  [
+    'POST /subjects/json/versions',
+    'JSON subschemas',
+    1,
+    (count) => ({
+      schemaType: 'JSON',
+      schema: JSON.stringify({ anyOf: listOf(5 * count, () => ({})) }),
+    }),
+  ],
+  [
+    'POST /subjects/protobuf/versions',
+    'Protobuf messages',
+    1,
+    (count) => ({
+      schemaType: 'PROTOBUF',
+      schema: listOf(count, (at) => `message M${at.toString(36)}{}`).join(''),
+    }),
+  ],
+]
+
+function httpCases(): readonly SweepCase[] {
+  return httpBodies.map(([route, list, itemCount, bodyOf]) => ({
+    name: `http ${route} ${list}`,
+    countMax: Math.floor((itemCountMax - marginCount) / itemCount),
+    build: (count) => {
+      const body = JSON.stringify(bodyOf(count))
+      return async (node) => sendHttp(node, route, body)
+    },
+  }))
+}
+
+export interface SweepOptions {
+  /** Selects cases by name. */
+  readonly filter: RegExp
+  /** Connections that send each request at once. */
+  readonly connectionCount: number
+}
+
+/** Reports a line for each case, and returns the names of those that failed. */
+export async function sweep(
+  { filter, connectionCount }: SweepOptions,
+  report: (line: string) => void,
+): Promise<readonly string[]> {
+  const cases = [...grpcCases(), subscriptionCase, ...kafkaCases(), ...httpCases()]
+  const failed: string[] = []
+  let node = await startLoadedNode()
+  try {
+    for (const one of cases.filter(({ name }) => filter.test(name))) {
+      const startMs = performance.now()
+      const outcomes = await sendLargest(node, one, connectionCount)
+      const isLive = (await sendHttp(node, 'GET /livez')).startsWith('200')
+      const isPassed = isLive && !outcomes.some((outcome) => outcome.startsWith('no response'))
+      const ms = Math.round(performance.now() - startMs)
+      const outcome = outcomes.find((each) => !each.startsWith('THROTTLED')) ?? 'THROTTLED'
+      report(`${isPassed ? 'ok' : 'FAILED'} ${one.name} (${ms} ms): ${outcome.slice(0, 80)}`)
+      if (isPassed) continue
+      failed.push(one.name)
+      await node[Symbol.asyncDispose]()
+      node = await startLoadedNode()
+    }
+  } finally {
+    await node[Symbol.asyncDispose]()
+  }
+  return failed
+}
+
+/** Where a list has a separate, lower limit, the request is sent again at that limit. */
+async function sendLargest(
+  node: SmallNode,
+  { countMax, build }: SweepCase,
+  connectionCount: number,
+): Promise<readonly string[]> {
+  const sendAll = async (count: number): Promise<readonly string[]> => {
+    const send = build(count)
+    return Promise.all(listOf(connectionCount, async () => send(node)))
+  }
+  const outcomes = await sendAll(countMax)
+  const lower = /the limit is (\d{4,})/.exec(outcomes.join())?.[1]
+  return lower === undefined ? outcomes : sendAll(Number(lower) - marginCount)
+}
+
+/** Turns the schema registry on and waits for the coordinators, so that no case is rejected before its lists are read. */
+async function startLoadedNode(): Promise<SmallNode> {
+  const node = await startSmallNode()
+  for (const type of ['group', 'transaction'])
+    await sendGrpc(node, 'find-coordinator', { type, keys: ['t'] })
+  const client = new Client({ bootstrap: node.bootstrap })
+  await client.admin.schemas.takeOver().finally(async () => client.close())
+  for (const api of ['list-groups', 'list-transactions'] as const)
+    for (let left = 300; left > 0 && (await sendGrpc(node, api, {})) !== 'ok'; left--)
+      await sleep(100)
+  return node
+}

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { itemLimitsOf } from '../../../../src/core/config/memory-plan.ts'
+import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
+import {
+  connectionItemCount,
+  connectionItemCountMin,
+} from '../../../../src/edge/listener/limits.ts'
+import { systemClock } from '../../../../src/edge/system/system-clock.ts'
+
+test('many connections together cannot exceed the budget by their allowances', () => {
+  const limits = itemLimitsOf(256 * 1024 * 1024)
+  const budget = new ItemBudget(systemClock(), limits)
+  const releases: (() => void)[] = []
+  for (let left = 1000; left > 0; left--) {
+    const connection = { itemCount: 0 }
+    if (budget.available(connection) >= connectionItemCount)
+      releases.push(budget.take(connection, connectionItemCount))
+  }
+  expect(releases).toHaveLength(Math.ceil(limits.requestCountMax / connectionItemCount))
+  expect(budget.available({ itemCount: 0 })).toBe(connectionItemCountMin)
+  releases[0]?.()
+  expect(budget.available({ itemCount: 0 })).toBe(connectionItemCount)
+})
