@@ -53,14 +53,13 @@ export {
   type GroupEvent,
 } from '../../engine/client/group/group-options.ts'
 export {
-  type FailureAction,
-  type HandledRecord,
   type HandlerContext,
   type RecordHandler,
   type RunOptions,
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from '../../engine/client/group/run-options.ts'
+export { type FailureAction, type HandledRecord } from '../../engine/client/handler/options.ts'
 export {
   type MirrorAdmin,
   type MirrorChoice,

@@ -24,7 +24,9 @@ const headerCountMax = 200
 export function RecordDetail({ record }: { readonly record: RecordView }): VNode {
   const { topic, key, value, headers, headerOrder } = record
   const all = headersOf(record)
-  const source = all.findLast(([name]) => name === 'dead-letter-topic')?.[1]
+  const source = all.findLast(
+    ([name]) => name === 'dead-letter-topic' || name === '__dlq.errors.topic',
+  )?.[1]
   return (
     <div class="detail">
       {record.truncated && (

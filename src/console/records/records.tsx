@@ -261,7 +261,7 @@ function Row({
   const { timestampMs, partition, offset, headers, readableKey, readableValue } = record
   const [key, value] = [readableKey?.json ?? record.key, readableValue?.json ?? record.value]
   const isOpen = useSignal(isLinked)
-  const reason = headers['dead-letter-reason']
+  const reason = headers['dead-letter-reason'] ?? headers['__dlq.errors.message']
   const isBroken =
     typeof value === 'string' &&
     value.length < 100_000 &&

@@ -1,6 +1,6 @@
 /**
  * Lists dead letters by reason, puts them back and deletes them. A topic has two kinds: records for later that could
- * not be delivered to it, which the cluster keeps; and, if it is the `deadLetter` of a consumer, a queue or a streams
+ * not be delivered to it, which the cluster keeps; and, if it is the dead-letter topic of a group or a Streams
  * application, its own records (`letter-topic.ts`). Every call takes both.
  */
 import { type ScheduledEntry, scheduleIdOf } from '../../core/api/scheduled.ts'
@@ -54,7 +54,10 @@ export interface DeadLetterList {
 /** The result of `retry`. */
 export interface RetriedLetters {
   readonly count: number
-  /** Records not retried because they were too large for the dead-letter topic, which holds only their original location. */
+  /**
+   * Records not retried because the dead-letter topic holds only their original location: they were too large for it, or
+   * their share group does not set `errors.deadletterqueue.copy.record.enable`.
+   */
   readonly incompleteCount: number
 }
 
@@ -169,7 +172,7 @@ export class DeadLetterAdmin {
         const ids = piece.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
         count += (await this.#scheduled.change({ action }, ids, call)).doneCount
         const all = piece.filter((found) => found.type === 'topic')
-        const chosen = all.filter(({ of }) => action === 'cancel' || !of.facts.has('lacks'))
+        const chosen = all.filter(({ of }) => action === 'cancel' || of.hasContent)
         incompleteCount += all.length - chosen.length
         const topic = chosen[0]?.topic
         if (topic === undefined) continue
@@ -209,14 +212,13 @@ export class DeadLetterAdmin {
     options: CallOptions,
   ): Promise<void> {
     const partitionCounts = new Map<string, number>()
-    for (const name of new Set(letters.map(({ facts }) => facts.get('topic') ?? ''))) {
+    for (const name of new Set(letters.map((letter) => letter.topic))) {
       const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
       const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
       if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
       partitionCounts.set(name, origin.partitions.length)
     }
-    const sent = letters.map(async ({ record, facts, headers }) => {
-      const [to, partition] = [facts.get('topic') ?? '', Number(facts.get('partition'))]
+    const sent = letters.map(async ({ record, topic: to, partition, headers }) => {
       const isThere = partition < (partitionCounts.get(to) ?? 0)
       const { key, value } = record.raw()
       return producer.send(to, { key, value, headers, ...(isThere && { partition }) })
@@ -270,14 +272,14 @@ function scheduledLetter(entry: ScheduledEntry, topic: string, keptIn: number): 
   return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
 }
 
-function topicLetter({ record, facts }: TopicLetter): DeadLetter {
+function topicLetter({ record, reason, topic, group }: TopicLetter): DeadLetter {
   const { key, value } = record.raw()
   return {
     id: `${record.partition}@${record.offset}`,
-    reason: facts.get('reason') ?? '',
+    reason,
     atMs: record.timestampMs,
-    topic: facts.get('topic') ?? '',
-    group: facts.get('group'),
+    topic,
+    group,
     key: key && new Uint8Array(key.subarray(0, shownBytesMax)),
     value: value && new Uint8Array(value.subarray(0, shownBytesMax)),
     valueBytes: value?.length ?? 0,

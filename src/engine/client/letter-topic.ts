@@ -1,12 +1,12 @@
 /**
- * Reads a topic of dead letters, as `consumer.run`, queues and streams write them, for `admin.deadLetters`. No record
+ * Reads a topic of dead letters, as the SDK or the broker writes them, for `admin.deadLetters`. No record
  * can be taken out of a log. So letters that were retried or deleted are noted in a second topic, `TOPIC.settled`,
  * and left out from then on; other readers of the topic still see them.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { type TopicDescription } from '../../core/api/metadata.ts'
 import { consumerDefaults } from '../../core/config/client-defaults.ts'
-import { type RecordHeader } from '../../core/record/batch-writer.ts'
+import { type ParsedDeadLetter, readDeadLetter } from '../../core/record/dead-letter-headers.ts'
 import { askAnyBroker, existingTopic } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type ConsumedRecord } from './consumed-record.ts'
@@ -17,12 +17,8 @@ import { type Producer } from './producer.ts'
 import { before, type Deadline } from './waiting.ts'
 
 /** A dead letter in its topic. */
-export interface TopicLetter {
+export interface TopicLetter extends ParsedDeadLetter {
   readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
-  /** The values of its headers `dead-letter-*`: `reason`, `topic`, `partition`, `group`, … */
-  readonly facts: ReadonlyMap<string, string>
-  /** The headers of the record before it became a letter. */
-  readonly headers: readonly RecordHeader[]
 }
 
 /** A record of `TOPIC.settled`, as JSON: `{"topicId":"…","action":"retry","partition":0,"ranges":[[3,5]]}` for offsets 3 and 4. */
@@ -42,8 +38,6 @@ export interface LetterTopicParts {
   /** The deadline of one request. */
   readonly deadline: () => Deadline
 }
-
-const prefix = 'dead-letter-'
 
 export class LetterTopic {
   readonly #parts: LetterTopicParts
@@ -89,7 +83,7 @@ export class LetterTopic {
     })
     for await (const letter of letters) {
       if (action === 'list') break
-      if (isChosen(letter)) origins.add(letter.facts.get('topic') ?? '')
+      if (isChosen(letter)) origins.add(letter.topic)
     }
     if (origins.size === 0) return { topics }
     const settled = { name: this.#settledName, mayBeNew: !this.#hasSettled }
@@ -179,17 +173,9 @@ export class LetterTopic {
   }
 }
 
-/** A record that was a dead letter more than once has the headers of each time; the last ones count. */
 function letterOf(record: TopicLetter['record']): TopicLetter | undefined {
-  const { headers } = record
-  const from = headers.findLastIndex(({ name }) => name === `${prefix}reason`)
-  if (from === -1) return undefined
-  const facts = new Map<string, string>()
-  for (const { name, value } of headers.slice(from))
-    if (name.startsWith(prefix) && value !== undefined)
-      facts.set(name.slice(prefix.length), textOf(value))
-  const own = headers.filter(({ name }, index) => index < from || !name.startsWith(prefix))
-  return { record, facts, headers: own }
+  const parsed = readDeadLetter({ ...record.raw(), headers: record.headers })
+  return parsed && { ...parsed, record }
 }
 
 function settledOf({ topic, offset, value }: TopicLetter['record']): Settled {

@@ -3,7 +3,7 @@ import { copyOf } from '../../base/copy-of.ts'
 import { OperatorError } from '../../core/topology/topology-error.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { deadLetterHeaders } from '../client/dead-letter.ts'
+import { deadLetterHeaders, locationOnlyHeaders } from '../client/handler/dead-letter.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type Outputs } from './outputs.ts'
 import { bytesRecordOf } from './partition-input.ts'
@@ -33,10 +33,8 @@ export function judgeFailure(
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
   if (answer === 'skip' || record === undefined || letter === undefined) return
   const why = { error: cause, operator, group: applicationId }
-  const { topic, partition, offset } = record
-  const headers = deadLetterHeaders({ topic, partition, offset, headers: letter.headers }, why)
-  const lacking = { ...why, lacks: 'key, value, headers' }
-  const shortHeaders = deadLetterHeaders({ topic, partition, offset, headers: [] }, lacking)
+  const headers = [...letter.headers, ...deadLetterHeaders(record, why)]
+  const shortHeaders = locationOnlyHeaders(record, why)
   const whole = { ...letter, headers, topic: answer.deadLetter }
   outputs.addLetter({ whole, shortHeaders, failedAtMs: clock.wallMs() })
 }

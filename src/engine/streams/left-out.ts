@@ -1,6 +1,6 @@
 /** Says which records a task leaves out and why: nobody looks at counters before results are missing. */
 import { OperatorError } from '../../core/topology/topology-error.ts'
-import { reasonOf } from '../client/dead-letter.ts'
+import { reasonOf } from '../client/handler/dead-letter.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type FailedRecord } from './streams-options.ts'
 

@@ -107,7 +107,7 @@ export const queueMutants: readonly Mutant[] = [
     ...found,
     name: 'a worker rejects a record without a dead letter',
     file: `${worker}/job-work.ts`,
-    find: 'await this.#giveUp(job, original.record, failure)',
+    find: 'await this.#failures.giveUp(read, failure, this.#parts.producer())',
     replacement: '',
   },
   {

@@ -110,7 +110,7 @@ async function planLetters(
       if (done.incompleteCount === 0) return { summary }
       throw new SluiceError(
         'MESSAGE_TOO_LARGE',
-        `${summary} ${done.incompleteCount} not retried: they hold only the location of the original record, which was too large for ${name}.`,
+        `${summary} ${done.incompleteCount} not retried: they hold only the location of the original record, which was too large for ${name} or was not copied by its share group.`,
       )
     },
   }

@@ -4,6 +4,9 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
 import { type BatchOptions, questionOf, type StartFrom, type TopicPartition } from '../consumer.ts'
 import { isCutOff, SluiceError } from '../errors.ts'
+import { FailureHandler } from '../handler/failure-handler.ts'
+import { type FailureOptions } from '../handler/options.ts'
+import { consumerPolicy } from '../handler/retry-policy.ts'
 import { markedHandler } from '../marked-handler.ts'
 import { refuseForeign } from '../option-names.ts'
 import { type PassedOver } from '../passed-over.ts'
@@ -215,6 +218,16 @@ export class GroupConsumer {
     return markedHandler(this.#cluster.ports, by, handler)
   }
 
+  #failureHandler<K, V>(options: FailureOptions<K, V>): FailureHandler<K, V> {
+    const { group } = this.#options
+    return new FailureHandler({
+      cluster: this.#cluster,
+      group,
+      options,
+      policy: consumerPolicy(options),
+    })
+  }
+
   async #runInTransactions<K, V>(
     topics: Topics<K, V>,
     handler: TransactionalHandler<K, V> & RecordHandler<K, V>,
@@ -232,14 +245,7 @@ export class GroupConsumer {
       handler: marked,
       cut,
       batches: this.batches(topics, Object.assign(cut, signal && { signal })),
-      work: new RecordWork<K, V>({
-        ports,
-        waits,
-        group: this.#options.group,
-        handler,
-        options,
-        producer: () => producer,
-      }),
+      failures: this.#failureHandler(options),
       partitionOf: (batch: RecordBatch<K, V>) => this.#session.held(batch),
       reading: this.#session.reading,
     }
@@ -257,14 +263,12 @@ export class GroupConsumer {
     this.#session.marksWork = true
     let producer: Producer | undefined
     const marked: RecordHandler<K, V> = this.#marked(handler)
-    const { ports, waits } = this.#cluster
-    const { group, rebalanceTimeoutMs: handlerMsMax, bufferBytesMax } = this.#options
+    const { ports } = this.#cluster
+    const { rebalanceTimeoutMs: handlerMsMax, bufferBytesMax } = this.#options
     const work = new RecordWork<K, V>({
       ports,
-      waits,
-      group,
       handler: marked,
-      options,
+      failures: this.#failureHandler(options),
       producer: () => (producer ??= this.#newProducer()),
     })
     try {

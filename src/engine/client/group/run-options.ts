@@ -1,27 +1,17 @@
 /** How `run` works on records. */
-import { type RecordHeader } from '../../../core/record/batch-writer.ts'
-import { type Offset, type PartitionIndex } from '../../../base/id.ts'
-import { SluiceError } from '../errors.ts'
+import {
+  checkCount,
+  checkFailureOptions,
+  type FailureAction,
+  type HandledRecord,
+  rejectOption,
+  retryNames,
+} from '../handler/options.ts'
 import { checkNames } from '../option-names.ts'
 import { type PassedOver } from '../passed-over.ts'
 import { type Producer } from '../producer.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 import { type Transaction } from '../transaction.ts'
-
-/**
- * A record passed to a handler, with its key and value already deserialized. Tests can pass a plain object with these
- * fields.
- */
-export interface HandledRecord<K, V> {
-  readonly topic: string
-  readonly partition: PartitionIndex
-  readonly offset: Offset
-  /** Milliseconds since the Unix epoch. */
-  readonly timestampMs: number
-  readonly key: K | undefined
-  readonly value: V
-  readonly headers: readonly RecordHeader[]
-}
 
 /** The second argument of a record handler. */
 export interface HandlerContext {
@@ -39,9 +29,6 @@ export type TransactionalHandler<K, V> = (
   record: HandledRecord<K, V>,
   context: HandlerContext & { readonly tx: Transaction },
 ) => unknown
-
-/** What `run` does when a record's last attempt fails. `stop` rejects with the error, and the record is redelivered. */
-export type FailureAction = 'dead-letter' | 'skip' | 'stop'
 
 /** Options of `consumer.run`. Every field has a default. */
 export interface RunOptions<K = unknown, V = unknown> {
@@ -107,15 +94,12 @@ export function checkRun<K, V>(
   options: RunOptions<K, V> | TransactionalRunOptions<K, V>,
   passedOver: PassedOver,
 ): void {
-  const refuse = (message: string): never => {
-    throw new SluiceError('INVALID_ARGUMENT', message)
-  }
   if (typeof handler !== 'function')
-    refuse('run requires a handler function: consumer.run(topic, async (record) => …)')
+    rejectOption('run requires a handler function: consumer.run(topic, async (record) => …)')
   checkNames('run', options, knownNames)
   const retry: unknown = options.retry ?? {}
   if (typeof retry === 'object' && retry !== null)
-    passedOver.tellUnknown('retry', retry, ['attempts', 'backoff', 'when'], {
+    passedOver.tellUnknown('retry', retry, retryNames, {
       retries: 'use retry: { attempts }',
     })
   // `isWanted && { attempts }` gives false, which means what it does.
@@ -126,10 +110,8 @@ export function checkRun<K, V>(
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
-    refuse(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
+    rejectOption(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
   passedOver.tellUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
-  const counts = { 'concurrency.max': concurrency?.max, 'retry.attempts': options.retry?.attempts }
-  for (const [name, count] of Object.entries(counts))
-    if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
-      refuse(`${name} is ${count}, it must be a positive integer`)
+  checkCount('concurrency.max', concurrency?.max)
+  checkFailureOptions(options)
 }

@@ -8,24 +8,24 @@
 import { type Offset } from '../../../base/id.ts'
 import { Backoff } from '../../runtime/retry.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type Blame, blameFor } from '../blame.ts'
 import { type ClientPorts } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordAgain, RecordBatch } from '../consumed-record.ts'
-import { reasonOf } from '../dead-letter.ts'
 import { SluiceError } from '../errors.ts'
+import { decode, runAttempt } from '../handler/attempt.ts'
+import { reasonOf } from '../handler/dead-letter.ts'
+import { classifyError, type ErrorClass } from '../handler/error-classification.ts'
+import {
+  DeadLetterTooLarge,
+  type FailureHandler,
+  type FinalFailure,
+} from '../handler/failure-handler.ts'
+import { delayMsOf, nextStep } from '../handler/retry-policy.ts'
 import { type LongWaits } from '../long-waits.ts'
 import { type Producer } from '../producer.ts'
 import { type Reading } from '../reading.ts'
 import { type OffsetSource, type Transaction } from '../transaction.ts'
 import { isFencedPermanently } from '../transactional-identity.ts'
 import { type GroupPartition } from './group-partition.ts'
-import {
-  decode,
-  defaultBackoff,
-  type RecordFailure,
-  LetterTooLarge,
-  type RecordWork,
-} from './record-work.ts'
 import { type TransactionalHandler, type TransactionalRunOptions } from './run-options.ts'
 
 export interface TransactionalRunParts<K, V> {
@@ -36,7 +36,7 @@ export interface TransactionalRunParts<K, V> {
   /** How `batches` are cut, from the next one on. */
   readonly cut: { recordCountMax: number }
   readonly handler: TransactionalHandler<K, V>
-  readonly work: RecordWork<K, V>
+  readonly failures: FailureHandler<K, V>
   /** The partition that a batch was just read from; undefined when it was lost at that moment. */
   readonly partitionOf: (batch: RecordBatch<K, V>) => GroupPartition | undefined
   readonly reading: Reading
@@ -55,9 +55,8 @@ class HandlerError extends Error {}
 class FinalError extends Error {}
 
 /** The first record of a partition that is not dealt with since it failed. */
-interface Failing extends RecordFailure {
+interface Failing extends FinalFailure {
   readonly offset: Offset
-  readonly pauses: Backoff
 }
 
 /** One transaction: how many of its records were begun, and the last of them. */
@@ -84,7 +83,7 @@ export class TransactionalRun<K, V> {
   constructor(parts: TransactionalRunParts<K, V>, options: TransactionalRunOptions<K, V>) {
     this.#parts = parts
     this.#options = options
-    this.#pauses = new Backoff(options.retry?.backoff ?? defaultBackoff, parts.ports.entropy)
+    this.#pauses = new Backoff(parts.failures.policy.transientBackoff, parts.ports.entropy)
   }
 
   /**
@@ -113,7 +112,7 @@ export class TransactionalRun<K, V> {
         // Whatever a handler threw may follow from the abort, so it does not count against the record.
         const failure = progress.transaction?.interruption ?? cause
         if (failure instanceof FinalError) throw failure.cause
-        if (failure instanceof LetterTooLarge) continue
+        if (failure instanceof DeadLetterTooLarge) continue
         if (isFencedPermanently(failure)) throw failure
         const pauseMs = this.#judge(failure, progress, producer.transactionTimeoutMs)
         await sleep(ports.clock, pauseMs, signal)
@@ -177,42 +176,38 @@ export class TransactionalRun<K, V> {
     },
   ): Promise<void> {
     const { signal, transaction, again } = how
-    const { handler } = this.#parts
-    const { attempts = 1, when = () => true } = this.#options.retry ?? {}
+    const { handler, failures } = this.#parts
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
-    const isFinal =
-      known !== undefined &&
-      (known.attemptCount >= attempts || known.blame === 'program' || !when(known.error))
+    const isFinal = known !== undefined && nextStep(known, failures.policy).type === 'give-up'
     // Before the serdes get the bytes, which they may change: the dead letter has them too.
     if (isFinal) return this.#giveUp(record, known, transaction)
     const decoded = decode(record)
-    if ('error' in decoded) {
-      const failure = { attemptCount: 0, blame: 'record', ...known, ...decoded } as const
-      return this.#giveUp(again(record), failure, transaction)
-    }
+    if ('error' in decoded)
+      return this.#giveUp(
+        again(record),
+        { ...decoded, ...known, error: decoded.error },
+        transaction,
+      )
     const attempt = (known?.attemptCount ?? 0) + 1
-    try {
-      await handler(decoded, { signal, attempt, tx: transaction })
-    } catch (error) {
-      throw new HandlerError('its transaction was aborted', { cause: error })
-    }
+    const failure = await runAttempt(handler, decoded, { signal, attempt, tx: transaction })
+    if (failure !== undefined)
+      throw new HandlerError('its transaction was aborted', { cause: failure.error })
   }
 
   async #giveUp(
     record: ConsumedRecord<K, V>,
-    failure: RecordFailure,
+    failure: FinalFailure,
     transaction: Transaction,
   ): Promise<void> {
     try {
-      await this.#parts.work.giveUp(record, failure, transaction)
+      await this.#parts.failures.giveUpOnce(record, failure, transaction)
     } catch (error) {
-      if (!(error instanceof LetterTooLarge))
+      if (!(error instanceof DeadLetterTooLarge))
         throw new FinalError('the run is stopping', { cause: error })
       // A transaction that was refused a record cannot be committed.
-      const pauses = new Backoff(defaultBackoff, this.#parts.ports.entropy)
       const { offset } = record
-      this.#failing.set(partitionText(record), { ...failure, offset, pauses, isLetterShort: true })
+      this.#failing.set(partitionText(record), { ...failure, offset, isLocationOnly: true })
       throw error
     }
   }
@@ -237,42 +232,43 @@ export class TransactionalRun<K, V> {
     const error = isLate ? tookTooLong(timeoutMs) : isHandlers ? cause.cause : cause
     const isOthers = error instanceof SluiceError && error.code === 'UNKNOWN_MEMBER_ID'
     if (isOthers) return this.#pauses.nextMs()
-    const blame = isLate ? 'record' : blameFor(error)
-    if (blame === 'cluster' || last === undefined) {
-      if (blame !== 'cluster') throw error
+    const errorClass = isLate ? 'record' : classifyError(error)
+    if (errorClass === 'transient' || last === undefined) {
+      if (errorClass !== 'transient') throw error
       this.#waitsSinceMs ??= startedAtMs
-      if (last !== undefined) this.#parts.work.waits(last, error, this.#waitsSinceMs)
+      if (last !== undefined) this.#parts.failures.reportTransient(last, error, this.#waitsSinceMs)
       return this.#pauses.nextMs()
     }
-    if (!isHandlers && blame === 'program') throw error
+    if (!isHandlers && errorClass === 'fatal') throw error
     // A send that nobody awaited, or the time of all together: alone, each record shows whether it was to blame.
     if (count > 1 && (isLate || !isHandlers)) this.#aloneTo.set(partitionText(last), last.offset)
-    else this.#blame(last, { error, blame, partition })
+    else this.#countFailure(last, { error, errorClass, partition })
     return 0
   }
 
-  #blame(
+  #countFailure(
     record: ConsumedRecord<K, V>,
     how: {
       readonly error: unknown
-      readonly blame: Blame
+      readonly errorClass: ErrorClass
       readonly partition: GroupPartition | undefined
     },
   ): void {
-    const { ports, reading } = this.#parts
-    const { error, blame, partition } = how
+    const { ports, reading, failures } = this.#parts
+    const { error, errorClass, partition } = how
     const place = partitionText(record)
     const before = this.#failing.get(place)
     const known = before?.offset === record.offset ? before : undefined
-    const { attempts = 1, backoff = defaultBackoff } = this.#options.retry ?? {}
     const attemptCount = (known?.attemptCount ?? 0) + 1
-    const pauses = known?.pauses ?? new Backoff(backoff, ports.entropy)
     const { offset } = record
-    this.#failing.set(place, { offset, error, blame, attemptCount, pauses })
+    const failure = { offset, error, errorClass, attemptCount }
+    this.#failing.set(place, failure)
     if (partition === undefined) return
     partition.failed = { offset, attemptCount, reason: reasonOf(error) }
-    if (blame === 'record' && attemptCount < attempts)
-      reading.hold(partition.reader, pauses.nextMs())
+    // `retry.when` is user code that may throw, so it is called inside the record's next transaction.
+    const step = nextStep(failure, { ...failures.policy, when: () => true })
+    if (step.type === 'retry')
+      reading.hold(partition.reader, delayMsOf(step, attemptCount - 1, ports.entropy))
   }
 
   /** Sets the size of the next batch, so that it takes about `transactionMs`. */

@@ -1,24 +1,23 @@
 /**
  * Makes one try of a record of a queue, and decides what the worker says about it. The broker counts deliveries, so the
- * next try may be any worker's. A record that finally failed is dealt with as `consumer.run` does it.
+ * next try may be any worker's. `handler/` decides what follows a failure.
  */
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Bell } from '../../runtime/bell.ts'
-import { Backoff, type BackoffShape } from '../../runtime/retry.ts'
-import { blameFor } from '../blame.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord } from '../consumed-record.ts'
-import { reasonOf } from '../dead-letter.ts'
 import { SluiceError } from '../errors.ts'
+import { decode, runAttempt } from '../handler/attempt.ts'
+import { reasonOf } from '../handler/dead-letter.ts'
+import { FailureHandler, positionOf, type RecordWriter } from '../handler/failure-handler.ts'
+import { type FailureOptions } from '../handler/options.ts'
 import {
-  decode,
-  defaultBackoff,
-  LetterTooLarge,
-  type LetterWriter,
-  type RecordFailure,
-  RecordWork,
-} from '../group/record-work.ts'
-import { type FailureAction, type HandledRecord } from '../group/run-options.ts'
+  delayMsOf,
+  type Failure,
+  nextStep,
+  queuePolicy,
+  type RetryStep,
+} from '../handler/retry-policy.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Job, JobContext } from './job.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
@@ -35,12 +34,11 @@ export interface JobWorkParts<K, V> {
   readonly handler: QueueHandler<K, V>
   readonly options: QueueRunOptions<K, V>
   /** Writes dead letters and retries. */
-  readonly producer: () => LetterWriter
+  readonly producer: () => RecordWriter
   /** Aborted when no more handlers begin. */
   readonly ending: AbortSignal
 }
 
-const defaultAttempts = 5
 /** A record is given so many deliveries that end without a word, even with fewer `attempts`: a worker may die of anything. */
 const deathCountMin = 3
 
@@ -49,44 +47,29 @@ const accept: Verdict = { type: 'accept' }
 export const handBack: Verdict = { type: 'return' }
 
 /** Whether a wait between two tries may be too long to keep the record's place. */
-export function needsRetryTopic({ retry }: Pick<QueueRunOptions, 'retry'>): boolean {
-  const { attempts = defaultAttempts, backoff = defaultBackoff } = retry ?? {}
+export function needsRetryTopic(options: FailureOptions): boolean {
+  const { attempts, backoff } = queuePolicy(options)
   const longestMs = Math.min(backoff.maxMs, backoff.initialMs * 2 ** Math.min(attempts - 2, 20))
   return attempts > 1 && longestMs > releaseWaitMsMax
 }
 
 export class JobWork<K, V> {
   readonly #parts: JobWorkParts<K, V>
-  readonly #attempts: number
-  readonly #backoff: BackoffShape
   /** The try that a record gets by itself, after those before it ended with the deaths of workers. */
   readonly #loneAttempt: number
-  readonly #failures: RecordWork<K, V>
+  readonly #failures: FailureHandler<K, V>
   /** Rings when `ending` aborts. With a listener there for each record that waits, Node 20 would warn of a leak. */
   readonly #ended = new Bell()
 
   constructor(parts: JobWorkParts<K, V>) {
-    const { cluster, group, options, producer } = parts
-    const { deadLetter, retry } = options
+    const { cluster, group, options } = parts
+    const policy = queuePolicy(options)
     this.#parts = parts
     parts.ending.addEventListener('abort', () => {
       this.#ended.ring()
     })
-    this.#attempts = retry?.attempts ?? defaultAttempts
-    this.#backoff = retry?.backoff ?? defaultBackoff
-    this.#loneAttempt = Math.max(this.#attempts, deathCountMin) + 1
-    this.#failures = new RecordWork<K, V>({
-      ports: cluster.ports,
-      waits: cluster.waits,
-      group,
-      producer,
-      handler: () => undefined, // it only gets records that have failed
-      options: {
-        ...(deadLetter !== undefined && { deadLetter }),
-        onFailure: (error, record) =>
-          options.onFailure?.(error, { ...record }) ?? this.#usual(error, record),
-      },
-    })
+    this.#loneAttempt = Math.max(policy.attempts, deathCountMin) + 1
+    this.#failures = new FailureHandler({ cluster, group, options, policy })
   }
 
   /**
@@ -105,53 +88,35 @@ export class JobWork<K, V> {
   async deal(job: Job<K, V>): Promise<Verdict> {
     const { cluster, handler, ending } = this.#parts
     const { clock, entropy } = cluster.ports
-    let waiting: { readonly pauses: Backoff; readonly sinceMs: number } | undefined
-    for (let read = job.record; ; read = job.again()) {
+    let sinceMs: number | undefined
+    for (let repeatCount = 0; ; repeatCount++) {
+      const read = repeatCount === 0 ? job.record : job.again()
       const { id, record, triedCount } = this.#originalOf(job, read)
       const attempt = triedCount + job.deliveryCount
-      if (attempt > this.#loneAttempt) return this.#failed(job, deadly(attempt - 1))
-      const decoded = decode(record)
-      if ('error' in decoded)
-        return this.#failed(job, { ...decoded, attemptCount: 0, blame: 'record' })
-      try {
-        const { topic, partition, offset, timestampMs, key, value, headers } = decoded
-        const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
-        await handler(queued, new JobContext(job, attempt))
-        return accept
-      } catch (error) {
-        const blame = blameFor(error)
-        if (blame !== 'cluster' || !this.#isWorthRetry(error))
-          return this.#failed(job, { error, attemptCount: attempt, blame })
-        waiting ??= { pauses: new Backoff(defaultBackoff, entropy), sinceMs: clock.nowMs() }
-        this.#failures.waits(record, error, waiting.sinceMs)
-        await this.#ended.until(() => ending.aborted, {
-          timeout: { clock, ms: waiting.pauses.nextMs() },
-        })
-        if (ending.aborted || job.isAborted()) return handBack
-      }
+      const decoded = attempt > this.#loneAttempt ? deadly(attempt - 1) : decode(record)
+      if ('error' in decoded) return job.isAborted() ? handBack : this.#reject(job, decoded)
+      const { topic, partition, offset, timestampMs, key, value, headers } = decoded
+      const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
+      const failure = await runAttempt(handler, queued, new JobContext(job, attempt))
+      if (failure === undefined) return accept
+      // A handler that was told to stop has not failed.
+      if (job.isAborted()) return handBack
+      const step = nextStep(failure, this.#failures.policy)
+      if (step.type === 'give-up') return this.#reject(job, failure)
+      if (step.type === 'retry') return this.#retry(job, step, attempt)
+      sinceMs ??= clock.nowMs()
+      this.#failures.reportTransient(record, failure.error, sinceMs)
+      const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
+      await this.#ended.until(() => ending.aborted, { timeout })
+      if (ending.aborted || job.isAborted()) return handBack
     }
   }
 
-  async #failed(job: Job<K, V>, failure: RecordFailure): Promise<Verdict> {
-    // A handler that was told to stop has not failed.
-    if (job.isAborted()) return handBack
-    const original = this.#originalOf(job, job.again())
-    const { error, attemptCount, blame } = failure
-    const mayPass = blame === 'record' && attemptCount > 0 && attemptCount < this.#attempts
-    if (mayPass && this.#isWorthRetry(error)) return this.#retry(original, attemptCount)
-    await this.#giveUp(job, original.record, failure)
-    return { type: 'reject' }
-  }
-
-  #isWorthRetry(error: unknown): boolean {
-    return this.#parts.options.retry?.when?.(error) ?? true
-  }
-
-  async #retry(original: Original<K, V>, triedCount: number): Promise<Verdict> {
+  async #retry(job: Job<K, V>, step: RetryStep, triedCount: number): Promise<Verdict> {
     const { cluster, group, producer, retryTopic } = this.#parts
-    const pauses = new Backoff(this.#backoff, cluster.ports.entropy)
-    const delayMs = Math.ceil(pauses.afterMs(triedCount - 1))
+    const delayMs = Math.ceil(delayMsOf(step, triedCount - 1, cluster.ports.entropy))
     if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
+    const original = this.#originalOf(job, job.again())
     try {
       await producer().send(retryTopic, retryOf(original, { triedCount, delayMs }))
       return accept
@@ -162,29 +127,14 @@ export class JobWork<K, V> {
     }
   }
 
-  async #giveUp(
-    job: Job<K, V>,
-    record: ConsumedRecord<K, V>,
-    failure: RecordFailure,
-  ): Promise<void> {
-    const writer = this.#parts.producer()
+  async #reject(job: Job<K, V>, failure: Failure): Promise<Verdict> {
+    const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.again()).record
     try {
-      await this.#failures.giveUp(record, failure, writer)
+      await this.#failures.giveUp(read, failure, this.#parts.producer())
     } catch (cause) {
-      if (!(cause instanceof LetterTooLarge)) throw withWayOut(cause, failure)
-      const again = this.#originalOf(job, job.again()).record // `onFailure` may have changed the first
-      await this.#failures.giveUp(again, { ...failure, isLetterShort: true }, writer)
+      throw withWayOut(cause, failure)
     }
-  }
-
-  /** Without a topic for dead letters a record is skipped: to stop would end one worker after the other. */
-  #usual(error: unknown, record: Partial<HandledRecord<K, V>>): FailureAction {
-    const { cluster, group, options } = this.#parts
-    if (blameFor(error) !== 'record') return 'stop'
-    if (options.deadLetter !== undefined) return 'dead-letter'
-    const reason = `Group ${group} discarded ${positionOf(record)}: ${reasonOf(error)}. To keep such records, set the deadLetter option of run.`
-    cluster.ports.telemetry.log('warn', 'record-given-up', { group, reason })
-    return 'skip'
+    return { type: 'reject' }
   }
 
   #isRetry({ source }: Job<K, V>): boolean {
@@ -199,22 +149,15 @@ export class JobWork<K, V> {
 }
 
 /** An error of the program may be one record's after all, and then that record ends the run of one worker after the other. */
-function withWayOut(cause: unknown, { error, blame }: RecordFailure): unknown {
+function withWayOut(cause: unknown, { error, errorClass }: Failure): unknown {
   const isStop = cause instanceof SluiceError && cause.code === 'HANDLER_FAILED'
-  if (!isStop || blame !== 'program') return cause
+  if (!isStop || errorClass !== 'fatal') return cause
   const message = `${cause.message.replace(/\.$/, '')}. The record stays in the queue and will stop the next run too. If only this record is affected, as when it names a topic that is missing or forbidden, catch the error in the handler, or have onFailure return 'dead-letter' or 'skip'.`
   return new SluiceError('HANDLER_FAILED', message, { cause: error })
 }
 
 /** The broker counts deliveries and not how they ended, so the reason names both ways to get beyond the last try. */
-function deadly(attemptCount: number): RecordFailure {
+function deadly(attemptCount: number): Failure {
   const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, even with no other record in progress, or attempts was lowered`
-  return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, blame: 'record' }
-}
-
-/** For example `jobs-0 at offset 17`. */
-export function positionOf(
-  record: Partial<Pick<HandledRecord<never, never>, 'topic' | 'partition' | 'offset'>>,
-): string {
-  return `${record.topic ?? ''}-${record.partition ?? 0} at offset ${record.offset ?? 0}`
+  return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, errorClass: 'record' }
 }

@@ -1,7 +1,13 @@
 /** How a queue is read, and how its `run` works on records. */
 import { type Isolation } from '../../../core/api/fetch.ts'
-import { SluiceError } from '../errors.ts'
-import { type HandledRecord, type RunOptions } from '../group/run-options.ts'
+import { type RunOptions } from '../group/run-options.ts'
+import {
+  checkCount,
+  checkFailureOptions,
+  type HandledRecord,
+  rejectOption,
+  retryNames,
+} from '../handler/options.ts'
 import { checkIsObject, checkNames } from '../option-names.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
@@ -62,7 +68,6 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
 }
 
 const runNames = ['signal', 'concurrency', 'retry', 'deadLetter', 'onFailure']
-const retryNames = ['attempts', 'backoff', 'when', 'topic']
 
 /** Names that BullMQ and SQS have for these options. */
 const hints: Readonly<Record<string, string>> = {
@@ -73,40 +78,29 @@ const hints: Readonly<Record<string, string>> = {
   group: 'use client.queue(topic, { group })',
 }
 
-function refuse(message: string): never {
-  throw new SluiceError('INVALID_ARGUMENT', message)
-}
-
 /** Throws `INVALID_ARGUMENT` for what the bounds and choices of options do not cover. */
 export function checkQueue(options: QueueOptions): void {
   checkIsObject(options, "{ group: 'resize' }")
   const { group, from = 'earliest' }: { group?: unknown; from?: unknown } = options
   if (typeof group !== 'string' || group === '')
-    refuse("a queue requires a group name: client.queue(topic, { group: 'resize' })")
+    rejectOption("a queue requires a group name: client.queue(topic, { group: 'resize' })")
   if (from !== 'earliest' && from !== 'latest')
-    refuse(`from is ${JSON.stringify(from)}, it must be 'earliest' or 'latest'`)
+    rejectOption(`from is ${JSON.stringify(from)}, it must be 'earliest' or 'latest'`)
 }
 
 /** Throws `INVALID_ARGUMENT` for a handler that is none, and for options that make no sense, before a record is read. */
 export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K, V>): void {
   if (typeof handler !== 'function')
-    refuse('run requires a handler function: queue.run(async (record) => …)')
+    rejectOption('run requires a handler function: queue.run(async (record) => …)')
   checkIsObject(options, '{ concurrency: 32 }')
   const { concurrency, retry = {} } = options
   checkIsObject(retry, 'retry: { attempts: 5 }')
   checkNames('run', options, runNames, hints)
-  checkNames('retry', retry, retryNames, hints)
-  for (const [name, count] of Object.entries({ concurrency, 'retry.attempts': retry.attempts }))
-    if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
-      refuse(`${name} is ${JSON.stringify(count)}, it must be a positive integer`)
-  for (const [name, one] of Object.entries({
-    onFailure: options.onFailure,
-    'retry.when': retry.when,
-  }))
-    if (one !== undefined && typeof one !== 'function')
-      refuse(`${name} is ${JSON.stringify(one)}, it must be a function of the error`)
-  if (retry.backoff === undefined) return
-  const { initialMs, maxMs } = retry.backoff
-  if (!(initialMs >= 0 && maxMs >= initialMs && Number.isFinite(maxMs)))
-    refuse('retry.backoff must be { initialMs, maxMs }, two numbers with initialMs <= maxMs')
+  checkNames('retry', retry, [...retryNames, 'topic'], hints)
+  checkCount('concurrency', concurrency)
+  checkFailureOptions(options)
+  // A long delay becomes the due time of a scheduled record, so a queue also needs a real upper limit.
+  const { initialMs, maxMs } = retry.backoff ?? { initialMs: 0, maxMs: 0 }
+  if (!Number.isFinite(maxMs) || maxMs < initialMs)
+    rejectOption('retry.backoff must be { initialMs, maxMs }, two numbers with initialMs <= maxMs')
 }

@@ -7,7 +7,7 @@
  * - A record is accepted only after its handler has ended well or its retry is written, and rejected only after its dead
  *   letter is written or the program has said to skip it.
  */
-import { assert } from '../../../base/assert.ts'
+import { assert, present } from '../../../base/assert.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { Bell } from '../../runtime/bell.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
@@ -15,9 +15,10 @@ import { sleep } from '../../runtime/sleep.ts'
 import { Turns } from '../../runtime/turns.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
+import { positionOf } from '../handler/failure-handler.ts'
 import { handlerSliceMs } from '../waiting.ts'
 import { type Job } from './job.ts'
-import { handBack, type JobWork, positionOf } from './job-work.ts'
+import { handBack, type JobWork } from './job-work.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
@@ -302,5 +303,5 @@ export class QueueRun<K, V> {
 /** For example `3 records, first jobs-0 at offset 17`. */
 function recordsText<K, V>(jobs: readonly Job<K, V>[]): string {
   const count = jobs.length === 1 ? '1 record,' : `${jobs.length} records, first`
-  return `${count} ${positionOf(jobs[0]?.record ?? {})}`
+  return `${count} ${positionOf(present(jobs[0], 'a job to report').record)}`
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { reasonOf } from '../../../../src/engine/client/dead-letter.ts'
+import { reasonOf } from '../../../../src/engine/client/handler/dead-letter.ts'
 
 test.each([
   [new Error('no good'), 'no good'],

@@ -7,10 +7,10 @@ import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import {
-  type HandledRecord,
   type RunOptions,
   type TransactionalHandler,
 } from '../../../../src/engine/client/group/run-options.ts'
+import { type HandledRecord } from '../../../../src/engine/client/handler/options.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type TopicHandle } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'

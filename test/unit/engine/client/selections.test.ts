@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type DeadLetterChoice } from '../../../../src/engine/client/dead-letter-admin.ts'
-import { reasonOf } from '../../../../src/engine/client/dead-letter.ts'
+import { reasonOf } from '../../../../src/engine/client/handler/dead-letter.ts'
 import { startCluster } from './start-cluster.ts'
 
 type Admin = Client['admin']

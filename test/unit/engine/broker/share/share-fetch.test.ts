@@ -159,6 +159,37 @@ test('released records wait as the group says, and those that run out of deliver
   expect(partitions).toMatchObject([{ committed: 2, lag: 0, shared: { dead: 2 } }])
 })
 
+test('the admin API lists the dead-letter records of the broker, and retries those that have content', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { admin } = client
+  await admin.createTopic('dlq', {
+    partitions: 1,
+    config: { 'errors.deadletterqueue.group.enable': 'true' },
+  })
+  const config = { 'errors.deadletterqueue.topic.name': 'dlq' }
+  const fetch = await prepare(cluster, client, { values: ['not copied', 'copied'], config })
+  await fetch('ann')
+  await fetch('ann', word('reject', 0))
+  await cluster.advance(1000)
+  const copying = { 'errors.deadletterqueue.copy.record.enable': 'true' }
+  await admin.alterConfig({ type: 'group', name: 'g' }, copying)
+  await cluster.advance(1000)
+  await fetch('ann', word('reject', 1))
+  await cluster.advance(1000)
+  const letter = { reason: 'Offset rejected by client.', topic: 'jobs', group: 'g' }
+  expect((await admin.deadLetters.list('dlq')).letters).toMatchObject([
+    { ...letter, id: '0@0', valueBytes: 0 },
+    { ...letter, id: '0@1', valueBytes: 6 },
+  ])
+  expect(await admin.deadLetters.retry('dlq')).toEqual({ count: 1, incompleteCount: 1 })
+  const retried: unknown[] = []
+  const records = client.consumer().subscribe('jobs', { from: 'earliest', until: 'end' })
+  for await (const { value, headers } of records) retried.push([value && textOf(value), headers])
+  expect(retried.slice(2)).toEqual([['copied', []]])
+  expect(await admin.deadLetters.delete('dlq')).toBe(1)
+})
+
 test('letters that wait when their topic is unset are given up with a warning', async () => {
   const warnings: string[] = []
   const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))

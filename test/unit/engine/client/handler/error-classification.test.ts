@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { errorCodes } from '../../../../../src/core/api/error-code.ts'
-import { blameFor } from '../../../../../src/engine/client/blame.ts'
+import { classifyError } from '../../../../../src/engine/client/handler/error-classification.ts'
 import { SluiceError, type SluiceErrorCode } from '../../../../../src/engine/client/errors.ts'
 
 const codes = [
@@ -34,20 +34,20 @@ test('an error counts against a record only if it is not transient and would not
   for (const code of codes) {
     const error = new SluiceError(code, 'why')
     const isTransient = error.isRetriable && code !== 'CORRUPT_MESSAGE'
-    const expected = fatalCodes.includes(code) ? 'program' : isTransient ? 'cluster' : 'record'
+    const expected = fatalCodes.includes(code) ? 'fatal' : isTransient ? 'transient' : 'record'
     const wrapped = new Error('wrapped', { cause: error })
-    expect([code, blameFor(error), blameFor(wrapped)]).toEqual([code, expected, expected])
+    expect([code, classifyError(error), classifyError(wrapped)]).toEqual([code, expected, expected])
   }
 })
 
 test('a fencing that the producer recovers from is transient', () => {
   const error = new SluiceError('PRODUCER_FENCED', 'timed out', { isRetriable: true })
-  expect(blameFor(error)).toBe('cluster')
+  expect(classifyError(error)).toBe('transient')
 })
 
 test('any other thrown value counts against the record', () => {
   const cycle = new Error('cycle')
   cycle.cause = cycle
   for (const thrown of [new Error('declined'), cycle, 'text', undefined])
-    expect(blameFor(thrown)).toBe('record')
+    expect(classifyError(thrown)).toBe('record')
 })

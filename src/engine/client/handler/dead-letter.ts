@@ -1,25 +1,35 @@
-/** Dead letters: records that nobody could deal with, as they were read, in a topic of their own. */
-import { utf8 } from '../../base/bytes.ts'
-import { type ConsumedRecord } from './consumed-record.ts'
+/** Describes a failure in the headers of a dead-letter record, for consumers, queues and Streams applications. */
+import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { sdkDeadLetterHeaders } from '../../../core/record/dead-letter-headers.ts'
 
-type Letter = Pick<ConsumedRecord<unknown, unknown>, 'topic' | 'partition' | 'offset' | 'headers'>
+interface RecordLocation {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+}
 
-/** Longer reasons are cut: some errors have their whole input in them, which would make the letter too large to write. */
+/** Each further field, such as `attempts`, becomes a header. */
+type Cause = { readonly error: unknown; readonly group: string } & Readonly<Record<string, unknown>>
+
+/** Some errors contain their whole input, which would make the dead-letter record too large to write. */
 const reasonLengthMax = 1000
 /** A chain of causes may be a cycle. */
 const causeCountMax = 5
 
-/** Headers that say where the record was read and why it is here. They come after its own. */
+/** The headers to append to those of the record. */
 export function deadLetterHeaders(
-  { topic, partition, offset, headers }: Letter,
-  why: { readonly error: unknown; readonly group: string } & Readonly<Record<string, unknown>>,
-): Letter['headers'] {
-  const { error, group, ...others } = why
-  const facts = { reason: reasonOf(error), topic, partition, offset, ...others, group }
-  const added = Object.entries(facts).map(([name, fact]) => {
-    return { name: `dead-letter-${name}`, value: utf8(String(fact)) }
-  })
-  return [...headers, ...added]
+  { topic, partition, offset }: RecordLocation,
+  { error, group, ...details }: Cause,
+): readonly RecordHeader[] {
+  return sdkDeadLetterHeaders({ reason: reasonOf(error), topic, partition, offset, group }, details)
+}
+
+/** All headers of a dead-letter record that omits the original content. */
+export function locationOnlyHeaders(
+  location: RecordLocation,
+  cause: Cause,
+): readonly RecordHeader[] {
+  return deadLetterHeaders(location, { ...cause, lacks: 'key, value, headers' })
 }
 
 /** The messages of an error and of its causes, or what was thrown in its place, truncated if long. */

@@ -1,0 +1,43 @@
+/**
+ * Classifies the errors that handlers throw. A call inside a handler can fail for reasons that have nothing to do with
+ * the record, and such an error must not dead-letter it.
+ */
+import { SluiceError, type SluiceErrorCode } from '../errors.ts'
+
+/**
+ * - `record`: specific to the record. Another record may succeed.
+ * - `fatal`: would affect every record until the program, its ACLs or the cluster are changed.
+ * - `transient`: ends without intervention, like a cluster outage.
+ */
+export type ErrorClass = 'record' | 'fatal' | 'transient'
+
+/** Any other code is `transient` if it is retriable, and `record` if not. */
+const known: Readonly<Partial<Record<SluiceErrorCode, ErrorClass>>> = {
+  UNKNOWN_TOPIC_OR_PARTITION: 'fatal',
+  INVALID_TOPIC_EXCEPTION: 'fatal',
+  CLUSTER_AUTHORIZATION_FAILED: 'fatal',
+  TOPIC_AUTHORIZATION_FAILED: 'fatal',
+  GROUP_AUTHORIZATION_FAILED: 'fatal',
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: 'fatal',
+  SASL_AUTHENTICATION_FAILED: 'fatal',
+  ILLEGAL_SASL_STATE: 'fatal',
+  UNSUPPORTED_SASL_MECHANISM: 'fatal',
+  UNSUPPORTED_VERSION: 'fatal',
+  INCONSISTENT_CLUSTER_ID: 'fatal',
+  INVALID_TRANSACTION_TIMEOUT: 'fatal',
+  PRODUCER_FENCED: 'fatal',
+  CLOSED: 'fatal',
+  CORRUPT_MESSAGE: 'record',
+}
+
+/** Also recognizes a `SluiceError` that the handler has wrapped as the `cause` of its own error. */
+export function classifyError(error: unknown): ErrorClass {
+  for (let cause = error, depth = 0; cause instanceof Error && depth < 10; depth++) {
+    if (cause instanceof SluiceError) {
+      if (cause.code === 'PRODUCER_FENCED' && cause.isRetriable) return 'transient'
+      return known[cause.code] ?? (cause.isRetriable ? 'transient' : 'record')
+    }
+    cause = cause.cause
+  }
+  return 'record'
+}

@@ -1,0 +1,155 @@
+/**
+ * Carries out the failure policy of one run: calls `onFailure`, writes dead-letter records and logs. It does not wait
+ * between attempts, because each kind of run does that in its own way.
+ */
+import { copyOf } from '../../../base/copy-of.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { type ConsumedRecord } from '../consumed-record.ts'
+import { SluiceError, sluiceErrorOf } from '../errors.ts'
+import { type ProducerRecord } from '../records.ts'
+import { nameOf } from '../topic-handle.ts'
+import { decode } from './attempt.ts'
+import { deadLetterHeaders, locationOnlyHeaders, reasonOf } from './dead-letter.ts'
+import { type FailureOptions, type HandledRecord } from './options.ts'
+import { defaultAction, type Failure, type RetryPolicy } from './retry-policy.ts'
+
+type RawRecord = ProducerRecord<Uint8Array, Uint8Array | undefined>
+
+/** A producer or a transaction. */
+export interface RecordWriter {
+  readonly send: (topic: string, record: RawRecord) => Promise<unknown>
+}
+
+/** The last failure of a record. */
+export interface FinalFailure extends Failure {
+  /** The whole record was too large for the dead-letter topic, so only its location and the reason are written. */
+  readonly isLocationOnly?: boolean
+}
+
+/** The dead-letter topic rejected the whole record. The caller tries again with `isLocationOnly`. */
+export class DeadLetterTooLarge extends Error {}
+
+export interface FailureHandlerParts<K, V> {
+  readonly cluster: Pick<ClusterView, 'ports' | 'waits'>
+  readonly group: string
+  readonly options: FailureOptions<K, V>
+  readonly policy: RetryPolicy
+}
+
+export class FailureHandler<K, V> {
+  readonly policy: RetryPolicy
+  readonly #parts: FailureHandlerParts<K, V>
+  #hasLoggedDeadLetter = false
+
+  constructor(parts: FailureHandlerParts<K, V>) {
+    this.policy = parts.policy
+    this.#parts = parts
+  }
+
+  /** Reports a transient error. It is logged once it has lasted for a while. */
+  reportTransient(record: ConsumedRecord<K, V>, error: unknown, sinceMs: number): void {
+    const what = `the handler of ${record.topic}-${record.partition}`
+    this.#parts.cluster.waits.failed({ what, why: sluiceErrorOf(error, what), sinceMs })
+  }
+
+  /**
+   * Dead-letters or skips a record, or rejects to stop the run. `read` must return a fresh copy of the record each time,
+   * because serdes and `onFailure` may modify its bytes.
+   */
+  async giveUp(
+    read: () => ConsumedRecord<K, V>,
+    failure: Failure,
+    writer: RecordWriter,
+  ): Promise<void> {
+    try {
+      await this.giveUpOnce(read(), failure, writer)
+    } catch (cause) {
+      if (!(cause instanceof DeadLetterTooLarge)) throw cause
+      await this.giveUpOnce(read(), { ...failure, isLocationOnly: true }, writer)
+    }
+  }
+
+  /** As `giveUp`, but throws `DeadLetterTooLarge`: a transaction cannot continue after a rejected write. */
+  async giveUpOnce(
+    record: ConsumedRecord<K, V>,
+    failure: FinalFailure,
+    writer: RecordWriter,
+  ): Promise<void> {
+    const content = copyOf({ ...record.raw(), headers: record.headers })
+    const decoded = decode(record)
+    const shown = 'error' in decoded ? fieldsWithoutContent(record) : decoded
+    const chosen: unknown = this.#parts.options.onFailure?.(failure.error, shown)
+    const action = chosen ?? defaultAction(failure, this.policy)
+    if (action === 'stop') throw finalError(record, failure)
+    if (action === 'dead-letter') await this.#writeDeadLetter(record, content, failure, writer)
+    else if (action !== 'skip') throw unknownAction(action)
+    else if (chosen !== 'skip') this.#logDiscarded(record, failure.error)
+  }
+
+  async #writeDeadLetter(
+    record: ConsumedRecord<K, V>,
+    content: RawRecord & Pick<HandledRecord<K, V>, 'headers'>,
+    { error, attemptCount, isLocationOnly = false }: FinalFailure,
+    writer: RecordWriter,
+  ): Promise<void> {
+    const { options, group } = this.#parts
+    if (options.deadLetter === undefined) {
+      const message = 'onFailure returned dead-letter, but the deadLetter option is not set'
+      throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
+    }
+    const to = nameOf(options.deadLetter)
+    const why = { error, attempts: attemptCount, group }
+    const deadLetter = isLocationOnly
+      ? { value: undefined, headers: locationOnlyHeaders(record, why) }
+      : { ...content, headers: [...content.headers, ...deadLetterHeaders(record, why)] }
+    try {
+      await writer.send(to, deadLetter)
+    } catch (cause) {
+      const rejection = sluiceErrorOf(cause, 'writing a dead-letter record')
+      const { code, isRetriable, outcome, message } = rejection
+      if (code === 'MESSAGE_TOO_LARGE' && !isLocationOnly) throw new DeadLetterTooLarge(message)
+      const text = `${positionOf(record)} cannot be written to dead-letter topic ${to}: ${message}. Its handler had failed: ${reasonOf(error)}`
+      throw new SluiceError(code, text, { isRetriable, outcome, cause })
+    }
+    this.#logFirstDeadLetter(record, to, error)
+  }
+
+  /** Without this warning, a program that dead-letters every record would look healthy. */
+  #logFirstDeadLetter(record: ConsumedRecord<K, V>, to: string, error: unknown): void {
+    if (this.#hasLoggedDeadLetter) return
+    this.#hasLoggedDeadLetter = true
+    const { cluster, group } = this.#parts
+    const reason = `Group ${group} sent ${positionOf(record)} to dead-letter topic ${to}: ${reasonOf(error)}. Further dead-letter records are not logged.`
+    cluster.ports.telemetry.log('warn', 'first-dead-letter', { group, reason })
+  }
+
+  #logDiscarded(record: ConsumedRecord<K, V>, error: unknown): void {
+    const { cluster, group } = this.#parts
+    const reason = `Group ${group} discarded ${positionOf(record)}: ${reasonOf(error)}. To keep such records, set the deadLetter option of run.`
+    cluster.ports.telemetry.log('warn', 'record-given-up', { group, reason })
+  }
+}
+
+/** For example `jobs-0 at offset 17`. */
+export function positionOf<K, V>({ topic, partition, offset }: ConsumedRecord<K, V>): string {
+  return `${topic}-${partition} at offset ${offset}`
+}
+
+function fieldsWithoutContent<K, V>(record: ConsumedRecord<K, V>): Partial<HandledRecord<K, V>> {
+  const { topic, partition, offset, timestampMs, headers } = record
+  return { topic, partition, offset, timestampMs, headers }
+}
+
+function finalError<K, V>(record: ConsumedRecord<K, V>, failure: Failure): SluiceError {
+  const { error, attemptCount } = failure
+  if (attemptCount === 0 && error instanceof SluiceError) return error
+  const times = attemptCount === 1 ? 'once' : `${attemptCount} times`
+  const message = `the handler failed for ${positionOf(record)}, tried ${times}: ${reasonOf(error)}`
+  return new SluiceError('HANDLER_FAILED', message, { cause: error })
+}
+
+/** Untyped code may return anything, such as a promise. That is no permission to skip the record. */
+function unknownAction(action: unknown): SluiceError {
+  const message = `onFailure returned ${String(action)}, it must return 'dead-letter', 'skip' or 'stop' synchronously`
+  return new SluiceError('INVALID_ARGUMENT', message)
+}

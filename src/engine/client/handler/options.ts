@@ -1,0 +1,70 @@
+/** The types and failure options that `consumer.run` and `queue.run` share, and their validator. */
+import { type Offset, type PartitionIndex } from '../../../base/id.ts'
+import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { type BackoffShape } from '../../runtime/retry.ts'
+import { SluiceError } from '../errors.ts'
+import { type NamedTopic } from '../topic-handle.ts'
+
+/**
+ * A record passed to a handler, with its key and value already deserialized. Tests can pass a plain object with these
+ * fields.
+ */
+export interface HandledRecord<K, V> {
+  readonly topic: string
+  readonly partition: PartitionIndex
+  readonly offset: Offset
+  /** Milliseconds since the Unix epoch. */
+  readonly timestampMs: number
+  readonly key: K | undefined
+  readonly value: V
+  readonly headers: readonly RecordHeader[]
+}
+
+/** What `run` does when a record's last attempt fails. `stop` rejects with the error, and the record is redelivered. */
+export type FailureAction = 'dead-letter' | 'skip' | 'stop'
+
+/** The part of `RunOptions` and `QueueRunOptions` that concerns failures. Those types document the fields. */
+export interface FailureOptions<K = never, V = never> {
+  readonly retry?: {
+    readonly attempts?: number
+    readonly backoff?: BackoffShape
+    readonly when?: (error: unknown) => boolean
+  }
+  readonly deadLetter?: NamedTopic
+  readonly onFailure?: (error: unknown, record: Partial<HandledRecord<K, V>>) => FailureAction
+}
+
+/** The fields of `retry` that every kind of run has. */
+export const retryNames = ['attempts', 'backoff', 'when']
+
+/** Throws `INVALID_ARGUMENT` for failure options that cannot work. They may come from untyped code or from a file. */
+export function checkFailureOptions({ retry, onFailure }: FailureOptions): void {
+  checkCount('retry.attempts', retry?.attempts)
+  for (const [name, callback] of Object.entries<unknown>({ onFailure, 'retry.when': retry?.when }))
+    if (callback !== undefined && callback !== null && typeof callback !== 'function')
+      rejectOption(`${name} is ${shown(callback)}, it must be a function of the error`)
+  const { initialMs, maxMs } = retry?.backoff ?? { initialMs: 0, maxMs: 0 }
+  // Numeric strings, such as environment variables, work. `null` would count as 0.
+  const areDurations = [initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0)
+  if (!areDurations || !Number.isFinite(Math.min(initialMs, maxMs)))
+    rejectOption(
+      `retry.backoff must be { initialMs, maxMs }, two non-negative numbers, not ${shown(retry?.backoff)}`,
+    )
+}
+
+/** Throws `INVALID_ARGUMENT` unless `count` is undefined or a positive integer. */
+export function checkCount(name: string, count: number | undefined): void {
+  if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
+    rejectOption(`${name} is ${shown(count)}, it must be a positive integer`)
+}
+
+/** Throws `INVALID_ARGUMENT`. */
+export function rejectOption(message: string): never {
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+function shown(value: unknown): string {
+  return typeof value === 'number' || typeof value === 'bigint'
+    ? String(value)
+    : JSON.stringify(value)
+}

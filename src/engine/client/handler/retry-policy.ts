@@ -1,0 +1,84 @@
+/**
+ * Decides what follows a failed attempt of a handler. `consumer.run`, transactional runs and queues all use these pure
+ * functions, and differ only in their `RetryPolicy` and in how they wait.
+ */
+import { type Entropy } from '../../ports/entropy.ts'
+import { Backoff, type BackoffShape } from '../../runtime/retry.ts'
+import { type ErrorClass } from './error-classification.ts'
+import { type FailureAction, type FailureOptions } from './options.ts'
+
+export const defaultBackoff: BackoffShape = { initialMs: 200, maxMs: 30_000 }
+
+/** The failure options of a run, with defaults applied. */
+export interface RetryPolicy {
+  readonly attempts: number
+  readonly backoff: BackoffShape
+  /** Backoff after a transient error. */
+  readonly transientBackoff: BackoffShape
+  readonly when: (error: unknown) => boolean
+  /** The default action for a record that failed through its own fault. */
+  readonly finalAction: FailureAction
+}
+
+/** A failed attempt. */
+export interface Failure {
+  readonly error: unknown
+  readonly errorClass: ErrorClass
+  /** Attempts so far, including this one. 0 if the record could not be deserialized. */
+  readonly attemptCount: number
+}
+
+/** `retry` starts the next attempt. `repeat` runs the same attempt again, so it does not count. */
+export interface RetryStep {
+  readonly type: 'retry' | 'repeat'
+  readonly backoff: BackoffShape
+}
+
+/** After `give-up`, `FailureHandler.giveUp` dead-letters the record, skips it or stops the run. */
+export type NextStep = RetryStep | { readonly type: 'give-up' }
+
+/** The policy of `consumer.run`, with or without a transaction. */
+export function consumerPolicy({ retry, deadLetter }: FailureOptions): RetryPolicy {
+  const backoff = retry?.backoff ?? defaultBackoff
+  return {
+    attempts: retry?.attempts ?? 1,
+    backoff,
+    transientBackoff: backoff,
+    when: retry?.when ?? (() => true),
+    finalAction: deadLetter === undefined ? 'stop' : 'dead-letter',
+  }
+}
+
+/** The policy of `queue.run`. */
+export function queuePolicy({ retry, deadLetter }: FailureOptions): RetryPolicy {
+  return {
+    attempts: retry?.attempts ?? 5,
+    backoff: retry?.backoff ?? defaultBackoff,
+    // The worker keeps the record's lock during this wait, and `retry.backoff` may be hours.
+    transientBackoff: defaultBackoff,
+    when: (error) => retry?.when?.(error) ?? true,
+    // With `stop`, the record would end the run of one worker after another.
+    finalAction: deadLetter === undefined ? 'skip' : 'dead-letter',
+  }
+}
+
+/** Calls `policy.when` only if its result decides the step. */
+export function nextStep(failure: Failure, policy: RetryPolicy): NextStep {
+  const { error, errorClass, attemptCount } = failure
+  if (errorClass === 'transient' && policy.when(error))
+    return { type: 'repeat', backoff: policy.transientBackoff }
+  const hasAttemptsLeft = attemptCount > 0 && attemptCount < policy.attempts
+  if (errorClass === 'record' && hasAttemptsLeft && policy.when(error))
+    return { type: 'retry', backoff: policy.backoff }
+  return { type: 'give-up' }
+}
+
+/** The delay before `step`, with jitter. `earlierCount` is the number of delays that the record has already had. */
+export function delayMsOf(step: RetryStep, earlierCount: number, entropy: Entropy): number {
+  return new Backoff(step.backoff, entropy).afterMs(earlierCount)
+}
+
+/** The action after `give-up`, unless `onFailure` chooses one. An error that would affect other records stops the run. */
+export function defaultAction({ errorClass }: Failure, policy: RetryPolicy): FailureAction {
+  return errorClass === 'record' ? policy.finalAction : 'stop'
+}
