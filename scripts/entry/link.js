@@ -7,8 +7,10 @@ import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:
 import { dirname, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { entries } from './entries.js'
+import { removePrepareScript, restorePrepareScript } from './prepare-script.js'
 
 const root = new URL('../../', import.meta.url)
+const manifest = new URL('package.json', root)
 
 // npm names the package's origin to `prepare` only when it makes a package.
 if (process.env.npm_lifecycle_event === 'prepare' && process.env.npm_package_resolved) {
@@ -16,7 +18,10 @@ if (process.env.npm_lifecycle_event === 'prepare' && process.env.npm_package_res
     throw new Error('The packages that build this one are missing: run npm ci first.')
   const { build } = await import('./build.js')
   await build()
+  // Only these commands run `postpack`, which restores the script.
+  if (['pack', 'publish'].includes(process.env.npm_command)) removePrepareScript(manifest)
 } else {
+  if (process.env.npm_lifecycle_event === 'postpack') restorePrepareScript(manifest)
   linkCommand()
   linkEntries()
   if (existsSync(new URL('node_modules/rolldown', root)))

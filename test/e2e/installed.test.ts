@@ -170,6 +170,12 @@ test('installed without optional packages, the README’s program runs imported,
   }
 })
 
+test('the package has no script that npm runs or warns about at installation', () => {
+  const path = join(scratch, 'project/node_modules/sluice/package.json')
+  const { scripts } = JSON.parse(readFileSync(path, 'utf8')) as { scripts: object }
+  expect(Object.keys(scripts).filter((name) => /install$|prepare$/.test(name))).toEqual([])
+})
+
 test('the package has the manual, and every link in it works', () => {
   const installed = join(scratch, 'project/node_modules/sluice')
   expect(existsSync(join(installed, 'docs/reference/configuration.md'))).toBe(true)
