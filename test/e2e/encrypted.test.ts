@@ -120,7 +120,9 @@ test('the HTTP port knows its callers by their certificates, and answers nobody 
 })
 
 test('who cannot be trusted, or does not trust the cluster, is told why', async () => {
-  expect(await trouble(undefined)).toContain('This port is encrypted: connect with TLS')
+  const plaintext = await trouble(undefined)
+  expect(plaintext).toMatch(/This port is encrypted: connect with TLS.*--tls-ca.*tls: \{ ca \}/)
+  expect(plaintext).not.toContain('cluster up')
   expect(await trouble({ ca: authority.text })).toContain('requires a client certificate')
   const stranger = new Authority('somebody else')
   expect(await trouble({ ...own, ca: stranger.text })).toContain('signed by an untrusted CA')

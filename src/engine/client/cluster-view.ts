@@ -315,6 +315,7 @@ export class ClusterView {
         final ??= finalRefusal(outcome)
       } catch (failure) {
         if (!(failure instanceof TransportFault)) throw failure
+        if (isTlsFailure(cause)) continue // more useful than an address that is down
         cause = failure
         lastFailure = failure.message
       }
@@ -323,9 +324,12 @@ export class ClusterView {
     if (final !== undefined) throw final
     if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
     const places = addresses.map(keyOf).join(', ')
+    const advice = isTlsFailure(cause)
+      ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
+      : 'check the address, or start a cluster: npx sluice cluster up'
     const why = new SluiceError(
       'BROKER_UNREACHABLE',
-      `no broker responded at ${places} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): check the address, or start a cluster: npx sluice cluster up`,
+      `no broker responded at ${places} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): ${advice}`,
       { cause },
     )
     this.#unreachableSinceMs ??= startMs
@@ -433,4 +437,9 @@ function keyOf(address: Address): string {
   return address.host.includes(':')
     ? `[${address.host}]:${address.port}`
     : `${address.host}:${address.port}`
+}
+
+/** True if a server is listening, but TLS is missing or its handshake failed. */
+function isTlsFailure(cause: unknown): boolean {
+  return cause instanceof TransportFault && cause.code === 'untrusted'
 }
