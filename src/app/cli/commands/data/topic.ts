@@ -58,7 +58,7 @@ export function addCommand(program: Command): void {
     .action(listTopics)
   topic
     .command('describe [name]')
-    .description('Show the partitions, leaders and replicas of one topic or of all topics')
+    .description('Show the partitions, leaders, replicas and configuration overrides of one topic or of all topics')
     .option('--internal', internalHelp)
     .option('--unavailable', 'only partitions without a leader')
     .option('--under-replicated', 'only partitions with out-of-sync replicas')
@@ -169,6 +169,8 @@ async function describe(
       ]),
     ),
   })
+  if (options.unavailable !== true && options.underReplicated !== true)
+    await printOverrides(shell, described)
   if (brokers === undefined) return
   for (const topic of described) {
     const leaderless = topic.partitions.filter(({ leader }) => leader === null)
@@ -176,6 +178,16 @@ async function describe(
     const names = `${topic.name}-${leaderless.map(({ partition }) => partition).join(',')}`
     shell.note(`${names} has no leader. ${adviseLeaderless(leaderless, brokers, topic.name)}`)
   }
+}
+
+/** Prints a second table. JSON output already has the overrides as `config`, which is empty without `describe-configs`. */
+async function printOverrides(shell: Shell, topics: readonly PrintedTopic[]): Promise<void> {
+  const rows = topics.flatMap(({ name, config }) =>
+    Object.entries(config).map(([key, value]) => [name, key, value]),
+  )
+  if (shell.options.json || rows.length === 0) return
+  process.stdout.write('\n')
+  await shell.answerTable(undefined, { head: ['TOPIC', 'CONFIG', 'VALUE'], rows })
 }
 
 interface PrintedTopic extends Omit<TopicDetail, 'partitions'> {
