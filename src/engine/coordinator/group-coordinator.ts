@@ -48,6 +48,8 @@ import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Coordinator } from '../term/coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { type MachinePlan, type Seat } from '../term/seat.ts'
+import { type Authorizer } from '../../core/access/authorizer.ts'
+import { maySee } from '../../core/access/guards/guard.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { GroupDesk } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
@@ -81,7 +83,7 @@ export interface GroupCoordinatorOptions {
   readonly settings: Settings
   readonly coordinator: Coordinator<Groups, GroupRecord>
   readonly image: () => MetadataImage
-  readonly authorizer: DeskParts['authorizer']
+  readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
   readonly enlist: Enlist
   /** Makes topics for a streams group. */
@@ -221,7 +223,11 @@ export class GroupCoordinator {
   /** The events of a group since this broker has been its coordinator. */
   async explain(groupId: string, context: RequestContext): Promise<Outcome<ExplainResponse>> {
     const described = await this.handle('describe-groups', { groupIds: [groupId] }, context)
-    const events = this.#history.of(groupId)
+    const access = this.#options.authorizer?.accessOf(context.principal, context.peer)
+    const events = this.#history.of(
+      groupId,
+      (topic) => access === undefined || maySee(access, 'topic', topic),
+    )
     if (!described.ok) return described
     const error = described.value.groups[0]?.error
     if (error !== undefined && events.length === 0) return refuse(error.code, error.message)

@@ -5,7 +5,7 @@
 import { RecentMap } from '../../base/recent-map.ts'
 import { type PastEvent } from '../../core/api/explain.ts'
 import { type Group } from '../../core/coordinator/group/groups.ts'
-import { changesBetween } from '../../core/coordinator/group/history.ts'
+import { changesBetween, type RedactedEvent } from '../../core/coordinator/group/history.ts'
 import { type Topics } from '../../core/coordinator/group/topics.ts'
 import { type Clock } from '../ports/clock.ts'
 import { PastEvents } from './past-events.ts'
@@ -22,7 +22,7 @@ interface SeenGroup {
 export class GroupHistory {
   readonly #clock: Clock
   readonly #topics: () => Topics
-  readonly #events = new PastEvents()
+  readonly #events = new PastEvents<PastEvent & { readonly redacted: RedactedEvent | undefined }>()
   readonly #seen = new RecentMap<string, SeenGroup>(keyCountMax)
   /** The reasons of members that are about to leave, by group and member. */
   readonly #reasons = new RecentMap<string, string>(keyCountMax)
@@ -49,21 +49,34 @@ export class GroupHistory {
       whyGone: (memberId) => this.#reasons.get(`${groupId}/${memberId}`),
     })
     let cause = seen?.cause
-    for (const { type, what, why } of changes) {
-      if (type === 'cause') cause = what
-      this.note(groupId, what, type === 'move' ? cause : why)
+    for (const { type, what, why, redacted } of changes) {
+      if (type === 'cause') {
+        // Later events quote the cause, so it must not name a topic.
+        cause = redacted?.what ?? what
+        this.note(groupId, what, why, redacted)
+      } else
+        this.note(
+          groupId,
+          what,
+          cause,
+          redacted && { ...redacted, ...(cause !== undefined && { why: cause }) },
+        )
     }
     this.#seen.set(groupId, { group: after, cause })
   }
 
-  /** Remembers something that happened to a group besides a change of its members. */
-  note(groupId: string, what: string, why?: string): void {
+  /** Remembers something that happened to a group besides a change of its members. Pass `redacted` if the text names topics. */
+  note(groupId: string, what: string, why?: string, redacted?: RedactedEvent): void {
     const event = { atMs: this.#clock.wallMs(), what, ...(why !== undefined && { why }) }
-    this.#events.add(groupId, event)
+    this.#events.add(groupId, { ...event, redacted })
   }
 
-  /** The events of a group, the newest last. */
-  of(groupId: string): readonly PastEvent[] {
-    return this.#events.of(groupId)
+  /** The events of a group, the newest last, without the names of topics that the caller may not describe. */
+  of(groupId: string, mayDescribe: (topic: string) => boolean): readonly PastEvent[] {
+    return this.#events.of(groupId).map(({ redacted, ...event }) => {
+      if (redacted === undefined) return event
+      const { topics, ...text } = redacted
+      return topics.every(mayDescribe) ? event : { atMs: event.atMs, ...text }
+    })
   }
 }

@@ -246,7 +246,9 @@ export class Heartbeats {
       const refusal = await this.#parts.makeTopics(missingTopics, context)
       this.#makingTopics.delete(groupId)
       if (refusal === undefined) return
-      this.#parts.history.note(groupId, 'its internal topics could not be created', refusal.message)
+      const what = 'its internal topics could not be created'
+      const topics = missingTopics.map(({ name }) => name)
+      this.#parts.history.note(groupId, what, refusal.message, { topics, what, why: refusal.code })
       this.#parts.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...refusal })
     })
   }

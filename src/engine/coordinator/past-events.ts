@@ -10,11 +10,11 @@ const eventCountMax = 50
 const keyCountMax = 1000
 
 /** The newest events of the latest keys: some megabytes at most. */
-export class PastEvents {
-  readonly #events = new RecentMap<string, readonly PastEvent[]>(keyCountMax)
+export class PastEvents<Event extends PastEvent = PastEvent> {
+  readonly #events = new RecentMap<string, readonly Event[]>(keyCountMax)
 
   /** Remembers what happened; the same once more in a row only moves its time. */
-  add(key: string, event: PastEvent): void {
+  add(key: string, event: Event): void {
     const events = this.of(key)
     const last = events.at(-1)
     const isSame = last?.what === event.what && last.why === event.why
@@ -23,7 +23,7 @@ export class PastEvents {
   }
 
   /** The events of a key, the newest last. */
-  of(key: string): readonly PastEvent[] {
+  of(key: string): readonly Event[] {
     return this.#events.get(key) ?? []
   }
 }

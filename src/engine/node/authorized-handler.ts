@@ -81,10 +81,10 @@ export function topicsSeenBy(
 async function answerPart<A extends ApiName>(
   handler: RequestHandler,
   api: A,
-  { request, complete }: AllowedPart<Apis[A]['request'], Apis[A]['response']>,
+  { request, complete, redact }: AllowedPart<Apis[A]['request'], Apis[A]['response']>,
   context: RequestContext,
 ): Promise<Outcome<Apis[A]['response']>> {
   if (request === undefined) return { ok: true, value: complete(undefined) }
   const outcome = await handler.handle(api, request, context)
-  return outcome.ok ? { ok: true, value: complete(outcome.value) } : outcome
+  return outcome.ok ? { ok: true, value: complete(outcome.value) } : (redact?.(outcome) ?? outcome)
 }

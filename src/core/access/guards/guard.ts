@@ -14,6 +14,8 @@ export interface AllowedPart<Request, Response> {
   readonly request?: Request
   /** Completes the answer with errors, or leaves out what the caller may not see. */
   readonly complete: (response: Response | undefined) => Response
+  /** Removes from an error response what the caller may not see. */
+  readonly redact?: (refusal: Refusal) => Refusal
 }
 
 /** Undefined when the caller may do all of it. */

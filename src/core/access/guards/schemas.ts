@@ -49,6 +49,18 @@ function seesReferences(
     .find((refusal) => refusal !== undefined)
 }
 
+/** `SCHEMA_IS_REFERENCED` names another subject, which only an operator is shown. */
+const deleteSchemas: Guard<'delete-schemas'> = (access, request) => {
+  const denial = needs('delete', operator)(access, request)
+  if (denial !== undefined || operator(access) === undefined) return denial
+  const message = `Another schema references this one and must be deleted first. A user with alter on the cluster gets its name in this error.`
+  return {
+    request,
+    complete: (response) => response ?? { versions: [] },
+    redact: (error) => (error.code === 'SCHEMA_IS_REFERENCED' ? { ...error, message } : error),
+  }
+}
+
 export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> } = {
   // An id of one's own choice could use up the ids of everybody.
   'register-schema': (access, request) =>
@@ -68,7 +80,7 @@ export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> }
         return { versions: (response?.versions ?? []).filter(isSeen) }
       },
     },
-  'delete-schemas': needs('delete', operator),
+  'delete-schemas': deleteSchemas,
   'describe-schema-registry': (access, request) =>
     sees(access, request) ?? {
       request,

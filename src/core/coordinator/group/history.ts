@@ -1,5 +1,6 @@
 /** Tells what a change did to a group, in words: who joined, who left, and which partitions moved. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
+import { counted } from '../../../base/counted.ts'
 import { decodeVersioned } from '../../wire/versioned.ts'
 import { consumerAssignment } from '../../wire/schemas/consumer-protocol.ts'
 import { type ConsumerMember } from './consumer-group.ts'
@@ -14,6 +15,15 @@ import { type Topics } from './topics.ts'
 export interface GroupChange {
   /** `cause`: because of it partitions may move. */
   readonly type: 'cause' | 'move'
+  readonly what: string
+  readonly why?: string
+  /** Set if `what` may name topics. */
+  readonly redacted?: RedactedEvent
+}
+
+/** The text of an event for a caller who may not describe all of `topics`. */
+export interface RedactedEvent {
+  readonly topics: readonly string[]
   readonly what: string
   readonly why?: string
 }
@@ -31,9 +41,14 @@ const lateOrSilent = 'its session timed out, or it did not rejoin within the reb
 interface SeenMember {
   readonly name: string
   readonly host: string
-  /** The partitions that the member reads, each as `orders-0`; its tasks, as `0_3` or `a standby of 0_3`; in a share group its topics. */
-  readonly partitions: ReadonlySet<string>
+  readonly partitions: Assignment
 }
+
+/**
+ * What a member consumes, with the topic that each label names. A label is a partition (`orders-0`), a task (`0_3` or
+ * `a standby of 0_3`, without a topic), or a topic of a share group.
+ */
+type Assignment = ReadonlyMap<string, string | undefined>
 
 type SeenMembers = ReadonlyMap<string, SeenMember>
 
@@ -50,9 +65,15 @@ export function changesBetween(
   for (const [id, { name, partitions }] of was) {
     if (is.has(id)) continue
     const why = whyGone(id) ?? (before?.type === 'classic' ? lateOrSilent : undefined)
-    const held = partitions.size === 0 ? '' : ` (${listed(partitions)})`
+    const held = partitions.size === 0 ? '' : ` (${listed(partitions.keys())})`
     const what = `${name}${held} is no longer a member`
-    changes.push({ type: 'cause', what, ...(why !== undefined && { why }) })
+    const reason = why === undefined ? {} : { why }
+    const redacted = {
+      topics: listedTopics(partitions),
+      what: `${name} is no longer a member`,
+      ...reason,
+    }
+    changes.push({ type: 'cause', what, ...reason, redacted })
   }
   for (const [id, { name, host }] of is)
     if (!was.has(id)) changes.push({ type: 'cause', what: `${name} joined from ${host}` })
@@ -82,13 +103,20 @@ function caughtUp(before: Group | undefined, after: Group | undefined): readonly
 function moves(was: SeenMembers, is: SeenMembers, verb: 'has' | 'reads'): readonly GroupChange[] {
   const changes: GroupChange[] = []
   for (const [id, { name, partitions }] of is) {
-    const had = was.get(id)?.partitions ?? new Set<string>()
-    const gained = [...partitions].filter((each) => !had.has(each))
-    const lost = [...had].filter((each) => !partitions.has(each))
-    if (lost.length > 0) changes.push({ type: 'move', what: `${name} released ${listed(lost)}` })
-    if (gained.length > 0) changes.push({ type: 'move', what: `${name} ${verb} ${listed(gained)}` })
+    const had: Assignment = was.get(id)?.partitions ?? new Map()
+    const gained = new Map([...partitions].filter(([label]) => !had.has(label)))
+    const lost = new Map([...had].filter(([label]) => !partitions.has(label)))
+    if (lost.size > 0) changes.push(move(`${name} released`, lost))
+    if (gained.size > 0) changes.push(move(`${name} ${verb}`, gained))
   }
   return changes
+}
+
+function move(prefix: string, moved: Assignment): GroupChange {
+  const isTopics = [...moved].every(([label, topic]) => label === topic)
+  const count = counted(moved.size, isTopics ? 'topic' : 'partition')
+  const redacted = { topics: listedTopics(moved), what: `${prefix} ${count}` }
+  return { type: 'move', what: `${prefix} ${listed(moved.keys())}`, redacted }
 }
 
 /** Members of a classic group look after that themselves. */
@@ -103,7 +131,8 @@ function membersOf(group: Group | undefined, topics: Topics): SeenMembers {
     return new Map(group.members.map((member) => [member.memberId, seenClassic(member)]))
   if (group.type === 'share') {
     const seen = Array.from(group.members.values(), ({ id, clientId, host, topicNames }) => {
-      return [id, { name: nameOf(id, clientId), host, partitions: new Set(topicNames) }] as const
+      const partitions = new Map(Array.from(topicNames, (topic) => [topic, topic]))
+      return [id, { name: nameOf(id, clientId), host, partitions }] as const
     })
     return new Map(seen)
   }
@@ -118,16 +147,22 @@ function seenStreams({ id, clientId, host, assigned }: StreamsMember): SeenMembe
   const tasks = Array.from(tasksIn(assigned), (task) =>
     task.role === 'active' ? taskName(task) : `a standby of ${taskName(task)}`,
   )
-  return { name: nameOf(id, clientId), host, partitions: new Set(tasks.sort()) }
+  return {
+    name: nameOf(id, clientId),
+    host,
+    partitions: new Map(tasks.sort().map((task) => [task, undefined])),
+  }
 }
 
 function seenConsumer(
   { id, clientId, host, assigned }: ConsumerMember,
   topics: Topics,
 ): SeenMember {
-  const partitions = new Set<string>()
-  for (const [topicId, indexes] of assigned)
-    for (const index of indexes) partitions.add(`${topics.byId(topicId)?.name ?? topicId}-${index}`)
+  const partitions = new Map<string, string | undefined>()
+  for (const [topicId, indexes] of assigned) {
+    const topic = topics.byId(topicId)?.name
+    for (const index of indexes) partitions.set(`${topic ?? topicId}-${index}`, topic)
+  }
   return { name: nameOf(id, clientId), host, partitions }
 }
 
@@ -137,12 +172,12 @@ function seenClassic({ memberId, clientId, host, assignment }: StoredClassicMemb
   try {
     const { assignedPartitions } = decodeVersioned(consumerAssignment, assignment)
     const partitions = assignedPartitions.flatMap(({ topic, partitions: indexes }) =>
-      indexes.map((index) => `${topic}-${index}`),
+      indexes.map((index) => [`${topic}-${index}`, topic] as const),
     )
-    return { name, host, partitions: new Set(partitions) }
+    return { name, host, partitions: new Map(partitions) }
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
-    return { name, host, partitions: new Set() }
+    return { name, host, partitions: new Map() }
   }
 }
 
@@ -158,4 +193,10 @@ function listed(partitions: Iterable<string>): string {
   const all = [...partitions]
   if (all.length <= listedCountMax) return all.join(', ')
   return `${all.slice(0, listedCountMax).join(', ')} and ${all.length - listedCountMax} more`
+}
+
+/** The topics that `listed` names for an assignment. */
+function listedTopics(assignment: Assignment): readonly string[] {
+  const topics = [...assignment.values()].slice(0, listedCountMax)
+  return [...new Set(topics.filter((topic) => topic !== undefined))]
 }

@@ -53,6 +53,7 @@ test('a member that left by itself is told from one that fell silent', () => {
     type: 'cause',
     what: 'a 01234567 (orders-0) is no longer a member',
     why: 'it left',
+    redacted: { topics: ['orders'], what: 'a 01234567 is no longer a member', why: 'it left' },
   })
   expect(b?.why).toContain('its session timed out')
 })

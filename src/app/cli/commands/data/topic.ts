@@ -58,7 +58,9 @@ export function addCommand(program: Command): void {
     .action(listTopics)
   topic
     .command('describe [name]')
-    .description('Show the partitions, leaders, replicas and configuration overrides of one topic or of all topics')
+    .description(
+      'Show the partitions, leaders, replicas and configuration overrides of one topic or of all topics',
+    )
     .option('--internal', internalHelp)
     .option('--unavailable', 'only partitions without a leader')
     .option('--under-replicated', 'only partitions with out-of-sync replicas')
