@@ -26,6 +26,7 @@ import { TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Schedules } from '../schedule/schedules.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type Enlist } from '../term/enlist.ts'
+import { LeaderCalls } from '../term/leader-calls.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
 import { type Tiers } from '../tiered/tiers.ts'
@@ -34,8 +35,6 @@ import { ControllerLink } from './controller-link.ts'
 import { CopyThrottle } from './copy-throttle.ts'
 import { IsrChanges } from './isr-changes.ts'
 import { enlist } from './enlist.ts'
-import { makeSchedules } from './make-schedules.ts'
-import { makeTiers } from './make-tiers.ts'
 import { PeerLinks } from './peer-links.ts'
 import { Peers } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
@@ -44,7 +43,7 @@ import { ReplicaSessions } from './replica-sessions.ts'
 import { Replicas } from './replicas.ts'
 import { Standing } from './standing.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
-import { makeSchemaRegistry } from './schema-parts.ts'
+import { makeSchedules, makeSchemaRegistry, makeTiers } from './wiring.ts'
 
 /** The options with which a broker is made. */
 export interface OpenBroker {
@@ -100,6 +99,8 @@ interface Ground {
   readonly throttle: CopyThrottle
   /** To other brokers. */
   readonly peerLinks: PeerLinks
+  /** To the leader of a partition, over `peerLinks`. */
+  readonly leaderCalls: LeaderCalls
   /** To the active controller, for requests that clients make of it. */
   readonly adminLink: ControllerLink
   /** To the active controller, for changes of ISRs only. */
@@ -137,8 +138,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
   const { adminLink, standing } = ground
   const schemas = makeSchemaRegistry({ ...ground, ...leading })
   const controllerMoved = quorum.leadershipChanged
-  const enlistHere: Enlist = async (request, deadlineAtMs) =>
-    enlist({ clock: ports.clock, ...ground }, request, deadlineAtMs)
+  const enlistHere: Enlist = async (request, deadlineAtMs) => enlist(ground, request, deadlineAtMs)
   const parts: Omit<BrokerParts, 'schedules'> = {
     ...ground,
     ...leading,
@@ -180,6 +180,14 @@ function makeGround(options: OpenBroker): Ground {
     localId: identity.nodeId,
     listener: settings['inter.broker.listener.name'],
   })
+  const peerLinks = new PeerLinks({
+    transport,
+    peers,
+    clock,
+    localId: identity.nodeId,
+    hello: () => helloOf({ identity, standing, directories }),
+  })
+  const background = new Lifecycle(telemetry, options.onFailure)
   const viewer = { nodeId: identity.nodeId, settings }
   return {
     ports,
@@ -198,13 +206,13 @@ function makeGround(options: OpenBroker): Ground {
       localId: identity.nodeId,
       layers: () => metadata.current(),
     }),
-    background: new Lifecycle(telemetry, options.onFailure),
-    peerLinks: new PeerLinks({
-      transport,
-      peers,
-      clock,
-      localId: identity.nodeId,
-      hello: () => helloOf({ identity, standing, directories }),
+    background,
+    peerLinks,
+    leaderCalls: new LeaderCalls({
+      ports,
+      published: metadata.published,
+      closing: background.signal,
+      send: async (to, call, limits) => peerLinks.request(to, call, limits),
     }),
     partitions: new Partitions(),
     announcer: new Announcer(purgatory),

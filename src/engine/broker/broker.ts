@@ -21,7 +21,6 @@ import { sweep } from '../runtime/sweep.ts'
 import { Coordinator } from '../term/coordinator.ts'
 import { type MachinePlan } from '../term/seat.ts'
 import { BrokerLifecycle, type RegistrationRefused } from './broker-lifecycle.ts'
-import { brokerMirrors } from './broker-mirrors.ts'
 import { makeParts, type BrokerParts, type OpenBroker } from './broker-parts.ts'
 import { watchFollowers } from './follower-evidence.ts'
 import { groupProgress, type GroupPosition } from './group-progress.ts'
@@ -29,13 +28,14 @@ import { answer } from './handlers/answer.ts'
 import { type AnsweringParts } from './handlers/answering-parts.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
+import { forward } from './handlers/forward.ts'
 import { knowsPresent } from './handlers/not-hosted.ts'
-import { tierChores } from './make-tiers.ts'
 import { type BrokerState } from './standing.ts'
 import { ShareKeeper, shareStatePlan } from './share/share-keeper.ts'
 import { ShareLeader } from './share/share-leader.ts'
 import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/group-settings.ts'
+import { makeMirrors, tierChores } from './wiring.ts'
 
 /** Numbers of a broker, for operators. */
 export interface BrokerStatus {
@@ -45,7 +45,6 @@ export interface BrokerStatus {
   readonly leaderCount: number
 }
 
-const markersTimeoutMs = 10_000
 const topicsTimeoutMs = 10_000
 
 export class Broker {
@@ -90,20 +89,16 @@ export class Broker {
         clock: ports.clock,
         telemetry: ports.telemetry,
         image: () => metadata.current(),
-        send: async (to, request) => {
-          const call = { api: 'write-transaction-markers', request } as const
-          return parts.peerLinks.request(to, call, {
-            timeoutMs: markersTimeoutMs,
-            signal: parts.background.signal,
-          })
-        },
+        leaderCalls: parts.leaderCalls,
       }),
     })
     const shares = {
       keeper: new ShareKeeper(parts, coordinate(parts, shareStatePlan)),
       leader: new ShareLeader(parts),
     }
-    const mirrors = brokerMirrors(parts, groups)
+    const mirrors = makeMirrors(parts, groups, async (api, request, deadlineAtMs) =>
+      forward(parts, api, request, { deadlineAtMs, signal: background.signal }),
+    )
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     this.#parts = { ...parts, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
     parts.peerLinks.answerHere(async (...call) => this.handle(...call))

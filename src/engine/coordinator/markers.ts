@@ -14,20 +14,15 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { RefusalWatch } from '../runtime/refusal-watch.ts'
-import { sleep } from '../runtime/sleep.ts'
+import { type LeaderCalls, type LeaderLookup } from '../term/leader-calls.ts'
 
-const pauseMsMin = 20
-const pauseMsMax = 500
+const timeoutMs = 10_000
 
 export interface MarkersParts {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly image: () => MetadataImage
-  /** Sends to a broker, this one included; undefined when no answer came. */
-  readonly send: (
-    to: NodeId,
-    request: WriteTransactionMarkersRequest,
-  ) => Promise<Outcome<WriteTransactionMarkersResponse> | undefined>
+  readonly leaderCalls: LeaderCalls
 }
 
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
@@ -69,11 +64,9 @@ export class Markers {
     let left: readonly MarkedPartition[] = ending.topics.flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),
     )
-    for (
-      let pauseMs = pauseMsMin;
-      !by.signal.aborted;
-      pauseMs = Math.min(pauseMs * 2, pauseMsMax)
-    ) {
+    const leaders = (): string => [...this.#byLeader(left).keys()].join()
+    const retries = this.#parts.leaderCalls.retries(leaders, by)
+    while (!by.signal.aborted) {
       const byLeader = this.#byLeader(left)
       const failed = [...byLeader].map(async ([leader, places]) =>
         leader === undefined ? places : this.#writeAt(leader, places, { ending, ...by }),
@@ -87,7 +80,7 @@ export class Markers {
       }
       const error = left.find((place) => place.error !== undefined)?.error
       if (error !== undefined) this.#refusals.refused(error, ending.producerId)
-      await sleep(this.#parts.clock, pauseMs, by.signal)
+      if (!(await retries.backOff())) break
     }
     return 'stopped'
   }
@@ -127,10 +120,21 @@ export class Markers {
     const markers = [marker]
     const outcome = Promise.resolve().then(async () => {
       this.#leaving.delete(to)
-      return this.#parts.send(to, { markers })
+      // A broker that still leads one of the partitions is alive, and reports the others in its response.
+      const leader: LeaderLookup = () => (this.#leadsAny(to, markers) ? to : undefined)
+      const call = { api: 'write-transaction-markers', request: { markers } } as const
+      return this.#parts.leaderCalls.attempt(leader, call, { timeoutMs })
     })
     this.#leaving.set(to, { markers, outcome })
     return outcome
+  }
+
+  #leadsAny(broker: NodeId, markers: readonly MarkerToWrite[]): boolean {
+    return markers.some(({ topics }) =>
+      topics.some(({ topic, partitions }) =>
+        this.#byLeader(partitions.map((partition) => ({ topic, partition }))).has(broker),
+      ),
+    )
   }
 
   #byLeader(

@@ -10,17 +10,9 @@
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
-import {
-  baseOffset,
-  batchHeaderBytes,
-  compression,
-  maxTimestampMs,
-  nextOffset,
-} from '../../core/record/batch-header.ts'
-import { RecordCursor } from '../../core/record/batch-reader.ts'
-import { inflatedBytesMax } from '../../core/record/compression.ts'
+import { baseOffset, maxTimestampMs, nextOffset } from '../../core/record/batch-header.ts'
 import { type Clock } from '../ports/clock.ts'
-import { type Compressor } from '../ports/compressor.ts'
+import { type Compressor, openBatch } from '../ports/compressor.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { Gate } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -110,7 +102,7 @@ export class TimeLookup {
   ): Promise<RecordTime | number> {
     let greatestMs = -1
     try {
-      const cursor = await this.#open(batch)
+      const cursor = await openBatch(this.#compressor, batch, 0)
       for (let count = 1; cursor.next(); count++) {
         if (count % recordsPerTurn === 0) await sleep(this.#clock, 0)
         if (cursor.offset < log.startOffset()) continue
@@ -123,13 +115,5 @@ export class TimeLookup {
       const [base, start] = [baseOffset(batch, 0), log.startOffset()]
       return { offset: base < start ? start : base, timestampMs: maxTimestampMs(batch, 0) }
     }
-  }
-
-  async #open(batch: Uint8Array): Promise<RecordCursor> {
-    const codec = compression(batch, 0)
-    if (codec === 'none') return new RecordCursor().open(batch, 0)
-    const packed = batch.subarray(batchHeaderBytes)
-    const plain = await this.#compressor.decompress(codec, packed, inflatedBytesMax)
-    return new RecordCursor().openInflated(batch, 0, plain)
   }
 }

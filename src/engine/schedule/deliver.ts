@@ -3,7 +3,7 @@
  * Every try, of this broker or of one that led before it, has the same producer, epoch and sequence, so the target
  * appends one of them at most.
  */
-import { epoch, offset, type NodeId } from '../../base/id.ts'
+import { epoch, offset } from '../../base/id.ts'
 import {
   isRetriable,
   outcomeOf,
@@ -15,7 +15,7 @@ import { withDoubt } from '../../core/schedule/entry.ts'
 import { goneReason } from '../../core/schedule/judge.ts'
 import { type Shipment } from '../../core/schedule/records.ts'
 import { type Kept } from '../../core/schedule/round.ts'
-import { Backoff } from '../runtime/retry.ts'
+import { type LeaderLookup } from '../term/leader-calls.ts'
 import { type ScheduleParts } from './schedule-parts.ts'
 
 export interface Cargo {
@@ -41,7 +41,6 @@ const recordCodes: readonly ErrorCode[] = [
 ]
 
 const requestTimeoutMs = 10_000
-const pauses = { initialMs: 10, maxMs: 1000 }
 /** A shipment that has not arrived after so long is told of, once. */
 const patienceMs = 10_000
 
@@ -51,19 +50,21 @@ export async function deliver(
   cargo: Cargo,
   signal: AbortSignal,
 ): Promise<ShipmentEnd | undefined> {
-  const { clock, entropy, telemetry } = parts.ports
+  const { clock, telemetry } = parts.ports
   const topic = cargo.entries[0]?.entry.topic
   // After an unclean election a compacted log may have a shipment, and neither its end nor its entries.
   if (topic === undefined) return {}
   const { topicId, partition, ids } = cargo.shipment
-  const backoff = new Backoff(pauses, entropy)
+  const leader: LeaderLookup = () =>
+    parts.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
+  const retries = parts.leaderCalls.retries(leader, { signal })
   let tellAtMs = clock.nowMs() + patienceMs
   let mayHaveArrived = cargo.isInherited
   while (!signal.aborted) {
     const image = parts.metadata.current()
     if (!image.topics.has(topicId))
       return { reason: withDoubt(goneReason(image, topic), mayHaveArrived) }
-    const error = await sendOnce(parts, cargo, signal)
+    const error = await sendOnce(parts, cargo, leader, signal)
     // A later epoch at the target is of a later shipment, and that is made only after this one has ended.
     if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
     if (isFinal(error, cargo)) {
@@ -77,8 +78,7 @@ export async function deliver(
       const why = { topic, partition, count: ids.length, code: error.code, reason: error.message }
       telemetry.log('warn', 'scheduled-records-late', why)
     }
-    if (image !== parts.metadata.current()) continue
-    await parts.metadata.published.wait({ signal, timeout: { clock, ms: backoff.nextMs() } })
+    if (!(await retries.backOff())) break
   }
   return undefined
 }
@@ -91,40 +91,24 @@ function isFinal({ code }: ItemError, { entries }: Cargo): boolean {
   return !isRetriable(code) && outcomeOf(code) === 'refused' && !isOfBrokers
 }
 
-/** Undefined when the target has the records. The wait for an answer ends when another broker leads. */
+/** Undefined when the target has the records. */
 async function sendOnce(
-  parts: ScheduleParts,
+  { leaderCalls }: ScheduleParts,
   cargo: Cargo,
+  leader: LeaderLookup,
   signal: AbortSignal,
 ): Promise<ItemError | undefined> {
   const { topicId, partition } = cargo.shipment
-  const { metadata } = parts
-  const leaderNow = (): NodeId | undefined =>
-    metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
-  const leader = leaderNow()
-  if (leader === undefined)
+  const to = leader()
+  if (to === undefined)
     return { code: 'LEADER_NOT_AVAILABLE', message: 'the partition has no leader' }
-  const over = new AbortController()
-  const end = (): void => {
-    over.abort()
-  }
-  signal.addEventListener('abort', end)
   const partitions = [{ topicId, partition, records: batchOf(cargo) }]
-  const options = { timeoutMs: requestTimeoutMs, signal: over.signal }
-  const moved = metadata.published.until(() => leaderNow() !== leader, { signal: over.signal })
-  try {
-    const answer = await Promise.race([
-      parts.produce(leader, { acks: 'all', partitions }, options),
-      moved.then(() => undefined),
-    ])
-    if (answer?.ok === false) return answer
-    const produced = answer?.value.partitions[0]
-    if (produced !== undefined) return produced.error
-    return { code: 'REQUEST_TIMED_OUT', message: `broker ${leader} does not respond` }
-  } finally {
-    signal.removeEventListener('abort', end)
-    end()
-  }
+  const call = { api: 'produce', request: { acks: 'all', partitions } } as const
+  const outcome = await leaderCalls.attempt(leader, call, { timeoutMs: requestTimeoutMs, signal })
+  if (outcome?.ok === false) return outcome
+  const produced = outcome?.value.partitions[0]
+  if (produced !== undefined) return produced.error
+  return { code: 'REQUEST_TIMED_OUT', message: `broker ${to} does not respond` }
 }
 
 /** Made anew for each try: a leader keeps the bytes that it appends. */

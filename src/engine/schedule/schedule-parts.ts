@@ -1,15 +1,13 @@
 /** The parts of a broker that records for later need; `engine/broker` hands them in. */
-import { type NodeId } from '../../base/id.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { type ProduceRequest, type ProduceResponse } from '../../core/api/produce.ts'
 import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Judge } from '../../core/schedule/judge.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type RequestOptions } from '../ports/transport.ts'
 import { type Bell } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type ReplicaLog } from '../term/replica-log.ts'
 
 export interface ScheduleParts {
@@ -20,12 +18,7 @@ export interface ScheduleParts {
   readonly authorizer: Authorizer | undefined
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
   readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
-  /** A broker's answer; undefined when none came. */
-  readonly produce: (
-    to: NodeId,
-    request: ProduceRequest,
-    options: RequestOptions,
-  ) => Promise<Outcome<ProduceResponse> | undefined>
+  readonly leaderCalls: LeaderCalls
 }
 
 /** One replica of a partition of `__scheduled`. */

@@ -1,11 +1,6 @@
 /** Shows `_schemas` to its machine without compression: machines write none, but the registry that wrote the log before may have. */
-import {
-  batchHeaderBytes,
-  compression,
-  forEachBatch,
-  repackBatch,
-} from '../../core/record/batch-header.ts'
-import { inflatedBytesMax } from '../../core/record/compression.ts'
+import { compression, forEachBatch, repackBatch } from '../../core/record/batch-header.ts'
+import { inflateBatch } from '../ports/compressor.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type ReplicaLog } from '../term/replica-log.ts'
@@ -17,13 +12,8 @@ export function inflatedLog(
 ): ReplicaLog {
   let isTold = false
   const inflated = async (batch: Uint8Array): Promise<Uint8Array> => {
-    const codec = compression(batch, 0)
-    if (codec === 'none') return batch
-    const records = await compressor.decompress(
-      codec,
-      batch.subarray(batchHeaderBytes),
-      inflatedBytesMax,
-    )
+    if (compression(batch, 0) === 'none') return batch
+    const records = await inflateBatch(compressor, batch, 0)
     return repackBatch(batch, 0, { codec: 'none', records })
   }
   return {

@@ -22,10 +22,9 @@ import { registryCodec, type RegistryRecord } from '../../core/schema/registry/r
 import { Registry } from '../../core/schema/registry/registry.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type RequestOptions } from '../ports/transport.ts'
 import { type Bell } from '../runtime/bell.ts'
-import { sleep } from '../runtime/sleep.ts'
 import { type Coordinator } from '../term/coordinator.ts'
+import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type MachinePlan } from '../term/seat.ts'
 import { RegistryDesk, type RegistrySeat } from './registry-desk.ts'
 import { SchemaValidation } from './schema-validation.ts'
@@ -38,22 +37,14 @@ export interface SchemaRegistryParts {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
   readonly clusterId: string
   readonly localId: NodeId
-  /** Aborted when the broker stops. */
-  readonly closing: AbortSignal
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
   /** Runs the machine on this broker's replica from now on. */
   readonly coordinate: (
     plan: MachinePlan<Registry, RegistryRecord>,
   ) => Coordinator<Registry, RegistryRecord>
-  /** Another broker's answer; undefined when none came. */
-  readonly request: <A extends RegistryApi>(
-    to: NodeId,
-    call: { readonly api: A; readonly request: Apis[A]['request'] },
-    options: RequestOptions,
-  ) => Promise<RegistryOutcome<A> | undefined>
+  readonly leaderCalls: LeaderCalls
 }
 
-const retryMs = 50
 /** How long a broker waits for the news of a takeover that another broker has answered already. */
 const newsMs = 300
 /** Leaves time to tell the caller why there is no answer. */
@@ -103,15 +94,17 @@ export class SchemaRegistry {
     const { isRead = false, isRepeatable = isRead } = operationOf(api)
     if (!(await metadata.published.until(() => this.#isOn(), { timeout: { clock, ms: newsMs } })))
       return registryOff
+    const retries = this.#parts.leaderCalls.retries(() => this.#leader(), {
+      deadlineAtMs: caller.deadlineAtMs - answerMarginMs,
+      signal: caller.signal,
+    })
     let unknown: Refusal | undefined
     for (;;) {
       const outcome = await this.#tryOnce(api, request, caller)
       if (outcome.ok || !isRetriable(outcome.code) || request.isPassedOn === true) return outcome
       if (outcomeOf(outcome.code) === 'unknown' && !isRead) unknown = outcome
-      const isLate = clock.nowMs() + retryMs + answerMarginMs >= caller.deadlineAtMs
-      const isOver = this.#parts.closing.aborted || caller.signal?.aborted === true
-      if (isLate || isOver || (unknown !== undefined && !isRepeatable)) return unknown ?? outcome
-      await sleep(clock, retryMs, caller.signal)
+      if (unknown !== undefined && !isRepeatable) return unknown
+      if (!(await retries.backOff())) return unknown ?? outcome
     }
   }
 
@@ -146,31 +139,13 @@ export class SchemaRegistry {
         'COORDINATOR_NOT_AVAILABLE',
         `${schemasTopic} has no leader: sluice topic describe ${schemasTopic}`,
       )
+    const { leaderCalls, ports } = this.#parts
+    const call = { api, request: { ...request, isPassedOn: true } }
+    const timeoutMs = Math.max(1, caller.deadlineAtMs - ports.clock.nowMs() - answerMarginMs)
     return (
-      (await this.#passOn(leader, { api, request: { ...request, isPassedOn: true } }, caller)) ??
+      (await leaderCalls.attempt<A>(() => this.#leader(), call, { timeoutMs })) ??
       refuse('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not respond.`)
     )
-  }
-
-  /** Waits for the leader's answer only as long as it leads. */
-  async #passOn<A extends RegistryApi>(
-    leader: NodeId,
-    call: { readonly api: A; readonly request: Apis[A]['request'] },
-    { deadlineAtMs }: AskBounds,
-  ): Promise<RegistryOutcome<A> | undefined> {
-    const { metadata, ports, request } = this.#parts
-    const over = new AbortController()
-    const { signal } = over
-    const timeoutMs = Math.max(1, deadlineAtMs - ports.clock.nowMs() - answerMarginMs)
-    const moved = metadata.published.until(() => this.#leader() !== leader, { signal })
-    try {
-      return await Promise.race([
-        request(leader, call, { timeoutMs, signal }),
-        moved.then(() => undefined),
-      ])
-    } finally {
-      over.abort()
-    }
   }
 
   #desk(): Outcome<RegistryDesk> {

@@ -3,17 +3,14 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
   baseOffset,
   batchBytes,
-  batchHeaderBytes,
-  compression,
   isControl,
   nextOffset,
   verifyBatch,
 } from '../../../core/record/batch-header.ts'
-import { RecordCursor, type RecordView as Read } from '../../../core/record/batch-reader.ts'
-import { inflatedBytesMax } from '../../../core/record/compression.ts'
+import { type RecordCursor, type RecordView as Read } from '../../../core/record/batch-reader.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { matches, type Term } from '../../../core/web/record-filter.ts'
-import { type Compressor } from '../../../engine/ports/compressor.ts'
+import { type Compressor, openBatch } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
 
@@ -73,7 +70,7 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
     const wrong = verifyBatch(bytes, at)
     if (wrong !== undefined) throw new MalformedBytesError(`a batch from the leader: ${wrong}`)
     try {
-      const cursor = await cursorAt(bytes, at, compressor)
+      const cursor = isControl(bytes, at) ? undefined : await openBatch(compressor, bytes, at)
       plainBytes += cursor?.bytes === bytes ? batchBytes(bytes, at) : (cursor?.bytes.length ?? 0)
       if (cursor !== undefined) keepFrom(cursor)
     } catch (cause) {
@@ -86,20 +83,6 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
   }
   const found = order.order === 'oldest' ? oldest : newestOf(order, kept)
   return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages }
-}
-
-/** Undefined for the marker of a transaction. */
-async function cursorAt(
-  bytes: Uint8Array,
-  at: number,
-  compressor: Compressor,
-): Promise<RecordCursor | undefined> {
-  if (isControl(bytes, at)) return undefined
-  const codec = compression(bytes, at)
-  if (codec === 'none') return new RecordCursor().open(bytes, at)
-  const packed = bytes.subarray(at + batchHeaderBytes, at + batchBytes(bytes, at))
-  const plain = await compressor.decompress(codec, packed, inflatedBytesMax)
-  return new RecordCursor().openInflated(bytes, at, plain)
 }
 
 /** The newest records of a list that fit in a page. Only those become JSON. */

@@ -10,17 +10,15 @@ import type { RequestContext } from '../../../core/api/request-context.ts'
 import { headerCountMax, RecordCursor, type RecordView } from '../../../core/record/batch-reader.ts'
 import {
   batchBytes,
-  batchHeaderBytes,
   compression,
   isControl,
   nextOffset,
   verifyBatch,
 } from '../../../core/record/batch-header.ts'
-import { inflatedBytesMax } from '../../../core/record/compression.ts'
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionIndex } from '../../../base/id.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
-import type { Compressor } from '../../../engine/ports/compressor.ts'
+import { type Compressor, inflateBatch } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import type { ByteBudget, HeldBytes } from '../../../engine/runtime/byte-budget.ts'
 import { Gate } from '../../../engine/runtime/gate.ts'
@@ -242,15 +240,12 @@ class SubscribedPartition {
   /** A slow client holds the result for long, so a large one counts in the listener's budget. Undefined when the call has ended. */
   async #inflated(bytes: Uint8Array, at: number): Promise<HeldBytes | undefined> {
     const { compressor, largeBatches, signal } = this.#options
-    const codec = compression(bytes, at)
-    const packed = bytes.subarray(at + batchHeaderBytes, at + batchBytes(bytes, at))
     try {
-      const plain = await compressor.decompress(codec, packed, smallBatchBytesMax)
+      const plain = await inflateBatch(compressor, bytes, at, smallBatchBytesMax)
       return { bytes: plain, release: () => undefined }
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'too-large') throw cause
-      const decompress = async (): Promise<Uint8Array> =>
-        compressor.decompress(codec, packed, inflatedBytesMax)
+      const decompress = async (): Promise<Uint8Array> => inflateBatch(compressor, bytes, at)
       return await largeBatches.hold(decompress, signal)
     }
   }

@@ -4,30 +4,31 @@
  * Workers of the SDK write their own.
  */
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
-import { epoch, offset, partitionIndex } from '../../../base/id.ts'
+import {
+  epoch,
+  type NodeId,
+  offset,
+  partitionIndex,
+  type PartitionIndex,
+  type TopicId,
+} from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { ownNode } from '../../../core/api/request-context.ts'
 import { type GroupConfig, whyNoDeadLetters } from '../../../core/config/group-settings.ts'
-import {
-  baseOffset,
-  batchBytes,
-  batchHeaderBytes,
-  compression,
-  lastOffset,
-} from '../../../core/record/batch-header.ts'
-import { headerCountMax, RecordCursor, type RecordView } from '../../../core/record/batch-reader.ts'
+import { baseOffset, lastOffset } from '../../../core/record/batch-header.ts'
+import { headerCountMax, type RecordView } from '../../../core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
-import { inflatedBytesMax } from '../../../core/record/compression.ts'
 import { type SetAside } from '../../../core/replica/share/share-partition.ts'
+import { openBatch } from '../../ports/compressor.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { sleep } from '../../runtime/sleep.ts'
+import { type LeaderLookup } from '../../term/leader-calls.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { type LedShare } from './led-share.ts'
 
 const timeoutMs = 10_000
-const pauseMs = 1000
-/** A failure that lasts is told again after so many tries. */
-const silentCountMax = 60
+/** A failure is logged once it has lasted this long, and then at the interval. */
+const warnAfterMs = 1000
+const warnIntervalMs = 60_000
 
 const reasons = {
   rejected: 'Offset rejected by client.',
@@ -42,23 +43,32 @@ interface Writing {
 
 type Content = Omit<RecordToEncode, 'timestampMs'>
 
-/** Writes letters, one batch of the log at a time, until none is due or the claim is over. */
+/** Writes dead-letter records, one batch of the log at a time, until none is due or the claim has ended. */
 export async function writeDeadLetters(parts: BrokerParts, writing: Writing): Promise<void> {
-  const { share, signal } = writing
+  const { share, config, signal } = writing
   const { clock, telemetry } = parts.ports
-  let failureCount = 0
+  const leader: LeaderLookup = () =>
+    targetOf(parts, share, config()['errors.deadletterqueue.topic.name'])?.leader
+  let retries = parts.leaderCalls.retries(leader, { signal })
+  let warnAtMs: number | undefined
   while (!signal.aborted && share.isLed()) {
     const due = share.state.nextSetAside()
     if (due === undefined) return
     const error = await writeSome(parts, writing, due)
     share.touched()
-    failureCount = error === undefined ? 0 : failureCount + 1
-    if (error === undefined) continue
-    const { groupId, hosted } = share
-    const reason = `The dead-letter record for ${hosted.topicName}-${hosted.partition} at offset ${due.first} is not written yet: ${error.message}`
-    if (failureCount % silentCountMax === 2)
+    if (error === undefined) {
+      retries = parts.leaderCalls.retries(leader, { signal })
+      warnAtMs = undefined
+      continue
+    }
+    warnAtMs ??= clock.nowMs() + warnAfterMs
+    if (clock.nowMs() >= warnAtMs) {
+      warnAtMs = clock.nowMs() + warnIntervalMs
+      const { groupId, hosted } = share
+      const reason = `The dead-letter record for ${hosted.topicName}-${hosted.partition} at offset ${due.first} is not written yet: ${error.message}`
       telemetry.log('warn', 'share-dead-letter-waits', { groupId, reason })
-    await sleep(clock, pauseMs, signal)
+    }
+    if (!(await retries.backOff())) return
   }
 }
 
@@ -103,16 +113,7 @@ async function recordsOf(
 ): Promise<ReadonlyMap<number, RecordView | undefined>> {
   const contents = new Map<number, RecordView | undefined>()
   try {
-    const codec = compression(batch, 0)
-    const cursor = new RecordCursor()
-    const packed = batch.subarray(batchHeaderBytes, batchBytes(batch, 0))
-    if (codec === 'none') cursor.open(batch, 0)
-    else
-      cursor.openInflated(
-        batch,
-        0,
-        await ports.compressor.decompress(codec, packed, inflatedBytesMax),
-      )
+    const cursor = await openBatch(ports.compressor, batch, 0)
     while (cursor.next() && cursor.offset <= last) {
       if (cursor.offset >= first) contents.set(cursor.offset, cursor.view())
     }
@@ -154,19 +155,38 @@ function headersOf(
   })
 }
 
+/** The partition of the dead-letter topic that receives the records of `share`. Undefined if the topic does not exist. */
+function targetOf(
+  { metadata }: BrokerParts,
+  share: LedShare,
+  topic: string,
+):
+  | {
+      readonly topicId: TopicId
+      readonly partition: PartitionIndex
+      readonly leader: NodeId | undefined
+    }
+  | undefined {
+  const { topicIds, topics } = metadata.current()
+  const topicId = topicIds.get(topic)
+  if (topicId === undefined) return undefined
+  const all = topics.get(topicId)?.partitions ?? []
+  const partition = partitionIndex(share.hosted.partition % all.length)
+  return { topicId, partition, leader: all[partition]?.leader }
+}
+
 async function send(
-  { metadata, peerLinks, ports }: BrokerParts,
+  parts: BrokerParts,
   to: { readonly share: LedShare; readonly topic: string; readonly signal: AbortSignal },
   letter: Content,
 ): Promise<ItemError | undefined> {
-  const image = metadata.current()
-  const topicId = image.topicIds.get(to.topic)
-  const why = whyNoDeadLetters(image, to.topic)
-  if (topicId === undefined || why !== undefined)
+  const { metadata, leaderCalls, ports } = parts
+  const target = targetOf(parts, to.share, to.topic)
+  const why = whyNoDeadLetters(metadata.current(), to.topic)
+  if (target === undefined || why !== undefined)
     return { code: 'INVALID_CONFIG', message: why ?? '' }
-  const all = image.topics.get(topicId)?.partitions ?? []
-  const partition = partitionIndex(to.share.hosted.partition % all.length)
-  const leader = all[partition]?.leader
+  const { topicId, partition } = target
+  const leader: LeaderLookup = () => targetOf(parts, to.share, to.topic)?.leader
   const records = encodeBatch({
     records: [{ ...letter, timestampMs: Math.floor(ports.clock.wallMs()) }],
     baseOffset: offset(0),
@@ -174,10 +194,7 @@ async function send(
   })
   const request = { acks: 'all', partitions: [{ topicId, partition, records }] } as const
   const options = { timeoutMs, signal: to.signal }
-  const outcome =
-    leader === undefined
-      ? undefined
-      : await peerLinks.request(leader, { api: 'produce', request }, options)
+  const outcome = await leaderCalls.attempt(leader, { api: 'produce', request }, options)
   if (outcome !== undefined) return outcome.ok ? outcome.value.partitions[0]?.error : outcome
   return { code: 'LEADER_NOT_AVAILABLE', message: `${to.topic}-${partition} does not respond` }
 }

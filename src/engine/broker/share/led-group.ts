@@ -149,9 +149,9 @@ export class LedGroup {
     const partitions = unclaimed.map(({ claim }) => claim)
     let claimId = ''
     // Each try has an id of its own: one that arrives late must not pass for the try that was answered.
-    const outcome = await askKeeper(this.#parts, 'claim-share-state', () => {
+    const outcome = await askKeeper(this.#parts, groupId, () => {
       claimId = this.#parts.ports.entropy.uuid()
-      return { groupId, claimId, partitions }
+      return { api: 'claim-share-state', request: { groupId, claimId, partitions } }
     })
     for (const [index, { hosted, leader }] of unclaimed.entries()) {
       const answer = outcome.ok ? outcome.value.partitions[index] : undefined
@@ -205,7 +205,10 @@ export class LedGroup {
     if (due.length === 0) return
     const saves = due.map((share) => ({ share, save: share.toSave() }))
     const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
-    const saving = askKeeper(this.#parts, 'save-share-state', () => request)
+    const saving = askKeeper(this.#parts, this.#groupId, () => ({
+      api: 'save-share-state',
+      request,
+    }))
     this.#saving = saving
     const outcome = await saving
     for (const [index, { share, save }] of saves.entries()) {

@@ -5,7 +5,7 @@ import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { refuseExtension } from '../../../core/metadata/features.ts'
 import { type ShareStorage } from '../../coordinator/share-offsets.ts'
-import { sleep } from '../../runtime/sleep.ts'
+import { type LeaderLookup } from '../../term/leader-calls.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { endsOf } from '../group-progress.ts'
 import { coordinatorTopic, createCoordinatorTopic } from '../handlers/find-coordinator.ts'
@@ -15,36 +15,27 @@ type KeeperApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 
 /** So long a request to the keeper is tried: that covers an election, and ends before a client gives up its own. */
 const patienceMs = 4000
-const pauseMs = 50
 
-/** The keeper's answer, or why none came in time. `request` is called for each try. */
+/** Returns the share coordinator's response, or `COORDINATOR_NOT_AVAILABLE`. `newCall` runs once per attempt. */
 export async function askKeeper<A extends KeeperApi>(
   parts: BrokerParts,
-  api: A,
-  request: () => Apis[A]['request'],
+  groupId: string,
+  newCall: () => { readonly api: A; readonly request: Apis[A]['request'] },
   untilMs = Infinity,
 ): Promise<Outcome<Apis[A]['response']>> {
-  const { ports, peerLinks, background } = parts
-  const { signal } = background
-  const deadlineAtMs = Math.min(untilMs, ports.clock.nowMs() + patienceMs)
-  const message = `The leader of the group's partition of ${shareStateTopic} does not respond.`
-  let last = refuse('COORDINATOR_NOT_AVAILABLE', message)
-  while (!signal.aborted && ports.clock.nowMs() < deadlineAtMs) {
-    const call = { api, request: request() }
-    const partitions = coordinatorTopic(parts, 'share group')?.partitions ?? []
-    const { leader } =
-      partitions[coordinatorPartition(call.request.groupId, Math.max(1, partitions.length))] ?? {}
-    const options = { timeoutMs: Math.ceil(deadlineAtMs - ports.clock.nowMs()), signal }
-    const outcome =
-      leader === undefined ? undefined : await peerLinks.request(leader, call, options)
-    if (outcome !== undefined) {
-      if (outcome.ok || !isRetriable(outcome.code)) return outcome
-      // The caller must not take the keeper's NOT_COORDINATOR for this broker's.
-      last = refuse('COORDINATOR_NOT_AVAILABLE', `${shareStateTopic}: ${outcome.message}`)
-    }
-    await sleep(ports.clock, pauseMs, signal)
+  const deadlineAtMs = Math.min(untilMs, parts.ports.clock.nowMs() + patienceMs)
+  const coordinator: LeaderLookup = () => {
+    const partitions = coordinatorTopic(parts, 'share group')?.partitions
+    return partitions?.[coordinatorPartition(groupId, partitions.length)]?.leader
   }
-  return last
+  const outcome = await parts.leaderCalls.call(coordinator, newCall, { deadlineAtMs })
+  if (outcome === undefined) {
+    const message = `The leader of the group's partition of ${shareStateTopic} does not respond.`
+    return refuse('COORDINATOR_NOT_AVAILABLE', message)
+  }
+  if (outcome.ok || !isRetriable(outcome.code)) return outcome
+  // The caller must not mistake the share coordinator's NOT_COORDINATOR for this broker's.
+  return refuse('COORDINATOR_NOT_AVAILABLE', `${shareStateTopic}: ${outcome.message}`)
 }
 
 /** The group coordinator's way to the stored states of share groups. */
@@ -62,7 +53,8 @@ export function shareStorage(parts: BrokerParts): ShareStorage {
     reset: async (request, { deadlineAtMs }) => {
       const isChange = request.partitions.length > 0 || request.forgetsAll === true
       const named = isChange ? { ...request, changeId: parts.ports.entropy.uuid() } : request
-      return askKeeper(parts, 'reset-share-state', () => named, deadlineAtMs)
+      const call = { api: 'reset-share-state', request: named } as const
+      return askKeeper(parts, request.groupId, () => call, deadlineAtMs)
     },
     endsOf: async (places, type) => endsOf(parts, places, type),
   }

@@ -1,0 +1,181 @@
+/**
+ * Connects a broker to the subsystems that may not import it: tiered storage, scheduled records, the schema registry
+ * and mirroring. Each function adapts the broker's parts to the interface that one subsystem declares.
+ */
+import { type Authorizer } from '../../core/access/authorizer.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { ownNode } from '../../core/api/request-context.ts'
+import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { type MirrorParts } from '../mirror/mirror-parts.ts'
+import { Mirrors } from '../mirror/mirrors.ts'
+import { type Announcer } from '../partitions/announcer.ts'
+import { machineLog, type MachineLogParts } from '../partitions/machine-log.ts'
+import { type Partitions } from '../partitions/partitions.ts'
+import { type Clock } from '../ports/clock.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { type ScheduleParts } from '../schedule/schedule-parts.ts'
+import { Schedules } from '../schedule/schedules.ts'
+import { inflatedLog } from '../schemas/inflated-log.ts'
+import { SchemaRegistry } from '../schemas/schema-registry.ts'
+import { Coordinator } from '../term/coordinator.ts'
+import { type LeaderCalls } from '../term/leader-calls.ts'
+import { type StoreCheck } from '../tiered/store-check.ts'
+import { type TierSurroundings } from '../tiered/tier-parts.ts'
+import { type TierChores, Tiers } from '../tiered/tiers.ts'
+import { type BrokerIdentity } from './broker-identity.ts'
+import { type ControllerLink } from './controller-link.ts'
+import { type PeerLinks } from './peer-links.ts'
+import { type ProducerIds } from './producer-ids.ts'
+import { type Replicas } from './replicas.ts'
+import { type Standing } from './standing.ts'
+
+const timeoutMs = 10_000
+
+interface TierGround extends Pick<
+  TierSurroundings,
+  'ports' | 'time' | 'viewer' | 'background' | 'storage'
+> {
+  readonly identity: BrokerIdentity
+  readonly metadata: MetadataPublisher
+  readonly partitions: Partitions
+  readonly standing: Standing
+  readonly announcer: Announcer
+}
+
+export function makeTiers(ground: TierGround, check: StoreCheck): Tiers {
+  const { ports, time, viewer, background, storage, announcer } = ground
+  const around: TierSurroundings = {
+    ports,
+    time,
+    viewer,
+    background,
+    storage,
+    clusterId: ground.identity.clusterId,
+    image: () => ground.metadata.current(),
+    hosted: () => ground.partitions.all(),
+    isServing: () => ground.standing.isServing(),
+    moved: (hosted) => {
+      announcer.moved(hosted)
+      announcer.flush()
+    },
+  }
+  return new Tiers(around, check)
+}
+
+export function tierChores(
+  groups: GroupCoordinator,
+  link: ControllerLink,
+  registry: SchemaRegistry,
+  clock: Clock,
+): TierChores {
+  return {
+    positions: async () => groups.positionsBySeat(Infinity, timeoutMs),
+    schemas: async (known) => registry.changedSince(known, timeoutMs),
+    shareGroups: async () => {
+      const deadlineAtMs = clock.nowMs() + timeoutMs
+      const context = { principal: ownNode, listener: '', clientId: '', peer: '', deadlineAtMs }
+      const request = { types: ['share'], knowsShareGroups: true } as const
+      const listed = await groups.handle('list-groups', request, context)
+      return listed.ok ? listed.value.groups.map(({ groupId }) => groupId) : undefined
+    },
+    alterCluster: async (key, value) => {
+      const changes = [{ key, ...(value !== undefined && { value }) }]
+      const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const
+      try {
+        await link.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
+      } catch (cause) {
+        // Each turn asks again until the metadata shows the change.
+        if (!(cause instanceof TransportFault)) throw cause
+      }
+    },
+  }
+}
+
+interface SchedulingParts
+  extends MachineLogParts, Pick<ScheduleParts, 'ports' | 'background' | 'viewer' | 'metadata'> {
+  readonly identity: BrokerIdentity
+  readonly partitions: Partitions
+  readonly leaderCalls: LeaderCalls
+  readonly producerIds: ProducerIds
+}
+
+export function makeSchedules(
+  parts: SchedulingParts,
+  authorizer: Authorizer | undefined,
+): Schedules {
+  const { ports, background, viewer, metadata, identity } = parts
+  const schedules = new Schedules({
+    ports,
+    background,
+    viewer,
+    metadata,
+    authorizer,
+    newProducerId: async (signal) =>
+      parts.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
+    leaderCalls: parts.leaderCalls,
+  })
+  parts.partitions.follow(scheduledTopic, (hosted) => {
+    schedules.host({
+      ...machineLog(parts, hosted),
+      directory: () => hosted.log.home().path,
+      partitionEpoch: () => hosted.state.registration()?.partitionEpoch ?? -1,
+      isInSync: () => hosted.state.registration()?.isr.includes(identity.nodeId) === true,
+    })
+  })
+  return schedules
+}
+
+interface RegistryParts extends MachineLogParts {
+  readonly ports: Ports
+  readonly identity: BrokerIdentity
+  readonly metadata: MetadataPublisher
+  readonly background: Lifecycle
+  readonly partitions: Partitions
+  readonly leaderCalls: LeaderCalls
+}
+
+export function makeSchemaRegistry(parts: RegistryParts): SchemaRegistry {
+  const { ports, identity, metadata, background, partitions, leaderCalls } = parts
+  return new SchemaRegistry({
+    ports,
+    metadata,
+    clusterId: identity.clusterId,
+    localId: identity.nodeId,
+    leaderCalls,
+    coordinate: (plan) => {
+      const { clock, telemetry } = ports
+      const coordinator = new Coordinator({ plan, clock, telemetry, background })
+      partitions.follow(plan.topic, (hosted) => {
+        coordinator.host(inflatedLog(machineLog(parts, hosted), ports))
+      })
+      return coordinator
+    },
+  })
+}
+
+interface MirroringParts extends Omit<
+  MirrorParts,
+  'fenceOffsets' | 'applied' | 'askController' | 'askBroker'
+> {
+  readonly replicas: Pick<Replicas, 'applied'>
+  readonly peerLinks: PeerLinks
+}
+
+export function makeMirrors(
+  parts: MirroringParts,
+  groups: GroupCoordinator,
+  askController: MirrorParts['askController'],
+): Mirrors {
+  const { signal } = parts.background
+  return new Mirrors({
+    ...parts,
+    fenceOffsets: async (sourceId, deadlineAtMs) => groups.fenceMirror(sourceId, deadlineAtMs),
+    applied: parts.replicas.applied,
+    askController,
+    askBroker: async (to, call, timeoutMs) =>
+      parts.peerLinks.request(to, call, { timeoutMs, signal }),
+  })
+}
