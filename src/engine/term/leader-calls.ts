@@ -92,10 +92,11 @@ export class LeaderCalls {
     const request = new AbortController()
     const response = this.#parts.send(to, call, { timeoutMs, signal: request.signal })
     const watch = this.#watch(() => leader() !== to, signal)
-    const result = await Promise.race([response, watch.ended]).finally(watch.stop)
-    // Aborting builds an exception with a stack trace, so a request that was answered skips it.
-    if (result === undefined) request.abort()
-    return result
+    const abandoned = watch.ended.then(() => 'abandoned' as const)
+    const result = await Promise.race([response, abandoned]).finally(watch.stop)
+    if (result !== 'abandoned') return result
+    request.abort()
+    return undefined
   }
 
   /**
@@ -127,7 +128,7 @@ export class LeaderCalls {
   #watch(
     hasChanged: () => boolean,
     signal: AbortSignal | undefined,
-  ): { readonly ended: Promise<undefined>; readonly stop: () => void } {
+  ): { readonly ended: Promise<void>; readonly stop: () => void } {
     const { published, closing } = this.#parts
     const stopped = new Bell()
     let isStopped = this.#isAborted(signal)
@@ -135,12 +136,11 @@ export class LeaderCalls {
       isStopped = true
       stopped.ring()
     }
-    const wait = async (): Promise<undefined> => {
+    const wait = async (): Promise<void> => {
       onAbort(signal, stop)
       while (!isStopped && !closing.aborted && !hasChanged())
         await Bell.any([published, stopped], { signal: closing })
       offAbort(signal, stop)
-      return undefined
     }
     return { ended: wait(), stop }
   }

@@ -107,7 +107,7 @@ test.each([undefined, 'NOT_COORDINATOR'] as const)(
     const { result, sent, closing, advanceTo } = setUp(() => code)
     await advanceTo(1)
     closing.abort()
-    expect(await result).toEqual(code && refuse(code, code))
+    expect(await result).toEqual(code === undefined ? undefined : refuse(code, code))
     expect(sent).toHaveLength(1)
   },
 )
