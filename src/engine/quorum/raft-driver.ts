@@ -34,14 +34,12 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Mailbox } from '../runtime/mailbox.ts'
 import { type LogDirectory } from '../storage/log-directory.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
-import { awaitRoom } from './await-room.ts'
-import { checkStart } from './check-start.ts'
 import { CommittedLog, type CommittedReader } from './committed-log.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { ProposalLedger, type Proposed } from './proposal-ledger.ts'
 import { QuorumChannels, type QuorumRefusal, type Reception } from './quorum-channels.ts'
 import { ReadyPerformer } from './ready-performer.ts'
-import { readStart, type FoundStart, type QuorumMember } from './read-start.ts'
+import { checkStart, readStart, type FoundStart, type QuorumMember } from './read-start.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { Wakeup } from './wakeup.ts'
@@ -85,6 +83,8 @@ interface QueuedReady {
 }
 
 const readyCountMax = 100_000
+/** How long the directory may take to report that a fault was caused by a full disk. */
+const fullNoticeMs = 200
 
 /**
  * Takes part in the metadata quorum: as a voter when the voter set names this node and directory, else as an
@@ -446,12 +446,21 @@ export class Quorum {
     // Their answers may have been behind the write that failed.
     this.#incoming.abandon()
     this.#lifecycle.spawn('quorum-recovery', async (signal) => {
-      const { directory, ports } = this.#options
-      const mayReturn = cause instanceof StorageFault && directory !== undefined
-      if (mayReturn && (await awaitRoom(directory, { clock: ports.clock, signal }))) {
+      if (cause instanceof StorageFault && (await this.#awaitFreeSpace(signal))) {
         await this.#restart()
       } else if (!signal.aborted) this.#options.onFailure?.(cause)
     })
+  }
+
+  /** True once a full directory has been reopened. False if the directory failed for another reason. */
+  async #awaitFreeSpace(signal: AbortSignal): Promise<boolean> {
+    const { directory, ports } = this.#options
+    if (directory === undefined) return false
+    const timeout = { clock: ports.clock, ms: fullNoticeMs }
+    await directory.stateChanged.until(() => directory.state() !== 'online', { signal, timeout })
+    if (directory.state() !== 'full') return false
+    await directory.stateChanged.until(() => directory.state() !== 'full', { signal })
+    return directory.state() === 'online' && !signal.aborted
   }
 
   /** Begins a new life, as a new process would: from what the reopened log and the election state say. */

@@ -1,6 +1,6 @@
 /**
  * Reads the state with which the core starts: this node's place in the quorum, its saved election state, its
- * newest snapshot, and its log.
+ * newest snapshot, and its log. `checkStart` decides whether that state is enough to take part.
  */
 import { epoch, offset, type ClusterId, type DirectoryId, type NodeId } from '../../base/id.ts'
 import { seededRandom } from '../../base/random.ts'
@@ -10,6 +10,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type SnapshotContents } from '../../core/metadata/snapshot/snapshot-bytes.ts'
 import { planStart, type RaftLog, type RaftStart } from '../../core/raft/raft-start.ts'
+import { type Raft } from '../../core/raft/raft.ts'
 import { voterSetAt } from '../../core/raft/voter-set.ts'
 import { type Entropy } from '../ports/entropy.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -140,4 +141,37 @@ async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
     }
   }
   return { sound: [], newest: undefined }
+}
+
+/**
+ * Throws `StorageFault('corrupt')` for a controller that has lost its vote, and for a sole voter that has lost
+ * what it answered for.
+ */
+export function checkStart(
+  { saved, log, local, localEndpoint }: RaftStart,
+  raft: Pick<Raft, 'status' | 'isShortOfMark'>,
+  telemetry: Telemetry,
+): void {
+  const { nodeId } = local
+  const { isVoter, voterCount } = raft.status()
+  const isAlone = isVoter && voterCount === 1
+  const isController = isVoter || localEndpoint !== undefined
+  // Its epoch is saved before a record of that epoch can arrive: it may have voted, and could vote for another now.
+  const hasForgotten = saved === undefined && ((log.epochs.at(-1) ?? log.start)?.epoch ?? 0) > 0
+  if (isController && !isAlone && hasForgotten) {
+    const message =
+      'the file election, which records the vote of this controller, is missing: it could vote twice in one epoch. ' +
+      'Restore the file, or replace this controller as after a disk failure: sluice quorum remove-voter --help'
+    throw new StorageFault('corrupt', message)
+  }
+  if (isVoter && raft.isShortOfMark()) {
+    const what = 'the metadata log is shorter than what this node acknowledged'
+    if (isAlone) {
+      throw new StorageFault('corrupt', `Node ${nodeId}: ${what}, and there is no other replica.`)
+    }
+    telemetry.log('warn', 'quorum-short-of-mark', { nodeId })
+  }
+  if (localEndpoint !== undefined && !isVoter && voterCount > 0) {
+    telemetry.log('warn', 'quorum-not-a-voter', { nodeId })
+  }
 }

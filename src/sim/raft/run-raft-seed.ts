@@ -11,12 +11,23 @@ import { type SeedResult } from '../seed-result.ts'
 import { RaftChecker } from './raft-checker.ts'
 import { RaftCuts } from './raft-cuts.ts'
 import { RaftDamage } from './raft-damage.ts'
-import { isBefore, type SimEvent } from './raft-event.ts'
 import { RaftMembers } from './raft-members.ts'
 import { type NodeWorld, type SimRaftNode, type SimResponse } from './raft-node.ts'
 import { RaftOperator } from './raft-operator.ts'
 import { type Deed, deeds, drawPlan, healed, type RaftPlan } from './raft-plan.ts'
 import { type SimBatch } from './sim-batch.ts'
+
+/** Work that is due at a time. */
+interface SimEvent {
+  readonly atMs: number
+  readonly tieBreak: number
+  readonly number: number
+  /** The node whose event it is; absent for events of the simulation itself. */
+  readonly node: SimRaftNode | undefined
+  /** The life of the node for which the event is; a later life does not get it. */
+  readonly life: number
+  readonly work: () => void
+}
 
 interface SimRequest {
   readonly to: SimRaftNode
@@ -496,4 +507,11 @@ class RaftWorld {
     this.#checker.finished(statuses)
     this.#checker.keeps(this.#acknowledged)
   }
+}
+
+/** Orders events by time, then by a random number, then by sequence number. */
+function isBefore(left: SimEvent, right: SimEvent): boolean {
+  if (left.atMs !== right.atMs) return left.atMs < right.atMs
+  if (left.tieBreak !== right.tieBreak) return left.tieBreak < right.tieBreak
+  return left.number < right.number
 }
