@@ -8,6 +8,11 @@ import v8 from 'node:v8'
 
 const immediate = setImmediate
 
+/** Runs `instead` if given, and otherwise the checkpoint, when the generator is first resumed. */
+type Checkpoint = (instead?: () => unknown) => Generator<never, void>
+
+let compiled: Checkpoint | undefined
+
 /**
  * Makes the host of `SimScheduler`. With `isFast: false` it has no checkpoint: that is slower and gives the
  * same trace hash.
@@ -20,14 +25,37 @@ export function openSimHost(options: { readonly isFast: boolean } = { isFast: tr
     immediate(work)
   }
   if (!options.isFast) return { immediate: run }
-  // The flag stays on: V8 drops code that rests through some garbage collections, and then compiles it again.
-  v8.setFlagsFromString('--allow-natives-syntax')
-  // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the only way to V8's checkpoint
-  const checkpoint = new Function('%PerformMicrotaskCheckpoint()')
+  const checkpoint = (compiled ??= compileCheckpoint())
   return {
     immediate: run,
     drain: () => {
-      Reflect.apply(checkpoint, undefined, [])
+      checkpoint().next()
     },
+  }
+}
+
+/**
+ * The checkpoint needs `--allow-natives-syntax`, which must not stay on in the process of a testkit user. So V8 must
+ * never parse the function again. It is a generator, because V8 discards the bytecode of other functions when they are
+ * idle. It takes one stack trace here, because V8 parses a function again the first time that it appears in one.
+ */
+function compileCheckpoint(): Checkpoint {
+  const compile = (): Checkpoint => {
+    const source = 'return function* (instead) { instead ? instead() : %PerformMicrotaskCheckpoint() }'
+    // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the only way to V8's checkpoint
+    const checkpoint = Reflect.apply(new Function(source), undefined, []) as Checkpoint
+    checkpoint(() => new Error('source positions').stack).next()
+    return checkpoint
+  }
+  try {
+    return compile() // succeeds if the user has set the flag, which then stays set
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause
+  }
+  v8.setFlagsFromString('--allow-natives-syntax')
+  try {
+    return compile()
+  } finally {
+    v8.setFlagsFromString('--no-allow-natives-syntax')
   }
 }

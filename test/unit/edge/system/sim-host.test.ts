@@ -3,15 +3,17 @@ import { spawnSync } from 'node:child_process'
 
 import { expect, test } from 'vitest'
 
+const imports = `import { openSimHost } from ${JSON.stringify(new URL('../../../../src/edge/system/sim-host.ts', import.meta.url).href)}`
+
 const program = `
-  import { openSimHost } from ${JSON.stringify(new URL('../../../../src/edge/system/sim-host.ts', import.meta.url).href)}
+  ${imports}
   const { drain } = openSimHost()
   const order = []
   for (let round = 0; round < 3; round += 1) {
     globalThis.gc()
     await new Promise((resolve) => {
       setImmediate(() => {
-        queueMicrotask(() => order.push('microtask'))
+        queueMicrotask(() => order.push(new Error('microtask').stack.split(/\\s/)[1]))
         drain()
         order.push('drained')
         resolve()
@@ -26,4 +28,18 @@ test('waiting microtasks still run after V8 has dropped the code that runs them'
   const child = spawnSync(process.execPath, flags, { encoding: 'utf8', timeout: 20_000 })
   expect(child.stderr).toBe('')
   expect(child.stdout).toBe('microtask drained microtask drained microtask drained')
+})
+
+test.each([
+  ['off', [], 'SyntaxError'],
+  ['on', ['--allow-natives-syntax'], 'true'],
+])('--allow-natives-syntax stays %s', (_, flags, expected) => {
+  const probe = `
+    ${imports}
+    openSimHost().drain()
+    try { console.log(String(eval('%IsSmi(1)'))) } catch (cause) { console.log(cause.name) }
+  `
+  const args = [...flags, '--input-type=module', '--eval', probe]
+  const child = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 20_000 })
+  expect(child.stdout.trim()).toBe(expected)
 })
