@@ -23,6 +23,7 @@ import { Connection } from './connection.ts'
 import type { CallerLogin } from './login/caller-login.ts'
 import { OutgoingFrames } from './outgoing-frames.ts'
 import { returnReadsOfCallers } from './spent-reads.ts'
+import { warnOfUntestedGrpc } from './tested-grpc.ts'
 
 export interface GrpcTransportOptions {
   readonly clock: Clock
@@ -46,6 +47,7 @@ export class GrpcTransport implements Transport {
 
   constructor(options: GrpcTransportOptions) {
     this.#options = options
+    warnOfUntestedGrpc(options.telemetry)
     returnReadsOfCallers()
   }
 
