@@ -56,6 +56,11 @@ export interface SdkClientOptions extends ClientOptions {
         /** An access token, or a function that returns one. It is called at each authentication, so it can refresh the token. */
         readonly token: string | (() => string | Promise<string>)
       }
+  /**
+   * Triggers a young-generation garbage collection after every 8 MiB received, which avoids full collections while a
+   * consumer reads a backlog. With `false`, this client never triggers a collection or sets a V8 flag. Default: `true`.
+   */
+  readonly forceGarbageCollection?: boolean
 }
 
 /**
@@ -85,10 +90,15 @@ export class Client {
   constructor(options: SdkClientOptions = {}, ports?: Omit<ClientPorts, 'telemetry'>) {
     useNativeCrc32c()
     checkIsObject(options, "{ bootstrap: '127.0.0.1:7092' }")
-    const { logger, tls, sasl, ...clientOptions } = options
+    const { logger, tls, sasl, forceGarbageCollection = true, ...clientOptions } = options
+    if (typeof (forceGarbageCollection as unknown) !== 'boolean') {
+      const message = `forceGarbageCollection must be true or false, not a value of type ${typeof forceGarbageCollection}`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
     const telemetry = telemetryOf(logger)
     const ofHost = {
       ...clientOptions,
+      forceGarbageCollection,
       ...(tls !== undefined && { tls }),
       ...(sasl !== undefined && { sasl }),
     }
@@ -177,7 +187,7 @@ function hostPorts(
       telemetry,
       callerTls: () => tls,
       callerLogin: () => login,
-      onAnswer: noteReceived,
+      ...(options.forceGarbageCollection === true && { onAnswer: noteReceived }),
     }),
     compressor: nativeCompressor(),
     stores: lazyStores,

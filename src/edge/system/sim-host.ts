@@ -41,7 +41,8 @@ export function openSimHost(options: { readonly isFast: boolean } = { isFast: tr
  */
 function compileCheckpoint(): Checkpoint {
   const compile = (): Checkpoint => {
-    const source = 'return function* (instead) { instead ? instead() : %PerformMicrotaskCheckpoint() }'
+    const source =
+      'return function* (instead) { instead ? instead() : %PerformMicrotaskCheckpoint() }'
     // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the only way to V8's checkpoint
     const checkpoint = Reflect.apply(new Function(source), undefined, []) as Checkpoint
     checkpoint(() => new Error('source positions').stack).next()
