@@ -1,4 +1,7 @@
-/** Turns errors of LevelDB into storage faults. */
+/**
+ * Translates LevelDB errors into `StorageFault`s, so that the storage engine can distinguish a full disk from
+ * corruption and from other I/O errors.
+ */
 import { StorageFault, type StorageFaultCode } from '../../engine/ports/fault.ts'
 
 const codes: Readonly<Record<string, StorageFaultCode>> = {
@@ -11,7 +14,10 @@ const codes: Readonly<Record<string, StorageFaultCode>> = {
 const noSpacePattern = /no space left|quota exceeded|file too large/i
 const deniedPattern = /permission denied|read-only file system|operation not permitted/i
 
-/** The innermost cause with a known code decides. A database that its owner has closed is `closed`. */
+/**
+ * Wraps a LevelDB error. Full-disk and permission errors are recognized by their message. Otherwise the first error in
+ * the cause chain that has a known code decides. A database that its owner has closed yields `closed`.
+ */
 export function levelFault(cause: unknown, what: string): StorageFault {
   if (cause instanceof StorageFault) return cause
   const chain = causesOf(cause)

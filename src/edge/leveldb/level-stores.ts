@@ -1,7 +1,7 @@
 /**
- * The key-value port on LevelDB (`level`). A database is created only when the caller asks for it, is never
- * repaired, and is not compressed, since its values are small rows. An open database uses at most two write
- * buffers and the block cache.
+ * Implements the key-value store port on LevelDB (the `level` package). A database is created only on request and is
+ * never repaired. Compression is off because the values are small rows. An open database uses at most two write buffers
+ * plus the block cache.
  */
 import { access, open, rm } from 'node:fs/promises'
 import path from 'node:path'
@@ -18,7 +18,7 @@ import {
 } from '../../engine/ports/key-value-store.ts'
 import { faulting, levelFault } from './level-fault.ts'
 
-/** Sizes of each database, in bytes. */
+/** Memory sizes of each database, in bytes. */
 export interface LevelSizes {
   /** Default 1 MiB. */
   readonly writeBufferBytes?: number
@@ -29,13 +29,13 @@ export interface LevelSizes {
 type BytesLevel = Level<Uint8Array, Uint8Array>
 
 const mib = 1024 * 1024
-/** With the default of 16 KiB an iterator returns only one value of 64 KiB for each call. */
+/** With the default of 16 KiB, an iterator returns only one 64 KiB value per call. */
 const readAheadBytes = mib
 const openFilesMax = 64
-/** Operations that LevelDB gets at once: more would hold up the event loop for milliseconds. */
+/** Maximum number of operations passed to LevelDB at once. More would block the event loop for milliseconds. */
 const pieceCount = 1024
 
-/** Opens databases on this host. */
+/** Returns the port that opens LevelDB databases on the local file system. */
 export function levelStores(sizes: LevelSizes = {}): KeyValueStores {
   return {
     open: async (at, { create, replace = false }) => {
@@ -47,7 +47,8 @@ export function levelStores(sizes: LevelSizes = {}): KeyValueStores {
 }
 
 async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise<KeyValueStore> {
-  // LevelDB itself would make the directory before it looks, and opens an empty database where CURRENT is missing.
+  // Check here, because LevelDB creates the directory before its own check, and opens an empty database if CURRENT is
+  // missing.
   const isThere = await access(path.join(at, 'CURRENT')).then(
     () => true,
     () => false,
@@ -67,7 +68,7 @@ async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise
   })
   await faulting(`open ${at}`, async () => {
     await level.open()
-    // LevelDB renames CURRENT and does not sync that, though everything written later depends on it.
+    // LevelDB renames CURRENT without syncing the directory, although every later write depends on that rename.
     const directory = await open(at)
     await directory.sync().finally(async () => directory.close())
   })
@@ -111,7 +112,7 @@ class LevelStore implements KeyValueStore {
     await faulting(`write to ${this.#path}`, async () => this.#level.batch(batch, options))
   }
 
-  /** Adds the operations to one batch piece by piece, so that the event loop can do other work in between. */
+  /** Builds one atomic batch in chunks, yielding to the event loop between them. */
   async #batchInPieces(
     operations: readonly KeyValueOperation[],
     options: { readonly sync: boolean },
