@@ -1,4 +1,4 @@
-/** Options with which log directories are formatted and opened, and logs created. */
+/** Options for formatting a log directory, opening it, and creating a log in it. */
 import {
   type ClusterId,
   type DirectoryId,
@@ -12,7 +12,7 @@ import { type LogPolicy } from './log-policy.ts'
 import { type StorageSettings } from './storage-settings.ts'
 import { type LogRole } from './table/rows.ts'
 
-/** `LogDirectory.format` makes a directory at `path`, for this node of this cluster. */
+/** Options of `LogDirectory.format`, which initializes `path` for one node of one cluster. */
 export interface FormatLogDirectory {
   readonly files: Ports['files']
   readonly stores: Ports['stores']
@@ -20,7 +20,7 @@ export interface FormatLogDirectory {
   readonly path: string
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
-  /** Default: a fresh one. */
+  /** Default: a random ID. */
   readonly directoryId?: DirectoryId
 }
 
@@ -30,9 +30,12 @@ export interface OpenLogDirectory {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
   readonly settings: StorageSettings
-  /** Rings after each change of its state; default: a bell of its own. */
+  /** Notified after each change of the directory's state. Default: a new notifier. */
   readonly stateChanged?: Bell
-  /** True for the metadata log: each group is written to the commit mark before it is answered. Default false. */
+  /**
+   * True for the metadata log: each journal group is recorded in the commit mark before it is acknowledged. Default:
+   * false.
+   */
   readonly markEachGroup?: boolean
 }
 
@@ -40,8 +43,11 @@ export interface CreateLog {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly policy: LogPolicy
-  /** `future`: a log of another directory is to move here. Default: `current`, a new log that is served at once. */
+  /**
+   * `future` creates the destination of a move from another directory. The default, `current`, creates a log that is
+   * served immediately.
+   */
   readonly role?: LogRole
-  /** The log's number among those of its partition, see `LogRow.copy`. Default 0: there is no other one. */
+  /** The log's copy number, see `LogRow.copy`. Default: 0, for a partition that has no other log on this broker. */
   readonly copy?: number
 }

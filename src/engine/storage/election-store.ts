@@ -1,6 +1,7 @@
 /**
- * The vote and epoch of a quorum voter, in a small file with two slots. Both slots are written, one
- * after the other, each synced, before `save` resolves: one flipped bit cannot vote twice.
+ * Persists the epoch, leader and vote of a Raft voter, like Kafka's `quorum-state` file. `save` writes and syncs both
+ * slots of a two-slot file in turn before it resolves, so a single flipped bit cannot make the node vote twice in one
+ * epoch.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { directoryId, epoch, isUuid, nodeId } from '../../base/id.ts'
@@ -24,7 +25,7 @@ export class ElectionStore {
     this.#state = bytes === undefined ? undefined : decode(bytes, path)
   }
 
-  /** Opens the file, or makes it where there is none. */
+  /** Opens the file, creating it if it does not exist. */
   static async open(options: {
     readonly files: FileStore
     readonly path: string
@@ -33,7 +34,7 @@ export class ElectionStore {
     if (await files.exists(path)) {
       const file = await TwoSlotFile.open(files, path)
       const store = new ElectionStore(path, file)
-      // The last process may have died between the two slots: both get the state before anybody relies on it.
+      // The previous process may have crashed between the two slot writes. Rewrite both before the state is used.
       if (store.#state !== undefined) await store.save(store.#state)
       return store
     }
@@ -42,16 +43,20 @@ export class ElectionStore {
     return new ElectionStore(path, file)
   }
 
-  /** The state that was saved last; undefined before the first save. */
+  /** Returns the last saved state, or undefined before the first save. */
   load(): ElectionState | undefined {
     return this.#state
   }
 
-  /** Resolves when `state` is durable in both slots. After a rejection this store saves nothing more. */
+  /** Resolves when `state` is durable in both slots. After one failed save, all later saves fail. */
   async save(state: ElectionState): Promise<void> {
     if (this.#failure !== undefined) {
       const { cause } = this.#failure
-      throw new StorageFault('poisoned', `${this.#path} failed before`, { cause })
+      throw new StorageFault(
+        'poisoned',
+        `${this.#path} does not accept writes after an earlier failure`,
+        { cause },
+      )
     }
     try {
       await this.#file.writeBoth(encode(state))
@@ -62,7 +67,7 @@ export class ElectionStore {
     this.#state = state
   }
 
-  /** Closes the file; a second call does nothing. */
+  /** Closes the file. Idempotent. */
   async close(): Promise<void> {
     await this.#file.close()
   }

@@ -1,22 +1,31 @@
 /**
- * The log directories of one broker. Each has its own journal, table and lock, and fails on its own:
- * one that cannot be opened, or that goes offline later, takes its partitions with it and nothing
- * else. Which directory a replica lives in is the controller's decision; this set finds it again.
+ * Manages all log directories of one broker, like Kafka's `LogManager`. Each directory has a separate journal, segment
+ * table and lock, and fails independently: if it cannot be opened or goes offline later, only its partitions are
+ * affected. The controller decides which directory a replica belongs in, and this class locates the log.
  *
- * A log moves to another directory as a copy with a greater number. Steps, each durable before the
- * next: the copy is whole; the log is `leaving`; the copy is `current`; the controller has the new
- * directory; the log is dropped. Found at an open:
+ * A move between directories (KIP-113) builds a future log with a higher copy number. Each step is durable before the
+ * next one starts:
  *
- *   leaving, copy still future     it was not handed over: the log is current again
- *   leaving, and a current copy with a greater number     it was: the log is not served, and stays until `dropLeft`
- *   current, and a current copy with a greater number     it was: the log is dropped
- *   leaving, no copy, and a directory is not open     it may have been: the log is not served, and a later open decides
- *   leaving, no copy     it may have been, into a directory that was taken out: nothing vouches for the log
- *   two current ones, and the lower number, or an equal one, has the newer records     the partition left this
- *     broker and came back, while a directory that was not open kept the log from before: the newer records count,
- *     and nothing vouches for them
+ * 1. The future log is complete.
+ * 2. The source log is marked `leaving`.
+ * 3. The future log is marked `current`.
+ * 4. The controller records the new directory.
+ * 5. The source log is dropped.
  *
- * Invariant: a partition has at most one log here that is served.
+ * Opening the directories resolves an interrupted move from what it finds:
+ *
+ * - A `leaving` log and a `future` log: the promotion did not happen, so the source becomes `current` again.
+ * - A `leaving` log and a `current` log with a higher number: the promotion happened. The source is not served, and is
+ *   kept until `dropMoveSources`.
+ * - Two `current` logs: the promotion happened, so the log with the lower number is dropped.
+ * - Only a `leaving` log, while some directory is not open: the promotion may have happened. The log is not served, and
+ *   a later open decides.
+ * - Only a `leaving` log: it may have moved to a directory that has since been removed, so it is marked unclean.
+ * - Two `current` logs, where the lower or an equal number has the newer records: the partition left this broker and
+ *   returned while an unopened directory kept its earlier log. The log with the newer records wins and is marked
+ *   unclean.
+ *
+ * Invariant: at most one log per partition is served.
  */
 import { present } from '../../base/assert.ts'
 import { type DirectoryId, type PartitionIndex, type TopicId } from '../../base/id.ts'
@@ -36,8 +45,8 @@ export interface OpenLogDirectories extends Omit<OpenLogDirectory, 'path' | 'sta
 }
 
 /**
- * A directory that could not be opened. `offline`: until the node starts again; `full`: until there is room,
- * see `awaitRoom`.
+ * A directory that could not be opened. `offline` lasts until the node restarts. `full` lasts until disk space is
+ * freed, see `awaitFreeSpace`.
  */
 export interface UnopenedDirectory {
   readonly path: string
@@ -45,24 +54,24 @@ export interface UnopenedDirectory {
   readonly fault: StorageFault
 }
 
-/** A copy of a log under way into a directory. */
+/** The destination of a move between directories that is in progress. */
 export interface ArrivingLog {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly to: LogDirectory
-  /** Its number, see `LogRow.copy`. */
+  /** The copy number, see `LogRow.copy`. */
   readonly copy: number
 }
 
-/** These faults are mistakes of the operator, not failing disks: the node refuses to start. */
+/** These faults indicate a configuration error rather than a failing disk, so the node does not start. */
 const mistakes: ReadonlySet<StorageFault['code']> = new Set(['not-found', 'denied', 'locked'])
 
 const roomPauseMs = 1000
 const roomPauseMaxMs = 30_000
 
 /**
- * Waits until one of the directories, whose disks were all too full, can be opened; it is closed again, since
- * the caller then opens all of them anew. False when `signal` aborts first, or every directory fails for
+ * Waits until one of the directories, all of whose disks were full, can be opened. That directory is closed again,
+ * because the caller then reopens all of them. Returns false if `signal` aborts first, or if every directory fails for
  * another reason.
  */
 export async function awaitRoom(
@@ -75,7 +84,7 @@ export async function awaitRoom(
     await sleep(clock, pauseMs, signal)
     if (signal.aborted) return false
     for (const path of left) {
-      // `space` may fail, too; then opening the directory says why.
+      // If `space` fails too, try to open the directory, which reports the cause.
       const { freeBytes } = await files.space(path).catch(() => ({ freeBytes: Infinity }))
       if (freeBytes <= options.settings.journalFirstBytes) continue
       const opened = await openOne({ ...options, path, stateChanged: new Bell() })
@@ -88,11 +97,9 @@ export async function awaitRoom(
   return false
 }
 
-/** The open directories of a broker. */
 export class LogDirectories {
-  /** Rings after a change of any directory's state. */
+  /** Notified after the state of any directory changes. */
   readonly stateChanged: Bell
-  /** Directories that could not be opened. */
   readonly unopened: readonly UnopenedDirectory[]
   readonly #opened: readonly LogDirectory[]
 
@@ -107,9 +114,8 @@ export class LogDirectories {
   }
 
   /**
-   * Opens all directories. A broken one is left out as long as another one opens. One that is missing,
-   * unformatted, locked or belongs to another node is returned as the reason to refuse, and nothing stays
-   * open.
+   * Opens all directories. A failed directory is skipped as long as another one opens. If a directory is missing,
+   * unformatted, locked or owned by another node, it is returned as the reason for the failure and nothing stays open.
    */
   static async open(options: OpenLogDirectories): Promise<LogDirectories | UnopenedDirectory> {
     const { paths, ports } = options
@@ -132,7 +138,7 @@ export class LogDirectories {
     return new LogDirectories(opened, unopened, stateChanged)
   }
 
-  /** The open directories, in the order of `log.dirs`. */
+  /** Returns the open directories, in the order of `log.dirs`. */
   all(): readonly LogDirectory[] {
     return this.#opened
   }
@@ -141,47 +147,46 @@ export class LogDirectories {
     return this.#opened.find(({ directoryId }) => directoryId === id)
   }
 
-  /** Ids of the directories that went offline since they were opened. */
+  /** Returns the IDs of the directories that went offline after they were opened. */
   offlineIds(): readonly DirectoryId[] {
     return this.#opened
       .filter((directory) => directory.state() === 'offline')
       .map(({ directoryId }) => directoryId)
   }
 
-  /** Paths of all directories, unopened ones included. */
+  /** Returns the paths of all directories, including unopened ones. */
   paths(): readonly string[] {
     return [...this.#opened, ...this.unopened].map(({ path }) => path)
   }
 
-  /** Resolves once every failed directory has noted that in its marker file, or its disk refused this write, too. */
+  /** Resolves once every failed directory has recorded the failure in its marker file, or that write has failed too. */
   async failuresAreMarked(): Promise<void> {
     await Promise.all(this.#opened.map(async (directory) => directory.failureIsMarked()))
   }
 
-  /** True when no directory takes writes until the process starts again. */
+  /** True if no directory accepts writes until the process restarts. */
   areAllOffline(): boolean {
     return this.#opened.every((directory) => directory.state() === 'offline')
   }
 
-  /** The recovery report of each directory, from when it was opened. */
+  /** Returns the recovery report that each directory produced when it was opened. */
   reports(): readonly DirectoryReport[] {
     return this.#opened.map(({ report }) => report)
   }
 
-  /** All logs, in no particular order. */
+  /** Returns all served logs, in no particular order. */
   logs(): readonly PartitionLog[] {
     return this.#opened.flatMap((directory) => directory.logs())
   }
 
-  /** The log of a partition. */
   find(topicId: TopicId, partition: PartitionIndex): PartitionLog | undefined {
     const found = this.#opened.map((directory) => directory.find(topicId, partition))
     return found.find((log) => log !== undefined)
   }
 
   /**
-   * As `LogDirectory.createLog`, in directory `home`. A directory that went offline may keep a log that the partition had
-   * here before: the new one gets a greater number, so that it counts when both are found by the next start.
+   * Calls `LogDirectory.createLog` on `home`. An offline directory may still hold an earlier log of the partition, so
+   * the new log gets a higher copy number and wins if the next start finds both.
    */
   async createLog(home: LogDirectory, what: CreateLog): Promise<PartitionLog> {
     const copies = this.#opened.flatMap((directory) => directory.copyOf(what) ?? [])
@@ -190,8 +195,8 @@ export class LogDirectories {
   }
 
   /**
-   * Drops a log and all its bytes; durable when it resolves, the files follow. Absent is fine. A directory that is
-   * offline keeps the bytes until the next start, and serves them no more.
+   * Drops a log, if it exists. The drop is durable when this resolves, and the files are deleted later. An offline
+   * directory stops serving the log but keeps its data until the next start.
    */
   async dropLog(topicId: TopicId, partition: PartitionIndex): Promise<void> {
     for (const directory of this.#opened)
@@ -199,7 +204,7 @@ export class LogDirectories {
       else await directory.dropLog(topicId, partition)
   }
 
-  /** The copies that are on their way from one directory to another, as this process found or made them. */
+  /** Returns the future logs of all moves in progress, whether this process created them or found them on disk. */
   arriving(): readonly ArrivingLog[] {
     return this.#opened.flatMap((to) =>
       to
@@ -214,7 +219,7 @@ export class LogDirectories {
     )
   }
 
-  /** The logs that were handed over, and for which `dropLeft` is still due. */
+  /** Returns the logs whose move is complete but whose source still awaits `dropMoveSources`. */
   handedOver(): readonly PartitionLog[] {
     return this.#opened
       .flatMap((directory) => directory.copies())
@@ -222,7 +227,7 @@ export class LogDirectories {
       .flatMap(({ state }) => this.find(state.topicId, state.partition) ?? [])
   }
 
-  /** Creates the copy of `log` in directory `to`, or goes on with the copy that an earlier try left there. */
+  /** Creates the future log for `log` in directory `to`, or resumes the one that an earlier attempt left there. */
   async receive(log: PartitionLog, to: LogDirectory): Promise<PartitionLog> {
     const { topicId, partition } = log
     const { segmentBytes, copy } = this.#openedOf(log).state.row
@@ -232,19 +237,20 @@ export class LogDirectories {
   }
 
   /**
-   * The copy in `to`, which is whole and durable, becomes the log; nothing may be appended meanwhile.
-   * When that fails half-way, the log gets a number above the copy's before anybody appends again.
+   * Makes the future log in `to` the current log. It must be complete and durable, and the caller must not append
+   * meanwhile. If the promotion fails halfway, the source gets a copy number above that of the future log before
+   * appends resume.
    */
   async handOver(log: PartitionLog, to: LogDirectory): Promise<void> {
     const { topicId, partition } = log
     const from = present(this.withId(log.home().directoryId), 'the directory of a log')
     const before = this.#openedOf(log)
-    const copy = present(to.arriving(topicId, partition), 'a copy to hand over to')
+    const copy = present(to.arriving(topicId, partition), 'the future log to promote')
     await from.setRole(before, 'leaving')
     try {
       await to.setRole(copy, 'current')
     } catch (cause) {
-      // Its directory may have been opened again meanwhile.
+      // Look the log up again, because its directory may have been reopened meanwhile.
       await from.setRole(this.#openedOf(log), 'current', copy.state.row.copy + 1)
       throw cause
     }
@@ -253,8 +259,9 @@ export class LogDirectories {
   }
 
   /**
-   * Drops what is left of a log in the directories that it moved out of. To be called when the controller has the new
-   * directory: until then nothing else tells a start without that directory that the replica had records.
+   * Drops the copies of a log in the directories that it moved out of. Call this only after the controller has recorded
+   * the new directory. Until then, if the broker starts without the new directory, these copies are the only evidence
+   * that the replica had records.
    */
   async dropLeft(log: PartitionLog): Promise<void> {
     const home = this.withId(log.home().directoryId)
@@ -263,8 +270,8 @@ export class LogDirectories {
   }
 
   /**
-   * The controller has taken note of the unclean logs in `reports()`: tells every directory, one that takes
-   * no writes as soon as it does again.
+   * Notifies every directory that the controller has recorded the unclean logs in `reports()`. A directory that does
+   * not accept writes is notified as soon as it does again.
    */
   async reportIsTaken(signal: AbortSignal): Promise<void> {
     const left = new Set(this.#opened)
@@ -279,7 +286,7 @@ export class LogDirectories {
     }
   }
 
-  /** As `LogDirectory.removeStrays`, in every directory that can be written to. */
+  /** Calls `LogDirectory.removeStrays` on every writable directory. */
   async removeStrays(): Promise<number> {
     let count = 0
     for (const directory of this.#opened)
@@ -288,7 +295,7 @@ export class LogDirectories {
     return count
   }
 
-  /** Closes all; a second call does nothing. */
+  /** Closes all directories. Idempotent. */
   async close(): Promise<void> {
     await Promise.all(this.#opened.map(async (directory) => directory.close()))
   }
@@ -305,8 +312,8 @@ interface CopyHere {
 }
 
 /**
- * Finishes or undoes every move between directories that a stop interrupted, by the rules above. A disk that fails
- * now must not keep the other directories from opening: the next start finds the unfinished move again.
+ * Completes or rolls back every interrupted move, by the rules in the file header. A disk failure at this point must
+ * not prevent the other directories from opening: the next start finds the unfinished move again.
  */
 async function settleMoves(opened: readonly LogDirectory[], areAllOpen: boolean): Promise<void> {
   const byName = new Map<string, CopyHere[]>()
@@ -342,27 +349,27 @@ async function settleMove(copies: readonly CopyHere[], areAllOpen: boolean): Pro
     else if (isLeaving && !isHere) await directory.distrust(log, 'corrupt')
     else if (isLeaving) await directory.setRole(log, 'current')
   })
-  // The others prove that something is left to settle, so they go last.
+  // Drop the losing logs last, because they are the evidence that the move still has to be resolved.
   if (!isSettled) return
   for (const { directory: other, log: loser } of losers)
     if (!isHandedOver(loser))
       await isWritten(async () => other.dropLog(loser.state.topicId, loser.state.partition))
 }
 
-/** Whether a log may be a later one than `first`, although its number is not greater. */
+/** True if `other` may be newer than `first` even though its copy number is not higher. */
 function isRival(other: CopyHere, first: CopyHere): boolean {
   const { row, end } = other.log.state
   if (row.role !== 'current' || end === 0) return false
   return row.copy === first.log.state.row.copy || byRecords(other, first) < 0
 }
 
-/** The greatest number comes first, then the newest last record. */
+/** Sorts by descending copy number, then by the newest last record. */
 function byNumber(left: CopyHere, right: CopyHere): number {
   const difference = right.log.state.row.copy - left.log.state.row.copy
   return difference === 0 ? byRecords(left, right) : difference
 }
 
-/** The newest last record comes first. */
+/** Sorts the log with the newest last record first, comparing leader epoch and then end offset. */
 function byRecords(
   { log: { state: left } }: CopyHere,
   { log: { state: right } }: CopyHere,
@@ -372,7 +379,7 @@ function byRecords(
   return difference === 0 ? right.end - left.end : difference
 }
 
-/** False after a storage fault. */
+/** Runs `write`, and returns false if it fails with a `StorageFault`. */
 async function isWritten(write: () => Promise<void>): Promise<boolean> {
   try {
     await write()
@@ -395,7 +402,10 @@ async function openOne(
   }
 }
 
-/** Two directories with one id: somebody copied one, and no partition would know which is its own. */
+/**
+ * Detects two directories with the same ID, which means that one was copied from the other. The directory assignment of
+ * a partition would then be ambiguous.
+ */
 function copyAmong(opened: readonly LogDirectory[]): UnopenedDirectory | undefined {
   const known = new Map<DirectoryId, LogDirectory>()
   for (const directory of opened) {

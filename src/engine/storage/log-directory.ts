@@ -1,7 +1,7 @@
 /**
- * One log directory: all logs in it, their journal, their segment table. It is formatted once, opened
- * by one process at a time, and reopened by itself after its disk was full. What each crash and
- * fault must lead to is written down in `test/sim/storage-crash.test.ts`.
+ * One log directory, with its logs, journal and segment table. A directory is formatted once, is open in one process at
+ * a time, and reopens automatically after its disk was full. `test/sim/storage-crash.test.ts` specifies the required
+ * outcome of each crash and fault.
  */
 import { assert } from '../../base/assert.ts'
 import { directoryId, type DirectoryId, type PartitionIndex, type TopicId } from '../../base/id.ts'
@@ -29,17 +29,17 @@ import { type Losses } from './recovery/replay.ts'
 import { type LogRole, type LogRow, type ScrubCursor, type UncleanReason } from './table/rows.ts'
 
 const reopenPauseMs = 1000
-/** How long reads wait for a directory that is being reopened. */
+/** Maximum time that reads wait for a directory that is being reopened. */
 const readsWaitMaxMs = 15_000
 
 export class LogDirectory {
   readonly directoryId: DirectoryId
   readonly path: string
-  /** The recovery report, from when the directory was opened. */
+  /** The recovery report from when the directory was opened. */
   report: DirectoryReport
-  /** Rings after each change of `state()`. */
+  /** Notified after each change of `state()`. */
   readonly stateChanged: Bell
-  /** Resolves when reads may go on; absent unless the directory is being reopened. */
+  /** Resolves when reads may resume. Undefined unless the directory is being reopened. */
   reopening: Promise<void> | undefined
   readonly #options: OpenLogDirectory
   readonly #lock: DirectoryLock
@@ -48,7 +48,7 @@ export class LogDirectory {
   #life: DirectoryLife
   readonly #marker: DirectoryMarker
   readonly #disk: DirectorySpace
-  /** It was full, and could not be recovered when there was room again. */
+  /** True if the disk was full and recovery failed after space was freed. */
   #isLost = false
   #strayFiles: readonly number[] = []
   #marking: Promise<void> | undefined
@@ -75,7 +75,7 @@ export class LogDirectory {
     this.#lifecycle.spawn('watch-space', async (signal) => this.#disk.run(signal))
   }
 
-  /** Makes an empty directory ready; refuses one that is formatted already or holds anything else. */
+  /** Initializes an empty directory. Fails if it is already formatted or contains other files. */
   static async format(options: FormatLogDirectory): Promise<DirectoryId> {
     const { files, stores, entropy, path } = options
     await LogDirectory.assertEmpty(files, path)
@@ -96,7 +96,7 @@ export class LogDirectory {
     return id
   }
 
-  /** Rejects unless `format` may make a directory of this path. */
+  /** Rejects unless `format` may be called on this path. */
   static async assertEmpty(files: FileStore, path: string): Promise<void> {
     if (!(await files.exists(path))) return
     const names = await files.list(path).catch((cause: unknown) => {
@@ -104,14 +104,14 @@ export class LogDirectory {
       throw isFile ? new StorageFault('denied', `${path} is a file, not a directory`) : cause
     })
     if (names.includes(markerName)) throw new StorageFault('exists', `${path} is already formatted`)
-    // The root of every ext4 volume has this directory.
+    // The root of every ext4 volume contains this directory.
     const [foreign] = names.filter((name) => name !== 'lost+found')
     if (foreign === undefined) return
     const message = `${path} is not empty: it contains ${foreign}. Empty it or configure a subdirectory of it, then run: sluice format`
     throw new StorageFault('denied', message)
   }
 
-  /** Recovers what is there; rejects with `StorageFault` and a sentence that names the directory. */
+  /** Opens and recovers a directory. Rejects with a `StorageFault` whose message names the directory. */
   static async open(options: OpenLogDirectory): Promise<LogDirectory> {
     const { files } = options.ports
     if (!(await files.exists(`${options.path}/${markerName}`)))
@@ -132,7 +132,7 @@ export class LogDirectory {
     return this.#disk.space()
   }
 
-  /** Whether it can be written to. */
+  /** Returns the state that determines which writes the directory accepts. */
   state(): DirectoryState {
     const failure = this.#life.guard.failure()
     if (this.#isLost || failure?.code === 'poisoned') return 'offline'
@@ -141,19 +141,19 @@ export class LogDirectory {
     return level === 'roomy' ? 'online' : level
   }
 
-  /** How far the scrubber is in its present pass; undefined while it never began, or is off. */
+  /** Returns the scrubber's position in its current pass, or undefined if it is disabled or has not started. */
   scrubbed(): ScrubCursor | undefined {
     return this.#life.scrubbed()
   }
 
-  /** The progress of the scrubber for operators, as a share of the extents that there are now. */
+  /** Returns the scrubber's progress for operators, as a fraction of the current number of extents. */
   scrubProgress(): ScrubProgress | undefined {
     const cursor = this.#life.scrubbed()
     if (cursor === undefined) return undefined
     const { extentCount, startedAtMs, damagedCount, lastEndedAtMs, lastDamagedCount } = cursor
     const states = this.copies().map(({ state }) => state)
     const allCount = states.reduce((sum, { table }) => sum + table.extentCount, 0)
-    // Reads find damage, too, not only the scrubber.
+    // Ordinary reads also detect corruption, not only the scrubber.
     const knownCount = states.reduce((sum, { damaged }) => sum + damaged.length, 0)
     return {
       startedAtMs,
@@ -164,40 +164,42 @@ export class LogDirectory {
     }
   }
 
-  /** All logs, in no particular order. */
+  /** Returns all served logs, in no particular order. */
   logs(): readonly PartitionLog[] {
     return [...this.#logs.values()]
   }
 
-  /** The log of a partition. */
   find(topicId: TopicId, partition: PartitionIndex): PartitionLog | undefined {
     return this.#logs.get(nameOf({ topicId, partition }))
   }
 
-  /** All logs in it, copies that are still arriving included. */
+  /** Returns all logs in the directory, including those that are not served, such as future logs. */
   copies(): readonly OpenLog[] {
     return this.#life.all()
   }
 
-  /** The one of `copies` that is of this partition. */
+  /** Returns the partition's log among `copies()`. */
   copyOf({ topicId, partition }: Pick<LogRow, 'topicId' | 'partition'>): OpenLog | undefined {
     return this.#life.find(topicId, partition)
   }
 
-  /** Whether a partition has an old log here: one that is `leaving` and not served. It was handed over, or may have been. */
+  /**
+   * True if the partition has a `leaving` log here that is not served, because its move completed or may have
+   * completed.
+   */
   hasLeft(what: Pick<LogRow, 'topicId' | 'partition'>): boolean {
     return this.copyOf(what)?.state.row.role === 'leaving' && !this.#logs.has(nameOf(what))
   }
 
-  /** The copy of a log that is arriving here from another directory. */
+  /** Returns the partition's future log, if it is moving here from another directory. */
   arriving(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
     const found = this.#life.find(topicId, partition)
     return found?.state.row.role === 'future' ? found : undefined
   }
 
   /**
-   * Makes the copy into which a log of another directory is to move. A sound copy from an earlier try goes on
-   * under the new number; anything else that is left here of the log is dropped first.
+   * Creates the future log for a move into this directory. An intact future log from an earlier attempt is resumed
+   * under the new copy number. Any other leftover of the partition is dropped first.
    */
   async receive(
     what: CreateLog & { readonly role: 'future'; readonly copy: number },
@@ -209,35 +211,41 @@ export class LogDirectory {
       if (row.copy !== copy) await this.setRole(found, 'future', copy)
       return found
     }
-    assert(this.find(topicId, partition) === undefined, 'a copy of a log in its own directory')
+    assert(
+      this.find(topicId, partition) === undefined,
+      'a log cannot move to the directory that serves it',
+    )
     if (found !== undefined) await this.dropLog(topicId, partition)
     return this.#life.createLog(what)
   }
 
-  /** Saves whether a log is `current`, `leaving` or `future`, and its copy number; durable when it resolves. */
+  /** Persists a log's role and copy number. The change is durable when this resolves. */
   async setRole({ state }: OpenLog, role: LogRole, copy = state.row.copy): Promise<void> {
     await this.#life.table.change([state], { role, copy })
   }
 
-  /** The copy is complete and becomes the log: `log`, the object that callers hold, works on it from now on. */
+  /** Completes a move into this directory: `log`, the handle that callers hold, now operates on `copy`. */
   adoptLog(log: PartitionLog, copy: OpenLog): void {
     this.#logs.set(nameOf(log), log)
     log.openIn(this, copy)
   }
 
-  /** The log lives in another directory now; what is left of it here is dropped later. */
+  /** Stops serving a log that now lives in another directory. Its data here is dropped later. */
   forgetLog(log: Pick<PartitionLog, 'topicId' | 'partition'>): void {
     this.#logs.delete(nameOf(log))
   }
 
-  /** As `forgetLog`, at the open. The log leaves the report, too: what is wrong with it says nothing about the one that took its place. */
+  /**
+   * Like `forgetLog`, but during startup. It also removes the log from the recovery report, because its problems do not
+   * apply to the log that replaced it.
+   */
   passOver(log: Pick<PartitionLog, 'topicId' | 'partition'>): void {
     this.forgetLog(log)
     const uncleanLogs = this.report.uncleanLogs.filter((each) => nameOf(each) !== nameOf(log))
     this.report = { ...this.report, uncleanLogs }
   }
 
-  /** Makes a log unclean, since a newer one of its partition may be, or may have been, in another directory. */
+  /** Marks a log unclean because another directory may hold, or may have held, a newer log of the partition. */
   async distrust({ state }: OpenLog, reason: UncleanReason): Promise<void> {
     const { topicId, partition, end, epochs } = state
     const lastEpoch = epochs.lastEpoch()
@@ -253,13 +261,13 @@ export class LogDirectory {
   }
 
   /**
-   * Makes a log; it is durable when this resolves. An existing log is returned, with the new policy but its
+   * Creates a log, which is durable when this resolves. If the log exists, it is returned with the new policy but its
    * old flush mode.
    */
   async createLog(what: CreateLog): Promise<PartitionLog> {
     const { topicId, partition } = what
     let opened = await this.#life.createLog(what)
-    // A copy that is not served: its log was dropped while it moved here.
+    // Replace an unserved copy, left behind when its log was dropped during a move into this directory.
     while (opened.state.row.role !== 'current' && this.find(topicId, partition) === undefined) {
       await this.#life.dropLog(topicId, partition)
       opened = await this.#life.createLog(what)
@@ -267,15 +275,15 @@ export class LogDirectory {
     return this.#nameLog(opened)
   }
 
-  /** Drops a log and all its bytes; durable when it resolves, the files follow. Absent is fine. */
+  /** Drops a log, if it exists. The drop is durable when this resolves, and the files are deleted later. */
   async dropLog(topicId: TopicId, partition: PartitionIndex): Promise<void> {
     await this.#life.dropLog(topicId, partition)
     this.#logs.delete(nameOf({ topicId, partition }))
   }
 
   /**
-   * Drops a copy that is not served, if its number is at most `copyMax`: a log that was made here since the caller looked
-   * has a greater one.
+   * Drops an unserved copy if its number is at most `copyMax`. A log that was created here after the caller's check has
+   * a higher number and is kept.
    */
   async dropCopy(what: Pick<LogRow, 'topicId' | 'partition'>, copyMax: number): Promise<void> {
     const { topicId, partition } = what
@@ -284,17 +292,19 @@ export class LogDirectory {
       await this.#life.dropLog(topicId, partition)
   }
 
-  /** The controller knows of the unclean logs in `report`: the next open does not report them again. */
+  /**
+   * Records that the controller knows about the unclean logs in `report`, so the next open does not report them again.
+   */
   async reportIsTaken(): Promise<void> {
-    // A log that was passed over is not in the report, and a later open may serve it.
+    // A skipped log stays unclean: it is not in the report, and a later open may serve it.
     await this.#life.clearUnclean((row) => !this.hasLeft(row))
   }
 
   /**
-   * Removes the segment files that no row named when the directory was opened; resolves with their number.
-   * Call it when the metadata is caught up and `file.delete.delay.ms` has passed: a missing row alone is no
-   * reason to delete. When whole logs may be missing from the table, the files stay: they may be all there
-   * is.
+   * Removes the segment files that no row referenced when the directory was opened, and returns their count. A missing
+   * row alone does not justify deletion, so call this only after the metadata has caught up and `file.delete.delay.ms`
+   * has passed. If entire logs may be missing from the table, the files are kept, because they may be the only
+   * remaining data.
    */
   async removeStrays(): Promise<number> {
     if (this.report.mayMissLogs) return 0
@@ -304,14 +314,14 @@ export class LogDirectory {
     return strays.length
   }
 
-  /** Resolves once a failure of this directory is noted in its marker file, or the disk refused that, too. */
+  /** Resolves once a failure of this directory is recorded in its marker file, or that write has failed too. */
   async failureIsMarked(): Promise<void> {
     await this.#marking
   }
 
   /**
-   * Settles all logs and marks the stop as clean; a second call does nothing. After a failed write nothing is
-   * marked, but everything is closed all the same, and this resolves with that failure.
+   * Checkpoints all logs and records a clean shutdown. Idempotent. After a failed write it still closes everything, but
+   * does not record a clean shutdown and resolves with that failure.
    */
   async close(): Promise<StorageFault | undefined> {
     this.#closing ??= this.#close()
@@ -331,7 +341,10 @@ export class LogDirectory {
     return this.#life.guard.failure()
   }
 
-  /** Runs one of the last writes, unless a write has failed before; a failure ends the life as any other does. */
+  /**
+   * Runs one of the writes of a shutdown, unless an earlier write has failed. A failure ends the incarnation like any
+   * other failed write.
+   */
   async #finish(write: () => Promise<void>): Promise<void> {
     try {
       await this.#life.guard.run(write)
@@ -351,8 +364,8 @@ export class LogDirectory {
   }
 
   /**
-   * Connects the `PartitionLog`s that callers hold with the logs of a new life. Other logs of the directory are not
-   * served: copies, and logs that moved away and are not dropped yet.
+   * Attaches the `PartitionLog` handles that callers hold to the logs of a new incarnation. The directory's other logs
+   * stay unserved: future logs, and sources of moves that are not dropped yet.
    */
   #adopt({ life, strayFiles }: Recovered): void {
     this.#life = life
@@ -381,13 +394,13 @@ export class LogDirectory {
   }
 
   /**
-   * After a full disk: closes everything and recovers it as soon as there is room, which removing the ballast
-   * makes if nothing else does. From the first try on no file is open, so reads wait, up to `readsWaitMaxMs`.
+   * Handles a full disk: closes everything and recovers the directory as soon as there is free space, releasing the
+   * ballast file to create some. No file is open from the first attempt on, so reads wait for up to `readsWaitMaxMs`.
    */
   async #reopenWhenRoomy(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.ports
     const over = new Bell()
-    const losses: Losses = { logIds: new Set(), isTableHoled: false } // of all tries
+    const losses: Losses = { logIds: new Set(), isTableHoled: false } // Accumulated over all attempts.
     let mayTryAtOnce = await this.#disk.releaseBallast()
     for (let isOver = false; !isOver; mayTryAtOnce = false) {
       if (!mayTryAtOnce) await sleep(clock, reopenPauseMs, signal)
@@ -423,10 +436,13 @@ export class LogDirectory {
   }
 
   /**
-   * Runs the logs of a new life by the same policies as before. Refuses when one has lost records: the controller
-   * hears of that only when the node starts, and would count on all of them until then. Repeats a change of role
-   * and copy number that did not reach the disk when it failed, before anybody appends here: otherwise the copy in
-   * another directory may have the greater number, and would win at the next start.
+   * Applies the previous policies to the logs of a new incarnation.
+   *
+   * Fails if a log has lost records. The controller learns of a loss only when the node starts, and would rely on those
+   * records until then.
+   *
+   * Also repeats any change of role and copy number that the failure kept from reaching the disk, before appends
+   * resume. Otherwise the copy in another directory could have the higher number and win at the next start.
    */
   async #carryOver({ life }: Recovered, losses: Losses): Promise<void> {
     try {
@@ -453,8 +469,8 @@ export class LogDirectory {
   }
 
   /**
-   * Drops the logs that nobody was given: the call that made them failed when the disk was full, although they reached
-   * it. Their partition may have left this broker or this directory since, and then nobody would ever ask for them.
+   * Drops logs that reached the disk although their `createLog` call failed on the full disk. No caller holds them, and
+   * the partition may since have left this broker or directory, in which case nothing else would ever drop them.
    */
   async #dropNeverMade(life: DirectoryLife): Promise<void> {
     for (const { state } of life.all()) {
@@ -466,7 +482,7 @@ export class LogDirectory {
   }
 }
 
-/** Adds to the fault of an open what the operator can do, where a part of the directory is missing or damaged. */
+/** Adds advice for the operator to a failure to open a directory, if part of it is missing or corrupt. */
 export function withAdvice(path: string, cause: StorageFault): StorageFault {
   const { code } = cause
   if (code !== 'not-found' && code !== 'corrupt' && code !== 'io') return cause

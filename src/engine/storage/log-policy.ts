@@ -1,20 +1,20 @@
-/** How a log is kept: when its appends count as written, and how it is cut into segments. */
+/** The per-log configuration that storage needs: when appends are acknowledged, and when segments roll. */
 
-/** When an append is answered: durable (`ack`), or taken by the operating system (`interval`). */
+/** When an append is acknowledged: after fsync (`ack`), or once it is in the page cache (`interval`). */
 export type FlushMode = 'ack' | 'interval'
 
-/** The topic settings that a log follows. */
+/** The topic settings that apply to a log. */
 export interface LogPolicy {
   readonly flush: FlushMode
-  /** A new segment begins when the present one would grow beyond this. */
+  /** The active segment rolls when it would exceed this size. */
   readonly segmentBytes: number
-  /** Or when its first batch is older than this, by the timestamps of the batches. */
+  /** The active segment also rolls when its first batch is older than this, measured by batch timestamps. */
   readonly segmentMs: number
-  /** How long the file of a dropped segment stays. */
+  /** How long the file of a dropped segment is kept before deletion. */
   readonly fileDeleteDelayMs: number
 }
 
-/** A policy that rolls segments by size alone and removes dropped files at once. */
+/** Returns a policy that rolls segments by size only and deletes dropped files immediately. */
 export function plainPolicy(flush: FlushMode, segmentBytes: number): LogPolicy {
   return { flush, segmentBytes, segmentMs: Infinity, fileDeleteDelayMs: 0 }
 }

@@ -1,75 +1,78 @@
-/** Questions of callers to a log, and its answers. */
+/**
+ * The argument and result types of `PartitionLog`: reads, timestamp lookups, segment summaries and producer snapshots.
+ */
 import { type Epoch, type Offset } from '../../base/id.ts'
 
-/** One segment of a log. Records that are not in a segment file yet count for the active one. */
+/** A summary of one segment. Records that are not yet in a segment file count towards the active segment. */
 export interface SegmentView {
   readonly base: Offset
-  /** Offset after its last record: the end of the log for the active one. */
+  /** The offset after the segment's last record. For the active segment this is the log end offset. */
   readonly next: Offset
   readonly bytes: number
-  /** Greatest timestamp of its first run; -1 when it is unknown. */
+  /** The maximum timestamp of the segment's first run of batches, or -1 if unknown. */
   readonly firstTimestampMs: number
   readonly maxTimestampMs: number
-  /** Appends go here. */
+  /** True for the segment that receives appends. */
   readonly isActive: boolean
 }
 
 export interface LogQuery {
   readonly from: Offset
-  /** Exclusive bound: batches that end beyond it are not given. Default: `endOffset()`. */
+  /** Exclusive upper limit: batches that end after it are not returned. Default: `endOffset()`. */
   readonly upTo?: Offset
-  /** At least one batch is given, however large. */
+  /** A soft limit: the first batch is returned even if it is larger. */
   readonly bytesMax: number
-  /** Checks the CRC of each batch that comes from disk. Default false: only headers are checked, by their row. */
+  /**
+   * Verifies the CRC of each batch read from disk. Default: false, which only checks headers against the extent row.
+   */
   readonly provesBodies?: boolean
-  /** The reader will ask for what follows, so that is read from disk meanwhile. Default false. */
+  /** The reader will request the following batches next, so prefetch them from disk. Default: false. */
   readonly readsAhead?: boolean
 }
 
 /**
- * Whole batches, in order; between them only what was compacted is missing. The slices are never written to;
- * keep them as long as needed. Whoever calls `letGo` for each of them at the end (`base/lent-memory.ts`) spares the
- * garbage collector.
+ * Complete batches in offset order, with gaps only where compaction removed records. The slices are never modified, so
+ * the caller may keep them. Calling `letGo` (`base/lent-memory.ts`) on each slice after use reduces garbage collection.
  */
 export interface LogRead {
   readonly slices: readonly Uint8Array[]
-  /** Where the next read goes on; the `from` of the query when nothing was there. */
+  /** The offset at which to continue reading. Equals the query's `from` if nothing was read. */
   readonly nextOffset: Offset
   readonly bytes: number
 }
 
-/** The end of the metadata log that its commit mark names as answered. */
+/** The acknowledged end of the metadata log, as recorded in the commit mark. */
 export interface MarkedEnd {
   readonly epoch: Epoch
   readonly endOffset: Offset
 }
 
-/** Compares two ends by epoch, then by offset. */
+/** True if `one` is before `other`, comparing epochs first and then offsets. */
 export function isBehind(one: MarkedEnd, other: MarkedEnd): boolean {
   return one.epoch === other.epoch ? one.endOffset < other.endOffset : one.epoch < other.epoch
 }
 
 /**
- * The state of a log's idempotent producers up to `endOffset`, as `core/replica` encodes it. It is valid for
- * a log only if the record before `endOffset` has leader epoch `epoch`: then all records before it are the
- * same, too.
+ * The idempotent producer state of a log up to `endOffset`, as encoded by `core/replica`. It is the counterpart of
+ * Kafka's `.snapshot` file. A snapshot is valid for a log only if the record before `endOffset` has leader epoch
+ * `epoch`, which implies that all earlier records match too.
  */
 export interface ProducersSnapshot {
-  /** Offset after the last record that it covers. */
+  /** The offset after the last record that the snapshot covers. */
   readonly endOffset: Offset
-  /** Leader epoch of that record. */
+  /** The leader epoch of that record. */
   readonly epoch: Epoch
   readonly bytes: Uint8Array
 }
 
-/** Looks for a batch that ends after `from` and at or before `upTo`. */
+/** A timestamp lookup among the batches that end after `from` and at or before `upTo`. */
 export interface TimeQuery {
   readonly timestampMs: number
   readonly from: Offset
   readonly upTo: Offset
 }
 
-/** Looks for the greatest timestamp below `below`, in batches that end at or before `upTo`. */
+/** A lookup of the maximum timestamp less than `below`, among the batches that end at or before `upTo`. */
 export interface GreatestQuery {
   readonly upTo: Offset
   readonly below: number

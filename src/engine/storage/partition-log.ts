@@ -1,7 +1,7 @@
 /**
- * One replica's log of one partition: batches at offsets from `startOffset` up to `endOffset`,
- * appended at the end, read anywhere, cut at the end. It stays the same object while its directory
- * is reopened after the disk was full; `LogDirectory` makes it.
+ * The log of one partition replica, and the storage engine's main interface (compare Kafka's `UnifiedLog`). It holds
+ * record batches from `startOffset` to `endOffset`. `LogDirectory` creates it, and the handle stays valid when the
+ * directory is reopened after a full disk or the log moves to another directory.
  */
 import {
   type DirectoryId,
@@ -29,18 +29,21 @@ import { clean } from './upkeep/cleaner.ts'
 import { type CompactionResult, type CompactionTask } from './upkeep/compaction-task.ts'
 
 /**
- * `low`: takes no records of producers, all else goes on; `full`: nothing is appended until space returns;
- * `offline`: nothing is written in this life of the process. Reads go on.
+ * Which writes a directory accepts. Reads work in every state.
+ *
+ * - `low`: produce requests are rejected, and all other writes continue.
+ * - `full`: nothing is appended until space is freed.
+ * - `offline`: nothing is written until the process restarts.
  */
 export type DirectoryState = 'online' | 'low' | 'full' | 'offline'
 
-/** The directory that a log lives in. */
+/** The directory that contains a log. */
 export interface LogHome {
   readonly directoryId: DirectoryId
   readonly path: string
   readonly state: () => DirectoryState
   readonly space: () => Promise<DiskSpace>
-  /** Resolves when reads may go on; absent unless the directory is being reopened. */
+  /** Resolves when reads may resume. Undefined unless the directory is being reopened. */
   readonly reopening: Promise<void> | undefined
 }
 
@@ -61,56 +64,56 @@ export class PartitionLog {
     this.#log = log
   }
 
-  /** The directory that it lives in now. */
+  /** Returns the directory that currently contains the log. */
   home(): LogHome {
     return this.#home
   }
 
-  /** This is the log from now on: its directory was opened again, or it has moved. For `LogDirectory` alone. */
+  /** Points this handle at `log`, after a directory reopen or a move. Only `LogDirectory` calls this. */
   openIn(home: LogHome, log: OpenLog): void {
     this.#home = home
     this.#log = log
   }
 
-  /** Offset of the first record that is there. */
+  /** Returns the offset of the first local record. */
   startOffset(): Offset {
     return this.#log.state.start
   }
 
-  /** Offset after the last record, appends in flight included. */
+  /** Returns the log end offset, including appends in flight. */
   endOffset(): Offset {
     return this.#log.state.end
   }
 
-  /** Offset after the last record that would survive by this log's flush mode. */
+  /** Returns the offset after the last record that is durable under this log's flush mode. */
   durableOffset(): Offset {
     return this.#log.state.durable
   }
 
-  /** Where known damage starts: from here on nothing can be vouched for until it is cut off. */
+  /** Returns the first offset known to be corrupt. The log cannot be trusted from there on until it is truncated. */
   damagedFrom(): Offset | undefined {
     return this.#log.state.damagedFrom()
   }
 
-  /** The ranges that are known to be damaged, in order; another array whenever they change. */
+  /** Returns the known corrupt ranges in offset order. The array is replaced whenever they change. */
   damagedRanges(): readonly DamagedRange[] {
     return this.#log.state.damaged
   }
 
-  /** Which leader epoch starts at which offset, appends in flight included. Callers must not change it. */
+  /** Returns the leader epoch history, including appends in flight. Callers must not modify it. */
   epochs(): EpochHistory {
     return this.#log.state.epochs
   }
 
-  /** Epoch of the last batch; absent while the log is empty. */
+  /** Returns the leader epoch of the last batch, or undefined if the log is empty. */
   lastEpoch(): Epoch | undefined {
     return this.#log.state.epochs.lastEpoch()
   }
 
   /**
-   * The end of the metadata log that its commit mark says was answered; undefined for other logs. When that
-   * lies beyond `lastEpoch()` and `endOffset()`, the log has lost records: this voter may not vote until it
-   * has fetched past the mark.
+   * Returns the acknowledged end of the metadata log according to the commit mark, or undefined for other logs. If it
+   * is beyond `lastEpoch()` and `endOffset()`, the log has lost records, and this voter must not vote until it has
+   * fetched past the mark.
    */
   markedEnd(): MarkedEnd | undefined {
     const { mark, markEachGroup } = this.#log.parts
@@ -118,23 +121,26 @@ export class PartitionLog {
   }
 
   /**
-   * Appends whole stamped batches of one leader epoch, offsets going on at `endOffset()`, which
-   * moves at once. Takes ownership: the bytes are never written to again, by anybody. Resolves with
-   * the durable end; rejects with `StorageFault` when it is unknown whether they are there.
+   * Appends complete batches of one leader epoch, whose offsets are already assigned and start at `endOffset()`. The
+   * end offset advances immediately. Takes ownership of `bytes`, which must never be modified again. Resolves with the
+   * durable offset, or rejects with a `StorageFault` if the outcome is unknown.
    */
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
   append(bytes: Uint8Array): Promise<Offset> {
     return this.#log.append(bytes, false)
   }
 
-  /** As `append`, for what a leader sent: offsets may be missing, since its log may have been compacted. */
+  /**
+   * Like `append`, for batches fetched from a leader. Offset gaps are allowed, because the leader's log may be
+   * compacted.
+   */
   async appendFetched(bytes: Uint8Array): Promise<Offset> {
     return this.#log.append(bytes, true)
   }
 
   /**
-   * Batches from the one that holds `from` on; at once when they are in memory. Rejects, or throws,
-   * with `StorageFault`: `not-found` outside the log, `corrupt` when the disk gives other bytes.
+   * Reads batches, starting with the one that contains `from`. Returns synchronously if they are in memory. Throws or
+   * rejects with a `StorageFault`: `not-found` if the offset is out of range, `corrupt` if the data fails verification.
    */
   read(query: LogQuery): LogRead | Promise<LogRead> {
     const { reopening } = this.#home
@@ -142,110 +148,111 @@ export class PartitionLog {
     return this.#log.parts.reader.read(this.#log.state, query)
   }
 
-  /** Compaction has gone through everything below this offset. */
+  /** Returns the offset below which the log is compacted (Kafka's cleaner checkpoint). */
   cleanedTo(): Offset {
     return this.#log.state.table.cleanedTo
   }
 
   /**
-   * Compaction has dropped records because newer ones of their keys lie below this offset. If the log were
-   * cut below it, the newer ones would go as well, and such a key would have no value at all.
+   * Returns the offset below which lie all the newer records for whose sake compaction removed older ones. Truncating
+   * below it could remove the newer record too, leaving its key with no value.
    */
   supersededBy(): Offset {
     return this.#log.state.supersededBy()
   }
 
   /**
-   * Raises `supersededBy()` to that of the leader: its log was compacted, so what is fetched from now on may
-   * lack records, too.
+   * Raises `supersededBy()` to the leader's value, because batches fetched from a compacted log may lack records too.
    */
   noteSuperseded(below: Offset): void {
     if (this.#log.state.noteSuperseded(below)) this.#log.writeTail()
   }
 
   /**
-   * This log leads: records that it lacks after an unclean election exist nowhere, so `supersededBy()` need
-   * not lie beyond its end.
+   * Limits `supersededBy()` to the durable end when this replica becomes leader. Records that it lacks after an unclean
+   * election no longer exist anywhere.
    */
   noteWhole(): void {
     if (this.#log.state.noteWhole()) this.#log.writeTail()
   }
 
   /**
-   * Compacts sealed segments as planned, one call at a time. Rejects with `StorageFault`: `closed`
-   * when it was aborted or the log was cut meanwhile, `corrupt` when what is there cannot be read;
-   * the log is as good as before.
+   * Compacts sealed segments, one task at a time. Rejects with a `StorageFault`: `closed` if the task was aborted or
+   * the log was truncated meanwhile, `corrupt` if existing data cannot be read. The log stays valid after a failure.
    */
   async compact(task: CompactionTask): Promise<CompactionResult> {
     return clean(this.#log.parts, this.#log.state, task)
   }
 
   /**
-   * Asks for the log's appends to be copied from the journal to their segment now. Otherwise that waits until
-   * there are enough of them, and until then the segment is not closed, however old it is.
+   * Requests a prompt checkpoint of this log's appends from the journal into their segment. By default a checkpoint
+   * waits for enough data, and until then the segment cannot roll, however old it is.
    */
   settleSoon(): void {
     this.#log.parts.settler.settleSoon(this.#log.state)
   }
 
-  /** Drops all records at and after `offset`, and those before it in the same batch; resolves when durable. */
+  /** Removes all records at or after `offset`, including the entire batch that contains it. Resolves when durable. */
   async truncateTo(offset: Offset): Promise<void> {
     return this.#log.truncateTo(offset)
   }
 
-  /** Empties the log; it goes on at `offset`. Resolves when durable. */
+  /** Empties the log and restarts it at `offset` (Kafka's `truncateFullyAndStartAt`). Resolves when durable. */
   async restartAt(offset: Offset): Promise<void> {
     return this.#log.restartAt(offset)
   }
 
   /**
-   * The first batch, by offset, whose header claims a timestamp of at least `timestampMs`. Whether a
-   * record of it is that late, only its records tell. Rejects as `read` does.
+   * Finds the first batch whose header has a maximum timestamp of at least `timestampMs`. The caller must decode the
+   * records to confirm a match. Rejects like `read`.
    */
   async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
     await this.#home.reopening
     return batchAtTime(this.#log.parts, this.#log.state, query)
   }
 
-  /** The greatest timestamp that a header claims; -1 when none has one. Rejects as `read` does. */
+  /** Returns the maximum timestamp in the batch headers, or -1 if none has one. Rejects like `read`. */
   async greatestTimestampMs(query: GreatestQuery): Promise<number> {
     await this.#home.reopening
     return greatestTimestampMs(this.#log.parts, this.#log.state, query)
   }
 
-  /** The segments, oldest first; none while the log is empty. */
+  /** Returns the segments, oldest first. An empty log has none. */
   segments(): readonly SegmentView[] {
     return this.#log.state.segments()
   }
 
   /**
-   * Moves the start of the log to `offset`, which is at most the end; resolves when that is durable. Segments
-   * that lie wholly below go: their rows soon, their files when nobody reads them and `fileDeleteDelayMs` is
-   * over. Appends go on meanwhile. Called with the present start, it drops segments that had to stay before.
+   * Advances the log start offset to `offset`, which must not exceed the end offset, and resolves when that is durable.
+   * Appends continue meanwhile.
+   *
+   * Segments entirely below the new start are dropped: their rows soon, and their files once no reader holds them and
+   * `fileDeleteDelayMs` has passed. Calling this with the current start offset drops segments that had to be kept
+   * before.
    */
   async startAt(offset: Offset): Promise<void> {
     return this.#log.startAt(offset)
   }
 
-  /** Runs the log by `policy`. A change of the flush mode settles and syncs the log before it counts. */
+  /** Applies `policy`. A new flush mode takes effect only after the log is checkpointed and synced. */
   async configure(policy: LogPolicy): Promise<void> {
     return this.#log.configure(policy)
   }
 
-  /** The newest producers snapshot that is valid for the records that the log has. */
+  /** Returns the newest producer snapshot that is valid for this log's records. */
   producersSnapshot(): ProducersSnapshot | undefined {
     return this.#log.state.producers.newest(this.#log.state)
   }
 
   /**
-   * Keeps a snapshot; it becomes durable with the table rows of the records that it covers. Does nothing when
-   * the directory takes no writes.
+   * Stores a producer snapshot, which becomes durable together with the table rows of the records that it covers. Does
+   * nothing if the directory does not accept writes.
    */
   saveProducers(snapshot: ProducersSnapshot): void {
     const { state, parts } = this.#log
     if (!parts.guard.isWritable()) return
     state.producers.offer(snapshot)
-    // A snapshot beyond the table's end is written later, with the extents that reach it.
+    // A snapshot beyond the table's end is written later, with the extents that reach its offset.
     if (snapshot.endOffset <= state.table.end) this.#log.writeTail()
   }
 

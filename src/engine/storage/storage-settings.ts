@@ -1,4 +1,7 @@
-/** The sizes and pauses of one log directory, taken from the node's settings by the kind of directory. */
+/**
+ * The size limits and intervals of one log directory. They are derived from the node's settings, with different values
+ * for data directories and the metadata directory.
+ */
 import { type Settings } from '../../core/config/settings.ts'
 import { plainPolicy, type LogPolicy } from './log-policy.ts'
 
@@ -6,41 +9,49 @@ const kib = 1024
 const mib = 1024 * kib
 
 export interface StorageSettings {
-  /** Size of a journal file once the directory has shown that it is busy. */
+  /** The size that journal files grow to under load. */
   readonly journalBytes: number
-  /** Size of the first journal file: small, so that a new directory is ready at once. */
+  /** The size of the first journal file. It is small so that a new directory opens quickly. */
   readonly journalFirstBytes: number
-  /** Appends wait while one flush mode has more journal files than this in use. */
+  /** Appends wait while one flush mode has more than this many journal files in use. */
   readonly journalCountMax: number
-  /** A log with this much in a group is written straight to a segment file, shared with others. */
+  /** A log with at least this many bytes in one group bypasses the journal and writes to a shared segment file. */
   readonly directBytesMin: number
-  /** With `flush=ack` such writes cost one more sync: all that go straight must have this much together. */
+  /** With `flush=ack`, direct writes cost an extra fsync, so those of one group must total at least this many bytes. */
   readonly directSyncBytesMin: number
-  /** A log with this much goes to a file of its own. */
+  /** A log with at least this many bytes in one group writes to a dedicated segment file. */
   readonly ownFileBytesMin: number
-  /** A log with this many unsettled bytes is settled. */
+  /** A log is checkpointed once the journal holds this many of its bytes. */
   readonly settleBytes: number
-  /** Appends wait while all logs together have this many unsettled bytes. */
+  /** Appends wait while the uncheckpointed bytes of all logs total this much. */
   readonly unsettledBytesMax: number
-  /** Memory for the newest batches whose place on disk is known. */
+  /** Memory for caching the newest batches that are already in segment files. */
   readonly tailCacheBytes: number
-  /** Longest time that a write of `flush=interval` stays unsynced. */
+  /** The maximum time that a write with `flush=interval` stays unsynced. */
   readonly flushIntervalMs: number
-  /** Free bytes under which producers are refused; 0: none, below 0: as much as the disk asks for. */
+  /**
+   * Produce requests are rejected below this much free space. 0 disables the reserve, and a negative value derives it
+   * from the disk size.
+   */
   readonly reserveBytes: number
-  /** The scrubber reads and checks everything on disk once in this time; 0 or less: never. */
+  /** The scrubber verifies all data on disk once per interval. 0 or less disables it. */
   readonly scrubIntervalMs: number
-  /** Size of the file that is removed when the disk is full all the same; 0: none. */
+  /** The size of the ballast file, which is deleted if the disk fills up despite the reserve. 0 disables it. */
   readonly ballastBytes: number
-  /** Writers for the direct writes of busy topics, each with shared files of its own; topics are spread over them. */
+  /**
+   * The number of writers for direct writes to shared files. Each has separate files, and topics are hashed across
+   * them.
+   */
   readonly topicWriterCount: number
-  /** Size of the files that logs share. */
+  /** The size at which a shared segment file rolls. */
   readonly sharedFileBytes: number
-  /** Segment files held open at once. */
+  /** The maximum number of segment files kept open. */
   readonly openFilesMax: number
 }
 
-/** Settings of a data directory; `directoryCount` of them share the node's memory for logs. */
+/**
+ * Returns the settings of a data directory. The node's memory limits are divided among `directoryCount` directories.
+ */
 export function dataStorageSettings(settings: Settings, directoryCount = 1): StorageSettings {
   return {
     journalBytes: 32 * mib,
@@ -63,15 +74,15 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
 }
 
 /**
- * The policy of the metadata log. Its segments are no larger than what is appended between two snapshots, since
- * only whole segments can go when the log is cut.
+ * Returns the policy of the metadata log. Its segments are no larger than the data between two snapshots, because only
+ * entire segments can be dropped when the log start advances.
  */
 export function metadataPolicy(settings: Settings): LogPolicy {
   const between = settings['metadata.log.max.record.bytes.between.snapshots']
   return plainPolicy('ack', Math.min(settings['log.segment.bytes'], Math.max(64 * kib, between)))
 }
 
-/** For the directory of the metadata log: one quiet log. */
+/** Returns the settings of the metadata directory, which holds a single low-traffic log. */
 export function metadataStorageSettings(settings: Settings): StorageSettings {
   return {
     ...dataStorageSettings(settings),

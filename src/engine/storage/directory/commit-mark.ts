@@ -1,11 +1,12 @@
 /**
- * The commit mark: what was answered, apart from journal and table, so that recovery can tell a torn
- * tail from lost data. A two-slot file. It names only what is durable already.
+ * The commit mark records what was acknowledged, independently of the journal and the table, so that recovery can
+ * distinguish a torn tail from lost data. It is stored in a two-slot file and refers only to data that is already
+ * durable.
  *
  * Invariants:
- * - `answered` of a ring is a group that is durable with all that it names, or lower;
- * - no journal file is used again before both slots say that its groups are below the floor;
- * - an id below a bound in the mark may be in use, one at or above it never was.
+ * - Every group up to a ring's `acknowledged` number is durable, together with the segment data that it references.
+ * - A journal file is reused only after both slots say that its groups are below the floor.
+ * - An ID below its limit in the mark may be in use. An ID at or above the limit has never been used.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { epoch, offset } from '../../../base/id.ts'
@@ -20,22 +21,25 @@ import { type FlushMode } from '../log-policy.ts'
 import { type MarkedEnd } from '../log-query.ts'
 import { TwoSlotFile } from './two-slot-file.ts'
 
-/** Its file in the log directory. */
+/** The name of the commit mark's file in the log directory. */
 export const markName = 'mark'
 
 const delayMs = 100
 const idBlock = 1024
 const formatNumber = 1
 
-/** How far one journal ring has come. */
+/** The progress of one journal ring. */
 export interface RingMark {
-  /** `ack`: the last group answered; `interval`: the last group that was synced with all it names. */
+  /**
+   * For `ack`, the last acknowledged group. For `interval`, the last group that is synced with all the data it
+   * references.
+   */
   readonly answered: number
-  /** The first group that may still be needed. */
+  /** The first group that recovery may still need. */
   readonly floor: number
 }
 
-/** Ids are reserved in blocks of 1024: each number here is the first id that certainly was never given out. */
+/** IDs are reserved in blocks of 1024. Each field is the first ID that has certainly never been allocated. */
 export interface IdBounds {
   readonly file: number
   readonly log: number
@@ -44,10 +48,10 @@ export interface IdBounds {
 
 export interface MarkState {
   readonly rings: Readonly<Record<FlushMode, RingMark>>
-  /** Number of the last table batch that was synced. */
+  /** The number of the last synced table batch. */
   readonly tableNumber: number
   readonly ids: IdBounds
-  /** End of the metadata log when its last group was answered; absent in data directories. */
+  /** The end of the metadata log when its last group was acknowledged. Undefined in data directories. */
   readonly end: MarkedEnd | undefined
 }
 
@@ -64,14 +68,14 @@ export interface CommitMarkParts {
   readonly guard: Guard
 }
 
-/** Reads the mark of a directory that another process may have open. */
+/** Reads the commit mark of a directory, which another process may have open. */
 export async function readMark(files: FileStore, directory: string): Promise<MarkState> {
   const file = await openMark(files, directory, 'read')
   await file.close()
   return stateIn(file)
 }
 
-/** Refuses an empty mark: a new directory gets one with contents, so somebody cut this file. */
+/** Rejects an empty mark. Formatting always writes one, so an empty file must have been truncated externally. */
 async function openMark(
   files: FileStore,
   directory: string,
@@ -87,7 +91,7 @@ async function openMark(
   )
 }
 
-/** Keeps the mark of an open directory. */
+/** The commit mark of an open directory. Updates are collected in memory and written together. */
 export class CommitMark {
   readonly #file: TwoSlotFile
   readonly #clock: Clock
@@ -107,24 +111,23 @@ export class CommitMark {
     this.#writes = new Coalescer(async () => by.guard.run(async () => this.#write()))
   }
 
-  /** Makes the file of a new directory. */
+  /** Creates the commit mark of a new directory. */
   static async create(files: FileStore, directory: string): Promise<void> {
     const file = await TwoSlotFile.create(files, `${directory}/${markName}`)
     await file.writeBoth(encode(initial))
     await file.close()
   }
 
-  /** Opens the mark of a directory. */
   static async open(files: FileStore, directory: string, by: CommitMarkParts): Promise<CommitMark> {
     return new CommitMark(await openMark(files, directory, 'write'), by)
   }
 
-  /** The state of the mark, the latest notes included. */
+  /** Returns the current state, including updates that are not yet written. */
   state(): MarkState {
     return this.#state
   }
 
-  /** Takes note of what a ring has reached; written soon, with whatever else is noted by then. */
+  /** Records a ring's progress. It is written soon, together with other pending updates. */
   noteRing(mode: FlushMode, reached: Partial<RingMark>): void {
     const { rings } = this.#state
     const ring = { ...rings[mode], ...reached }
@@ -132,18 +135,18 @@ export class CommitMark {
     this.#noted.ring()
   }
 
-  /** Takes note of a synced table batch. */
+  /** Records that a table batch is synced. */
   noteTable(tableNumber: number): void {
     this.#state = { ...this.#state, tableNumber }
     this.#noted.ring()
   }
 
-  /** Takes note of the end of the one log whose every group is marked; `write` makes it durable. */
+  /** Records the end of the metadata log. The caller makes it durable with `write`. */
   noteEnd(end: MarkedEnd | undefined): void {
     this.#state = { ...this.#state, end }
   }
 
-  /** A fresh id. */
+  /** Allocates an ID that has never been used, first reserving a new block on disk if necessary. */
   async takeId(kind: keyof IdBounds): Promise<number> {
     const id = this.#next[kind]
     this.#next[kind] += 1
@@ -153,7 +156,7 @@ export class CommitMark {
     return id
   }
 
-  /** Writes notes within 100 ms, until `signal` aborts. */
+  /** Writes pending updates within 100 ms, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (let isDue = false; !signal.aborted;)
       if (this.#state === this.#written) await this.#noted.wait({ signal })
@@ -166,18 +169,18 @@ export class CommitMark {
       }
   }
 
-  /** Makes all notes durable in one slot. */
+  /** Makes all pending updates durable in one slot. */
   async write(): Promise<void> {
     await this.#writes.run()
   }
 
-  /** Makes all notes durable in both slots. */
+  /** Makes all pending updates durable in both slots. */
   async writeBoth(): Promise<void> {
     this.#isBothWanted = true
     await this.#writes.run()
   }
 
-  /** Closes the file; notes not yet written are lost. */
+  /** Closes the file. Unwritten updates are lost. */
   async close(): Promise<void> {
     await this.#file.close()
   }

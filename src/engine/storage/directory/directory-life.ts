@@ -1,8 +1,7 @@
 /**
- * One life of an open log directory, from recovery to its close or first failed write: makes its parts and keeps
- * its logs. Each part is given those that it calls, so the order in which they are made here is the map of who
- * knows whom. After a failed write appends in flight are answered as unknown, and reads end where the logs were
- * durable.
+ * One incarnation of an open log directory, which lasts from recovery until close or the first failed write. It
+ * constructs the directory's components in dependency order and owns its logs. After a failed write, appends in flight
+ * are rejected with an unknown outcome, and reads stop at each log's durable offset.
  */
 import { present } from '../../../base/assert.ts'
 import { offset, type DirectoryId, type PartitionIndex, type TopicId } from '../../../base/id.ts'
@@ -32,13 +31,13 @@ import { Settler } from '../upkeep/settler.ts'
 import { type Guard } from './guard.ts'
 import { type LifeParts } from './life-parts.ts'
 
-/** The result of recovery, with which a life begins. */
+/** The result of recovery, from which an incarnation starts. */
 export interface FoundDirectory extends LifeParts, FoundTable {
   readonly directoryId: DirectoryId
   readonly store: KeyValueStore
-  /** How much of each shared file is needed, by file id. */
+  /** The live and written bytes of each shared file, by file ID. */
   readonly sharedFiles: ReadonlyMap<number, SharedUse>
-  /** The table remembers that whole logs may be missing. */
+  /** True if the table records that entire logs may be missing. */
   readonly mayMissLogs: boolean
 }
 
@@ -94,7 +93,7 @@ export class DirectoryLife {
     })
   }
 
-  /** Opens the ring of a mode on what recovery found of it. */
+  /** Opens the journal ring of a flush mode from its recovered state. */
   async openRing(mode: FlushMode, recovered: RecoveredRing): Promise<JournalRing> {
     const { directoryId } = this.#found
     const ring = await JournalRing.open(this.#found, { mode, directoryId, recovered })
@@ -102,7 +101,7 @@ export class DirectoryLife {
     return ring
   }
 
-  /** Takes up a log that the table has. */
+  /** Registers a log that exists in the table. */
   addLog(log: Omit<TableLog, 'isDamaged'>): OpenLog {
     const commit = present(this.#commits.get(log.row.flush), 'a journal for a log')
     const sharedRoom = this.#writers.of(log.row.topicId)
@@ -113,7 +112,10 @@ export class DirectoryLife {
     return open
   }
 
-  /** Recovery has brought back all logs: forgets those that the journal said were dropped, and begins the upkeep. */
+  /**
+   * Ends recovery: forgets the logs that the journal recorded as dropped, opens the others, and starts the background
+   * tasks.
+   */
   begin(): void {
     for (const state of [...this.#states])
       if (state.phase === 'dropped') this.#forget(state)
@@ -127,7 +129,7 @@ export class DirectoryLife {
       lifecycle.spawn(name, async (signal) => part.run(signal))
   }
 
-  /** The group commit of a mode; its journal is made with its first use. */
+  /** Returns the group commit of a flush mode, creating its journal on first use. */
   async commitOf(mode: FlushMode): Promise<GroupCommit> {
     const open = this.#commits.get(mode)
     if (open !== undefined) return open
@@ -139,17 +141,16 @@ export class DirectoryLife {
     return opening
   }
 
-  /** All logs that are not dropped. */
+  /** Returns all logs that are not dropped. */
   all(): readonly OpenLog[] {
     return [...this.#byName.values()]
   }
 
-  /** The log of a partition. */
   find(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
     return this.#byName.get(nameOf({ topicId, partition }))
   }
 
-  /** Makes a log; its row is durable when this resolves. */
+  /** Creates a log, or returns the existing one. Its row is durable when this resolves. */
   async createLog(what: CreateLog): Promise<OpenLog> {
     const { guard } = this.#found
     guard.assertWritable()
@@ -169,7 +170,7 @@ export class DirectoryLife {
     return creating
   }
 
-  /** Drops a log; that is durable when this resolves, its files go in the background. */
+  /** Drops a log. The drop is durable when this resolves, and the files are deleted in the background. */
   async dropLog(topicId: TopicId, partition: PartitionIndex): Promise<void> {
     const name = nameOf({ topicId, partition })
     await this.#creating.get(name)
@@ -179,7 +180,7 @@ export class DirectoryLife {
     this.#forget(log.state)
   }
 
-  /** The controller has taken note of the unclean logs that were reported: their rows say `unclean` no more. */
+  /** Clears the `unclean` flag of the reported logs, once the controller has recorded them. */
   async clearUnclean(isReported: (row: LogRow) => boolean): Promise<void> {
     const unclean = [...this.#states].filter(
       ({ row }) => row.unclean !== undefined && isReported(row),
@@ -191,19 +192,19 @@ export class DirectoryLife {
     await this.table.change(unclean, { unclean: undefined })
   }
 
-  /** How far the scrubber is in its present pass. */
+  /** Returns the scrubber's position in its current pass. */
   scrubbed(): ScrubCursor | undefined {
     return this.#scrubber.progress()
   }
 
-  /** Settles everything, so that the next open finds nothing to recover. */
+  /** Checkpoints all logs, so that the next open has nothing to replay. */
   async settleAll(): Promise<void> {
     const { guard, mark } = this.#found
     guard.close()
     for (const log of this.#states)
       while (log.inFlightCount > 0) {
         await log.changed.wait()
-        guard.assertSound() // what fails never ends
+        guard.assertSound() // After a failure the count may never reach zero.
       }
     await this.settler.settle([...this.#states])
     await this.#interval.flush()
@@ -213,7 +214,7 @@ export class DirectoryLife {
     await mark.writeBoth()
   }
 
-  /** Closes all files; a second call does nothing. */
+  /** Closes all files. Idempotent. */
   async close(): Promise<void> {
     this.#closing ??= this.#close()
     await this.#closing

@@ -1,11 +1,11 @@
 /**
- * How much room a directory's disk has, looked at every second, also while nothing is written, and
- * again after every 16 MiB. Two lines: below the reserve producers are refused, so that what is left
- * is for followers, retention and compaction; below an eighth of it nothing is appended at all, so
- * that the disk does not fill up in the middle of a write.
+ * Monitors the free space on a directory's disk, every second and after every 16 MiB written. There are two thresholds.
+ * Below the reserve, produce requests are rejected, which leaves the remaining space to followers, retention and
+ * compaction. Below an eighth of the reserve, all appends are rejected, so that the disk does not fill up in the middle
+ * of a write.
  *
- * The ballast is a file to be thrown overboard: should the disk fill up all the same, removing it
- * makes the room in which the directory is recovered, and then records can be deleted.
+ * The ballast is a preallocated file that is deleted if the disk fills up anyway. That frees enough space to recover
+ * the directory, after which records can be deleted.
  */
 import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -14,14 +14,13 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 import { Bell } from '../../runtime/bell.ts'
 import { type StorageSettings } from '../storage-settings.ts'
 
-/** `low`: below the reserve; `full`: nothing may be appended. */
+/** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */
 export type SpaceLevel = 'roomy' | 'low' | 'full'
 
-/** The disk of a directory. */
 export interface DiskSpace {
   readonly freeBytes: number
   readonly totalBytes: number
-  /** Below this many free bytes producers are refused. */
+  /** Produce requests are rejected below this many free bytes. */
   readonly reserveBytes: number
 }
 
@@ -40,15 +39,18 @@ const autoReserveBytesMin = 1024 * 1024 * 1024
 const autoReserveShare = 0.05
 const ballastName = 'ballast'
 
-/** The bytes that `log.dir.reserve.bytes` means on a disk of this size: below 0, 5 % of it, and at least 1 GiB. */
+/**
+ * Resolves `log.dir.reserve.bytes` for a disk of the given size. A negative value means 5% of the disk, but at least 1
+ * GiB.
+ */
 export function reserveBytesOf(setting: number, totalBytes: number): number {
   if (setting >= 0) return setting
   return Math.max(autoReserveBytesMin, Math.floor(totalBytes * autoReserveShare))
 }
 
 /**
- * Removes the ballast of a directory that is not open, if its disk is too full to open it. True when it was removed. A
- * fault is ignored, because opening the directory reports it.
+ * Deletes the ballast file of an unopened directory if its disk is too full to open it, and returns true if it did.
+ * Storage faults are ignored, because opening the directory reports them.
  */
 export async function releaseBallastIfFull(
   parts: Pick<DirectorySpaceParts, 'files' | 'telemetry' | 'path' | 'settings'>,
@@ -67,20 +69,22 @@ export async function releaseBallastIfFull(
   return true
 }
 
-/** Recovery takes a journal file for each flush mode, and about as much for the table. */
+/** Recovery needs one journal file per flush mode, and about one more file's worth of space for the table. */
 function bytesToOpen(settings: StorageSettings): number {
   return 3 * settings.journalFirstBytes
 }
 
 export class DirectorySpace {
-  /** Rings when the level changes. */
+  /** Notified when the level changes. */
   readonly changed: Bell
   readonly #parts: DirectorySpaceParts
   readonly #due = new Bell()
   #unseenBytes = 0
   #level: SpaceLevel = 'roomy'
   #hasBallast = false
-  /** Space that a ballast gave up so that the directory could open. It serves reads and deletions, not appends. */
+  /**
+   * Space freed by deleting the ballast so that the directory could open. It is for reads and deletions, not appends.
+   */
   #borrowedBytes = 0
 
   constructor(parts: DirectorySpaceParts) {
@@ -88,12 +92,12 @@ export class DirectorySpace {
     this.#parts = parts
   }
 
-  /** How much room there was at the last look. */
+  /** Returns the level at the last poll. */
   level(): SpaceLevel {
     return this.#level
   }
 
-  /** Looks from time to time until `signal` aborts. */
+  /** Polls the free space until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, files, path } = this.#parts
     if (!this.#isWatched()) return
@@ -104,7 +108,7 @@ export class DirectorySpace {
     }
   }
 
-  /** Counts written bytes: the disk is looked at again after every 16 MiB. */
+  /** Counts written bytes, and triggers a poll after every 16 MiB. */
   wrote(bytes: number): void {
     this.#unseenBytes += bytes
     if (this.#unseenBytes < lookBytes) return
@@ -112,7 +116,7 @@ export class DirectorySpace {
     this.#due.ring()
   }
 
-  /** Looks now. */
+  /** Reads the free space and updates the level. Creates the ballast file once there is ample space. */
   async look(): Promise<void> {
     const { settings, telemetry, path } = this.#parts
     const space = await this.#spaceIfKnown()
@@ -132,26 +136,29 @@ export class DirectorySpace {
     if (level === 'roomy' && isAmple) await this.#takeBallast()
   }
 
-  /** The disk as it is now. */
+  /** Returns the disk's current free, total and reserved bytes. */
   async space(): Promise<DiskSpace> {
     const { files, path, settings } = this.#parts
     const space = await files.space(path)
     return { ...space, reserveBytes: reserveBytesOf(settings.reserveBytes, space.totalBytes) }
   }
 
-  /** Called before the directory is opened, whose disk another program may have filled meanwhile. */
+  /** Called before the directory is opened, because another program may have filled the disk meanwhile. */
   async makeRoomToOpen(): Promise<void> {
     if (await releaseBallastIfFull(this.#parts))
       this.#borrowedBytes = this.#parts.settings.ballastBytes
   }
 
-  /** Whether a directory can be recovered in the free space. An attempt that fails leaves nothing open for readers. */
+  /**
+   * True if there is enough free space for recovery. Checking first matters, because a failed attempt leaves no files
+   * open for readers.
+   */
   async hasRoomToOpen(): Promise<boolean> {
     const space = await this.#spaceIfKnown()
     return space !== undefined && space.freeBytes > bytesToOpen(this.#parts.settings)
   }
 
-  /** Throws the ballast overboard; true when there was some. */
+  /** Deletes the ballast file. Returns true if there was one. */
   async releaseBallast(): Promise<boolean> {
     if (!this.#hasBallast) return false
     const { files, path, telemetry } = this.#parts
@@ -161,7 +168,7 @@ export class DirectorySpace {
     return true
   }
 
-  /** Undefined when the disk does not say: all callers ask again later. */
+  /** Returns undefined if the query fails. All callers retry later. */
   async #spaceIfKnown(): Promise<DiskSpace | undefined> {
     try {
       return await this.space()
@@ -171,7 +178,7 @@ export class DirectorySpace {
     }
   }
 
-  /** False without a reserve and a ballast: then a directory is full only when a write fails. */
+  /** False if there is neither a reserve nor a ballast. The directory then counts as full only when a write fails. */
   #isWatched(): boolean {
     const { reserveBytes, ballastBytes } = this.#parts.settings
     return reserveBytes !== 0 || ballastBytes !== 0

@@ -1,13 +1,13 @@
 /**
- * Says whether a directory may be written to, and runs its writes. After a failed write no other one begins:
- * LevelDB loses later synced writes after a full disk, and after a failed sync the kernel may show pages that no
- * disk has.
+ * Runs every write of a log directory and tracks whether writes are still allowed. No write starts after one has
+ * failed: LevelDB loses later synced writes after a full disk, and after a failed fsync the page cache may hold data
+ * that is not on disk.
  */
 import { StorageFault } from '../../ports/fault.ts'
 import { type File } from '../../ports/file-store.ts'
 import { type DirectorySpace } from './directory-space.ts'
 
-/** Guards the writes of one life of a directory, from its recovery to its close or first failed write. */
+/** Guards the writes of one directory incarnation, from recovery until close or the first failed write. */
 export class Guard {
   readonly #path: string
   readonly #disk: Pick<DirectorySpace, 'level'>
@@ -20,7 +20,7 @@ export class Guard {
     this.#disk = disk
   }
 
-  /** Runs work that writes, unless a write failed before; its failure is the directory's failure. */
+  /** Runs `work` unless an earlier write has failed. If `work` throws, the directory fails. */
   async run<T>(work: () => Promise<T>): Promise<T> {
     this.assertSound()
     try {
@@ -31,7 +31,7 @@ export class Guard {
     }
   }
 
-  /** A write failed: nothing is written any more. */
+  /** Records a failed write, which blocks all further writes. */
   fail(cause: unknown): void {
     if (this.#failure !== undefined) return
     const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
@@ -41,18 +41,21 @@ export class Guard {
     for (const failed of this.#failed) failed(this.#failure)
   }
 
-  /** The fault of the first failed write: `no-space` after a full disk, else `poisoned`. */
+  /** Returns the fault of the first failed write: `no-space` after a full disk, otherwise `poisoned`. */
   failure(): StorageFault | undefined {
     return this.#failure
   }
 
-  /** Calls `failed` in the very turn of the first failed write: nothing that is in flight is answered after it. */
+  /**
+   * Registers a listener that is called synchronously on the first failed write, so that nothing in flight is
+   * acknowledged afterwards.
+   */
   onFailure(failed: (failure: StorageFault) => void): void {
     if (this.#failure === undefined) this.#failed.push(failed)
     else failed(this.#failure)
   }
 
-  /** The directory closes: callers are refused, and what they asked for before is finished. */
+  /** Starts the shutdown: new requests are rejected, and accepted ones are completed. */
   close(): void {
     this.#isClosing = true
   }
@@ -61,18 +64,18 @@ export class Guard {
     return this.#failure === undefined && !this.#isClosing
   }
 
-  /** Throws after a failed write. */
+  /** Throws if a write has failed. */
   assertSound(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  /** Throws when callers may write nothing. */
+  /** Throws if a write has failed or the directory is closing. */
   assertWritable(): void {
     this.assertSound()
     if (this.#isClosing) throw new StorageFault('closed', `${this.#path} is closing`)
   }
 
-  /** Throws when callers may append nothing. */
+  /** Like `assertWritable`, but also throws if the disk is full. */
   assertAppendable(): void {
     this.assertWritable()
     if (this.#disk.level() === 'full')
@@ -80,12 +83,12 @@ export class Guard {
   }
 }
 
-/** Makes a new file ready; it is closed when that fails, since nobody else knows of it yet. */
+/** Runs `work` to initialize a new file. Closes the file on failure, because it has no other owner yet. */
 export async function closeOnFailure(file: File, work: () => Promise<void>): Promise<void> {
   try {
     await work()
   } catch (cause) {
-    await file.close().catch(() => undefined) // the first failure is the one to tell
+    await file.close().catch(() => undefined) // Report the original failure instead.
     throw cause
   }
 }

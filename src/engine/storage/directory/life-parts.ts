@@ -1,4 +1,4 @@
-/** The ports and settings that the parts of one life of a directory share; each gets them, and the parts that it calls. */
+/** The ports, settings and services that all components of one directory incarnation share. */
 import { type Clock } from '../../ports/clock.ts'
 import { type FileStore } from '../../ports/file-store.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
@@ -13,17 +13,17 @@ import { type Guard } from './guard.ts'
 export interface LifeParts {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  /** Path of the directory. */
+  /** The path of the log directory. */
   readonly path: string
   readonly settings: StorageSettings
   readonly lifecycle: Lifecycle
   readonly guard: Guard
   readonly mark: CommitMark
-  /** True for the metadata log: each group is written to the mark before it is answered. */
+  /** True for the metadata log: each journal group is recorded in the commit mark before it is acknowledged. */
   readonly markEachGroup: boolean
   readonly fileStore: FileStore
   readonly files: SegmentFiles
   readonly disk: DirectorySpace
-  /** Rings when appends that had no room, in the journal or in a segment file, may have some. */
+  /** Notified when appends that wait for space in the journal or in a segment file should retry. */
   readonly room: Bell
 }

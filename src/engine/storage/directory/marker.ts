@@ -1,6 +1,7 @@
 /**
- * The marker of a log directory: whose it is, in which format, and whether it runs, failed or was
- * stopped cleanly. A text file, replaced as a whole: written aside, synced, renamed, its directory synced.
+ * Reads and writes `sluice.properties`, the counterpart of Kafka's `meta.properties`. This marker file records the
+ * directory's owner, its format version, and whether it is running, failed or cleanly stopped. It is replaced
+ * atomically: write a temporary file, sync it, rename it, and sync the directory.
  */
 import { textOf, utf8, MalformedBytesError } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -17,12 +18,11 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type FileStore } from '../../ports/file-store.ts'
 import { closeOnFailure } from './guard.ts'
 
-/** Name of the file in its directory. */
 export const markerName = 'sluice.properties'
 
 /**
- * The format of everything in the directory: raised with each change of a file in it that another version could
- * misread. Directories of a released format are read for ever: a new format joins the list, none leaves it.
+ * The format version covers the entire directory. Raise it with every change that another version could misread.
+ * Released formats stay readable indefinitely, so this list only grows.
  */
 const formatsRead: readonly number[] = [4]
 const formatWritten = 4
@@ -32,13 +32,13 @@ export interface DirectoryMarker {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
   readonly directoryId: DirectoryId
-  /** `failed`: a write or sync failed, so in that boot the page cache may show what is on no disk. */
+  /** `failed`: a write or fsync failed, so during that boot the page cache may hold data that is not on disk. */
   readonly state:
     | { readonly type: 'stopped' }
     | { readonly type: 'running' | 'failed'; readonly bootId: string }
 }
 
-/** Reads the marker; rejects with a sentence for people when there is none or it cannot be used. */
+/** Reads the marker. Rejects with a user-facing message if it is missing or unusable. */
 export async function readMarker(files: FileStore, directory: string): Promise<DirectoryMarker> {
   const path = `${directory}/${markerName}`
   if (!(await files.exists(path)))
@@ -49,7 +49,7 @@ export async function readMarker(files: FileStore, directory: string): Promise<D
   return parseMarker(bytes, path)
 }
 
-/** Replaces the marker; durable when it resolves. */
+/** Replaces the marker. The change is durable when this resolves. */
 export async function writeMarker(
   files: FileStore,
   directory: string,
@@ -68,7 +68,7 @@ export async function writeMarker(
   await files.syncDirectory(directory)
 }
 
-/** Notes that a write or sync failed: a restart in this boot must not trust what only the page cache has. */
+/** Records a failed write or fsync, so that a restart during the same boot does not trust the page cache. */
 export async function markFailed(
   files: FileStore,
   directory: string,

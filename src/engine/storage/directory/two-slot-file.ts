@@ -1,8 +1,13 @@
 /**
- * A small file with two slots, each 4 KiB apart and with a CRC of its own: the newer sound slot
- * counts, and a write never touches it, so a torn write or a flipped bit leaves the other.
+ * A small, crash-safe file with two checksummed slots, 4 KiB apart. The newer valid slot is authoritative and a write
+ * always goes to the other one, so a torn write or a flipped bit leaves one slot intact. Slot layout:
  *
- *   0 magic   4 sequence 8   12 length 4   16 bytes …   then CRC32C over all before
+ *     offset  bytes  field
+ *          0      4  magic
+ *          4      8  sequence number
+ *         12      4  payload length n
+ *         16      n  payload
+ *     16 + n      4  CRC32C of all preceding bytes
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
@@ -19,7 +24,7 @@ interface Slot {
   readonly bytes: Uint8Array
 }
 
-/** An open two-slot file. Its owner makes one write at a time. */
+/** An open two-slot file. The owner must not issue concurrent writes. */
 export class TwoSlotFile {
   readonly #file: File
   #sequence: number
@@ -33,7 +38,7 @@ export class TwoSlotFile {
     this.#slotIndex = slotIndex
   }
 
-  /** Makes an empty file of two slots and makes it durable; its directory is the caller's to sync. */
+  /** Creates and syncs a file with two empty slots. The caller syncs the parent directory. */
   static async create(files: FileStore, path: string): Promise<TwoSlotFile> {
     const file = await files.open(path, { mode: 'create', durable: true })
     await file.allocate(2 * slotBytes)
@@ -41,7 +46,7 @@ export class TwoSlotFile {
     return new TwoSlotFile(file, undefined, 0)
   }
 
-  /** Opens one; rejects with `corrupt` when something was written and neither slot is sound. */
+  /** Opens the file. Rejects with `corrupt` if it has been written to but neither slot is valid. */
   static async open(
     files: FileStore,
     path: string,
@@ -59,12 +64,12 @@ export class TwoSlotFile {
     return isSecondNewer ? new TwoSlotFile(file, second, 1) : new TwoSlotFile(file, first, 0)
   }
 
-  /** The bytes in the newest sound slot; undefined before the first write. */
+  /** Returns the payload of the newest valid slot, or undefined before the first write. */
   load(): Uint8Array | undefined {
     return this.#bytes
   }
 
-  /** Writes the older slot; durable when it resolves. */
+  /** Overwrites the older slot. The write is durable when this resolves. */
   async write(bytes: Uint8Array): Promise<void> {
     const slot = new Uint8Array(headBytes + bytes.length + crcBytes)
     this.#sequence += 1
@@ -78,13 +83,13 @@ export class TwoSlotFile {
     this.#bytes = bytes
   }
 
-  /** Writes both slots, one after the other, so that no slot says anything older. */
+  /** Writes both slots in turn, so that neither holds an older payload. */
   async writeBoth(bytes: Uint8Array): Promise<void> {
     await this.write(bytes)
     await this.write(bytes)
   }
 
-  /** Closes it; a second call does nothing. */
+  /** Closes the file. Idempotent. */
   async close(): Promise<void> {
     await this.#file.close()
   }

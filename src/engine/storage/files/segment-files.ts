@@ -1,10 +1,20 @@
 /**
- * Segment files: append-only, each owned by one log or shared by many, named by an id that is never used twice. A
- * byte position is written once; a file goes as a whole. Few are open at once: handles are kept in
- * order of use, and closed or unlinked only when nobody holds them.
+ * Owns a directory's segment files and their handles. A segment file is append-only, belongs to one log or is shared by
+ * many, and is named by an ID that is never reused. Each byte position is written once, and a file is deleted as a
+ * unit. Handles are reference-counted and kept in an LRU cache, and a handle is never closed while it is held.
  *
- *   header, 64 bytes: magic 'SLSG' 4, format 4, directory id 16, topic id 16, partition 4, log id 4,
- *   file id 4, 8 free, CRC32C 4; then batches, as they were appended
+ * A file starts with a 64-byte header, followed by record batches exactly as they were appended:
+ *
+ *     offset  bytes  field
+ *          0      4  magic 'SLSG'
+ *          4      4  format version
+ *          8     16  directory ID
+ *         24     16  topic ID
+ *         40      4  partition
+ *         44      4  log ID
+ *         48      4  file ID
+ *         52      8  unused
+ *         60      4  CRC32C of the header
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -23,33 +33,32 @@ import { Coalescer } from '../../runtime/coalescer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { closeOnFailure } from '../directory/guard.ts'
 
-/** Bytes of a segment file before its batches. */
+/** The size of the header that precedes the batches. */
 export const segmentHeaderBytes = 64
 
 const magic = 0x534c5347
 const formatNumber = 1
 const suffix = '.segment'
 
-/** Name of a segment file in its folder. */
 export function segmentFileName(fileId: number): string {
   return `${fileId.toString(16).padStart(8, '0')}${suffix}`
 }
 
-/** Which log a file belongs to. */
+/** Identifies the log that a file belongs to. */
 export interface SegmentOwner {
   readonly logId: number
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-/** The owner in the header of files that logs share. */
+/** The placeholder owner in the header of a shared file. */
 export const sharedOwner: SegmentOwner = {
   logId: 0,
   topicId: topicId('AAAAAAAAAAAAAAAAAAAAAA'),
   partition: partitionIndex(0),
 }
 
-/** An open segment file; `release` it as often as it was acquired. */
+/** A reference-counted open segment file. Call `release` once for each acquisition. */
 export interface SegmentHandle {
   readonly fileId: number
   readonly file: File
@@ -57,7 +66,7 @@ export interface SegmentHandle {
   referenceCount: number
 }
 
-/** Room in a file, held until the write is done. */
+/** A reserved write position in a file. The handle is held until the write completes. */
 export interface Reservation {
   readonly handle: SegmentHandle
   readonly position: number
@@ -65,11 +74,10 @@ export interface Reservation {
 
 interface OpeningFile {
   readonly handle: Promise<SegmentHandle>
-  /** Callers that wait for the open; each of them then holds the file. */
+  /** The number of callers waiting for the open. Each of them gets one reference. */
   waiterCount: number
 }
 
-/** The segment files of a directory. */
 export class SegmentFiles {
   readonly #files: FileStore
   readonly #directory: string
@@ -97,13 +105,13 @@ export class SegmentFiles {
     this.#names = new Coalescer(async () => this.#files.syncDirectory(this.#directory))
   }
 
-  /** Ids of all segment files in the directory. */
+  /** Returns the IDs of all segment files in the directory. */
   async list(): Promise<readonly number[]> {
     const names = await this.#files.list(this.#directory)
     return names.filter((name) => name.endsWith(suffix)).map((name) => Number.parseInt(name, 16))
   }
 
-  /** Makes a file and holds it; it, its header and its name are durable when this resolves. */
+  /** Creates a file and holds its handle. The header and the directory entry are durable when this resolves. */
   async create(fileId: number, owner: SegmentOwner, isDurable: boolean): Promise<Reservation> {
     const path = this.pathOf(fileId)
     const file = await this.#files.open(path, { mode: 'create', durable: isDurable })
@@ -119,8 +127,8 @@ export class SegmentFiles {
   }
 
   /**
-   * Opens a file to go on behind what is in it, and holds it. Undefined when it is missing, or is no file of that
-   * log: it stays as it is, for readers.
+   * Opens an existing file for appending and holds its handle. Returns undefined if the file is missing or its header
+   * does not match `owner`. Such a file is left untouched for readers.
    */
   async reopen(
     fileId: number,
@@ -140,12 +148,12 @@ export class SegmentFiles {
     return undefined
   }
 
-  /** The open file for writing, held; undefined when it is not open. */
+  /** Holds and returns the file's writable handle, or undefined if it is not open for writing. */
   holdWriter(fileId: number): SegmentHandle | undefined {
     return this.#hold(slotOf(fileId, true))
   }
 
-  /** Reads a file, or asks something else of it; it is held until `work` is done. */
+  /** Runs `work` on a file, holding its handle until `work` completes. */
   async use<T>(fileId: number, work: (file: File) => Promise<T>): Promise<T> {
     const handle = this.holdWriter(fileId) ?? (await this.#acquire(fileId, { mode: 'read' }))
     try {
@@ -155,7 +163,7 @@ export class SegmentFiles {
     }
   }
 
-  /** Gives a hold back. */
+  /** Releases one reference to a handle. */
   release(handle: SegmentHandle): void {
     handle.referenceCount -= 1
     if (handle.referenceCount > 0) return
@@ -163,7 +171,7 @@ export class SegmentFiles {
     else this.#shrink()
   }
 
-  /** Cuts the end off a file that is to be removed, unless it is being read. */
+  /** Truncates a file that is about to be deleted, unless it is being read. */
   async shorten(fileId: number, length: number): Promise<void> {
     const isRead = [false, true].some((canWrite) => {
       const open = this.#open.get(slotOf(fileId, canWrite))
@@ -172,7 +180,7 @@ export class SegmentFiles {
     if (!isRead) await this.#files.truncate(this.pathOf(fileId), length)
   }
 
-  /** Removes files; readers that hold one go on reading. */
+  /** Unlinks files. Readers that already hold a handle can continue reading. */
   async remove(fileIds: readonly number[]): Promise<void> {
     for (const fileId of fileIds) {
       this.#doomed.add(fileId)
@@ -185,12 +193,11 @@ export class SegmentFiles {
     if (fileIds.length > 0) await this.#names.run()
   }
 
-  /** Where a file lies. */
   pathOf(fileId: number): string {
     return `${this.#directory}/${segmentFileName(fileId)}`
   }
 
-  /** Closes all files, those included that are being opened. */
+  /** Closes all files, including those that are still being opened. */
   async close(): Promise<void> {
     this.#isClosed = true
     for (const handle of this.#open.values()) await handle.file.close()
@@ -241,7 +248,7 @@ export class SegmentFiles {
     this.#shrink(handle)
   }
 
-  /** Takes a hold on an open file, and makes its handle the one used last, which is closed last. */
+  /** Takes a reference to an open file and marks it as most recently used. */
   #hold(slot: number): SegmentHandle | undefined {
     const handle = this.#open.get(slot)
     if (handle === undefined) return undefined
@@ -261,13 +268,13 @@ export class SegmentFiles {
   }
 
   #drop(handle: SegmentHandle): void {
-    if (this.#lifecycle.isClosing) return // nothing starts any more: it is closed with all others
+    if (this.#lifecycle.isClosing) return // No task can start now, and `close` closes every handle.
     this.#open.delete(slotOf(handle.fileId, handle.canWrite))
     this.#lifecycle.spawn('close-segment', async () => handle.file.close())
   }
 }
 
-/** The bytes that a segment file of a log begins with. */
+/** Encodes the header of a segment file. */
 export function segmentHeader(
   directoryId: DirectoryId,
   fileId: number,

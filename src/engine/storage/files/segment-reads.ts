@@ -1,9 +1,9 @@
 /**
- * Reads ranges of segment files for `LogReader`, eight at once. Logs that are written together lie in one file,
- * a piece of each after the other, and they are often read together, too: a consumer asks for all of its
- * partitions. So ranges that wait and lie side by side become one read of the file.
+ * Schedules `LogReader`'s reads of segment files, up to eight at a time, and coalesces adjacent ranges into one read.
+ * Logs that are written together are interleaved in one shared file, and they are often read together too, because a
+ * consumer fetches all of its partitions at once.
  *
- * Invariant: a range fails only when it cannot be read alone.
+ * Invariant: a range fails only if it also fails when read alone.
  */
 import { present } from '../../../base/assert.ts'
 import { lend } from '../../../base/lent-memory.ts'
@@ -12,12 +12,15 @@ import { type SegmentFiles } from './segment-files.ts'
 
 const readsAtOnce = 8
 const waitingCountMax = 10_000
-/** Ranges are joined as long as the read stays within this. */
+/** The maximum size of a coalesced read. */
 const joinedBytesMax = 1024 * 1024
-/** Ranges with at most this much between them are joined: these bytes cost less than another read. */
+/** Ranges at most this far apart are coalesced, because reading the gap costs less than a second read. */
 const gapBytesMax = 16 * 1024
 
-/** A range that waits is told its bytes, if a neighbour has read them, or to read now, with these neighbours. */
+/**
+ * What a waiting range receives: its bytes, if a neighbour read them, or permission to read for itself and these
+ * neighbours.
+ */
 type Turn = { readonly bytes: Uint8Array } | { readonly neighbours: readonly RangeToRead[] }
 
 interface RangeToRead {
@@ -28,7 +31,7 @@ interface RangeToRead {
 
 export class SegmentReads {
   readonly #files: SegmentFiles
-  /** The ranges of each file in the order of their arrival. Files take turns. */
+  /** The waiting ranges of each file, in arrival order. Files are served round-robin. */
   readonly #waiting = new Map<number, RangeToRead[]>()
   #waitingCount = 0
   #activeCount = 0
@@ -37,7 +40,10 @@ export class SegmentReads {
     this.#files = files
   }
 
-  /** Bytes of a file, fewer than `length` only at its end. Rejects with `GateFullError` when too many reads wait. */
+  /**
+   * Reads a range of a file. The result is short only at the end of the file. Rejects with `GateFullError` if too many
+   * reads are waiting.
+   */
   async read(fileId: number, position: number, length: number): Promise<Uint8Array> {
     const end = position + length
     const turn = await this.#turnOf(fileId, { position, end })
@@ -75,7 +81,7 @@ export class SegmentReads {
       if (others === undefined) this.#waiting.set(fileId, [range])
       else others.push(range)
     })
-    await Promise.resolve() // what else is asked for in this turn of the event loop comes along
+    await Promise.resolve() // Let other reads that are issued in this tick join the queue.
     this.#giveTurns()
     return turn
   }
@@ -99,13 +105,13 @@ export class SegmentReads {
   }
 }
 
-/** Divides the ranges of a file into those that are read together with the oldest one, and the others. */
+/** Splits the waiting ranges of a file into those that are coalesced with the oldest range, and the rest. */
 function takeNeighbours(ranges: readonly RangeToRead[]): {
   readonly oldest: RangeToRead
   readonly neighbours: readonly RangeToRead[]
   readonly others: RangeToRead[]
 } {
-  const oldest = present(ranges[0], 'a range of a file that waits')
+  const oldest = present(ranges[0], 'a waiting range of the file')
   const joined = new Set<RangeToRead>()
   let { position, end } = oldest
   const join = (range: RangeToRead): boolean => {
@@ -120,7 +126,7 @@ function takeNeighbours(ranges: readonly RangeToRead[]): {
   }
   const inPlace = ranges.toSorted((a, b) => a.position - b.position)
   const at = inPlace.indexOf(oldest)
-  // `every` ends with the first range that is not joined.
+  // `every` stops at the first range that cannot be coalesced.
   inPlace.slice(at + 1).every(join)
   inPlace.slice(0, at).reverse().every(join)
   const others = ranges.filter((range) => range !== oldest && !joined.has(range))

@@ -1,11 +1,10 @@
 /**
- * Removes segment files that no row names any more: after the delay of their log, and then slowly. A disk
- * that is told what is free again (`discard`) keeps syncs waiting meanwhile, 1 ms for each MB, and some do so
- * once more every two seconds. When retention freed gigabytes at once, every producer stood still for
- * seconds; 20 MB a second is not noticed.
+ * Deletes obsolete segment files, which no row references any more, after their log's delete delay and at a throttled
+ * rate. On a disk mounted with `discard`, freeing space stalls fsyncs for about 1 ms per MB, and some disks stall again
+ * every two seconds. Freeing gigabytes at once would block every producer for seconds, whereas 20 MB/s is not
+ * noticeable.
  *
- * The table names these files as doomed: what is not removed when the directory closes, or its process dies,
- * is removed after the next open.
+ * The table keeps a row for each obsolete file, so deletion resumes after a shutdown or a crash.
  */
 import { StorageFault } from '../../ports/fault.ts'
 import { Throttle } from '../../runtime/throttle.ts'
@@ -15,7 +14,10 @@ import { type DoomedFile, type TableParts } from '../table/segment-table.ts'
 
 const stepBytes = 8 * 1024 * 1024
 const bytesPerSecondMin = 20_000_000
-/** The pace grows with what waits, so that two thirds are gone in this time: 24 GB begin with 200 MB a second. */
+/**
+ * The rate grows with the backlog, so that about two thirds of it are freed within this time. A backlog of 24 GB starts
+ * at 200 MB/s.
+ */
 const spreadSeconds = 120
 
 interface DueFile {
@@ -23,11 +25,10 @@ interface DueFile {
   bytes: number
 }
 
-/** Removes files after their delay. */
 export class SegmentRemoval {
   readonly #parts: TableParts
   readonly #throttle: Throttle
-  /** Files whose delay is not over. */
+  /** Files whose delete delay has not yet passed. */
   #delayed: { readonly fileId: number; readonly dueAtMs: number }[] = []
   readonly #due: DueFile[] = []
   #dueBytes = 0
@@ -35,14 +36,14 @@ export class SegmentRemoval {
   constructor(parts: TableParts) {
     this.#parts = parts
     this.#throttle = new Throttle(parts.clock, () =>
-      // While producers wait for room, files are removed as fast as the disk can.
+      // While disk space is low and producers are rejected, files are deleted at full speed.
       parts.disk.level() === 'roomy'
         ? Math.max(bytesPerSecondMin, this.#dueBytes / spreadSeconds)
         : Infinity,
     )
   }
 
-  /** Removes what the table dooms until `signal` aborts. */
+  /** Deletes the files that the table marks obsolete, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { table, guard, clock } = this.#parts
     while (!signal.aborted && guard.isWritable()) {
@@ -61,13 +62,13 @@ export class SegmentRemoval {
     }
   }
 
-  /** Removes files at once, then the rows that doom them. */
+  /** Deletes files immediately, then queues the removal of the rows that mark them obsolete. */
   async remove(fileIds: readonly number[]): Promise<void> {
     await this.#parts.files.remove(fileIds)
     this.#parts.table.enqueue({ rows: fileIds.map((id) => remove({ key: idKey('doomed', id) })) })
   }
 
-  /** Frees up to 8 MiB and returns how much: cuts the end off a large file, or removes small ones together. */
+  /** Frees up to 8 MiB, by truncating one large file or deleting several small ones. Returns the bytes freed. */
   async #giveBack(first: DueFile): Promise<number> {
     let bytes = 0
     if (first.bytes > stepBytes) {
@@ -87,7 +88,7 @@ export class SegmentRemoval {
     return bytes
   }
 
-  /** Takes in doomed files; returns those whose delay is over. */
+  /** Adds newly obsolete files to the delayed list, and returns those whose delay has passed. */
   #takeDue(doomed: readonly DoomedFile[]): readonly number[] {
     const nowMs = this.#parts.clock.nowMs()
     const all = this.#delayed

@@ -1,29 +1,30 @@
 /**
- * Chooses where the next bytes of one log are written: in which segment, and where in its file. Segments are
- * closed by size and age, and the next file is prepared in the background. After a cut the log begins a new
- * segment, since the bytes that were cut off still lie in the old file, and no position is written twice. A
- * log that is settled into shared files has segments, too, but they have no file of their own until the log
- * writes much at once.
+ * Chooses the segment, and the position in its file, for the next bytes of one log. Segments roll by size and age, and
+ * the next file is prepared in the background.
+ *
+ * A truncation always starts a new segment, because the truncated bytes remain in the old file and no position is
+ * written twice. A log that is checkpointed into shared files also has segments, but they get a dedicated file only
+ * once the log makes a large write.
  */
 import { type LifeParts } from '../directory/life-parts.ts'
 import { type LogPolicy } from '../log-policy.ts'
 import { type LogRow } from '../table/rows.ts'
 import { segmentHeaderBytes, type Reservation, type SegmentOwner } from './segment-files.ts'
 
-/** The files that a log shares with the others of its topic. */
+/** Allocates space in the files that a log shares with other logs of its topic. */
 export interface SharedRoom {
   /**
-   * Reserves room behind earlier reservations, for bytes that are written immediately; undefined while no
-   * file is ready.
+   * Reserves space after all earlier reservations, for bytes that the caller writes immediately. Returns undefined if
+   * no file is ready.
    */
   readonly reserve: (bytes: number) => Reservation | undefined
 }
 
-/** How full a segment is. */
+/** The size and age of a segment. */
 export interface SegmentFill {
-  /** Bytes of its records, in its own file and in shared ones. */
+  /** The bytes of its records, in both its dedicated file and shared files. */
   readonly bytes: number
-  /** Greatest timestamp of what was written to it first. */
+  /** The maximum timestamp of its first write. */
   readonly firstMs: number | undefined
 }
 
@@ -31,22 +32,22 @@ interface Segment {
   readonly fileId: number
   bytes: number
   firstMs: number | undefined
-  /** When this process first wrote to it, by the monotonic clock. */
+  /** When this process first wrote to the segment, by the monotonic clock. */
   begunAtMs: number | undefined
-  /** `closed`: it may have a file, which is not open; `none`: it has no file yet. */
+  /** `closed`: the segment may have a file, but it is not open. `none`: the segment has no file yet. */
   file: 'open' | 'closed' | 'none'
-  /** Where the next bytes go in its file, once that is open. */
+  /** The next write position, once the file is open. */
   position: number
 }
 
-/** Bytes that need room. */
+/** Describes the bytes that need space. */
 export interface WantedRoom {
   readonly bytes: number
-  /** Their greatest timestamp. */
+  /** Their maximum timestamp. */
   readonly newestMs: number
 }
 
-/** The facts about its log that the writer needs. */
+/** What the writer needs to know about its log. */
 export interface WrittenLog extends SegmentOwner {
   readonly row: Pick<LogRow, 'flush'>
   readonly policy: LogPolicy
@@ -60,17 +61,20 @@ export class SegmentWriter {
   #next: Segment | undefined
   #isPreparing = false
   #isUnbounded = false
-  /** Counts cuts: what was being prepared before one must not be used after it. */
+  /** Incremented by `abandon`, so that a segment prepared before a truncation is not used after it. */
   #abandonCount = 0
 
-  /** `last`: the log's last segment, to go on with. */
+  /** `last` is the ID of the log's last segment, which the writer continues. */
   constructor(log: WrittenLog, last: number | undefined, parts: LifeParts) {
     this.#log = log
     this.#parts = parts
     this.#current = last === undefined ? undefined : this.#found(last)
   }
 
-  /** Takes room in the segment's own file; undefined when none is ready: prepare one, or go by the journal. */
+  /**
+   * Reserves space in the segment's dedicated file. Returns undefined if no file is ready, in which case the caller
+   * prepares one or writes elsewhere.
+   */
   reserve(wanted: WantedRoom): Reservation | undefined {
     if (this.segmentNow(wanted) === undefined) return undefined
     const current = this.#current
@@ -85,7 +89,10 @@ export class SegmentWriter {
     return { handle, position }
   }
 
-  /** The segment to which bytes in a shared file belong; begins a new one when the last is full. */
+  /**
+   * Assigns bytes that go to a shared file to a segment and returns its ID. Starts a new segment if the current one is
+   * full.
+   */
   async segmentFor(wanted: WantedRoom): Promise<number> {
     for (;;) {
       const segmentId = this.segmentNow(wanted)
@@ -97,7 +104,10 @@ export class SegmentWriter {
     }
   }
 
-  /** As `segmentFor`, but counts nothing: `fill` does. Undefined when a segment has to be begun first. */
+  /**
+   * Like `segmentFor`, but synchronous, and the caller counts the bytes with `fill`. Returns undefined if a new segment
+   * must be started first.
+   */
   segmentNow(wanted: WantedRoom): number | undefined {
     if (this.#current === undefined || !this.#fits(this.#current, wanted)) {
       if (this.#next === undefined) return undefined
@@ -107,7 +117,7 @@ export class SegmentWriter {
     return this.#current.fileId
   }
 
-  /** Counts bytes for the segment that `segmentNow` named. */
+  /** Adds bytes to the segment that `readySegment` returned. */
   fill(wanted: WantedRoom): void {
     const segment = this.#current
     if (segment === undefined) return
@@ -116,7 +126,7 @@ export class SegmentWriter {
     segment.begunAtMs ??= this.#parts.clock.nowMs()
   }
 
-  /** Begins the next segment in the background. Its file is made, too, if there is to be room for `wanted` in one. */
+  /** Starts the next segment in the background. With `request`, also prepares a dedicated file with space for it. */
   prepareSoon(wanted?: WantedRoom): void {
     if (this.#isPreparing) return
     this.#isPreparing = true
@@ -129,9 +139,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Recovery replays a direct write into this segment. What lies before and after it joins the same segment,
-   * since a segment must not come twice in a log. `atAnySize`: even beyond the size at which it would be
-   * closed.
+   * Continues in the segment for which recovery is replaying a direct write. The records before and after that write
+   * join the same segment, because a segment must be contiguous in its log. `atAnySize` suspends rolling.
    */
   goOnIn(fileId: number, atAnySize: boolean): void {
     this.abandon()
@@ -139,7 +148,7 @@ export class SegmentWriter {
     this.#isUnbounded = atAnySize
   }
 
-  /** Ends the segment: the next bytes go to a new one. */
+  /** Ends the current segment, so that the next bytes go to a new one. */
   abandon(): void {
     this.#abandonCount += 1
     this.#current = undefined
@@ -154,7 +163,7 @@ export class SegmentWriter {
     if (this.#isUnbounded || segment.bytes === 0) return true
     const { segmentBytes, segmentMs } = this.#log.policy
     const { firstMs = newestMs, begunAtMs = Infinity } = segment
-    // After a clock was set back, new records have older times than the first one.
+    // Also use elapsed time: after a clock is set back, new records have older timestamps than the first one.
     const ageMs = Math.max(newestMs - firstMs, this.#parts.clock.nowMs() - begunAtMs)
     return ageMs <= segmentMs && segment.bytes + bytes <= segmentBytes
   }
@@ -164,7 +173,7 @@ export class SegmentWriter {
     this.#next ??= segmentOf(fileId, 'none')
   }
 
-  /** Makes `#current`, or else `#next`, a segment with an open file and room for what is wanted. */
+  /** Ensures that `#current`, or else `#next`, is a segment with an open file and space for the request. */
   async #prepare(wanted: WantedRoom): Promise<void> {
     const current = this.#current
     const isRoomy = current !== undefined && this.#fits(current, wanted)
@@ -178,7 +187,7 @@ export class SegmentWriter {
     else this.#next = segment
   }
 
-  /** Opens or makes the file of a segment; false when the old file cannot be continued. */
+  /** Opens or creates a segment's file. Returns false if the existing file cannot be continued. */
   async #openFile(segment: Segment): Promise<boolean> {
     const { files } = this.#parts
     const isDurable = this.#log.row.flush === 'ack'
@@ -191,7 +200,7 @@ export class SegmentWriter {
       return false
     }
     files.release(place.handle)
-    // A file that was open before may have taken in writes while it was opened again.
+    // If the file was already open, writes may have advanced the position while it was being reopened.
     if (segment.file !== 'open') segment.position = place.position
     segment.file = 'open'
     return true

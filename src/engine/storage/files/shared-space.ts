@@ -1,9 +1,9 @@
 /**
- * Counts the bytes that are still needed of each file that logs share. The count is a table row that changes
- * in the same batch as the extents, so it is right after any crash. The batch that takes the last needed byte
- * of a file also dooms the file.
+ * Tracks the live bytes of each shared segment file. The count is a table row that changes in the same batch as the
+ * extents, so it is correct after any crash. The batch that removes a file's last live byte also marks the file
+ * obsolete.
  *
- * Invariant: a file that is written to, or has bytes whose rows are still to come, never goes.
+ * Invariant: a file is never deleted while it is open for writing or has bytes whose rows are pending.
  */
 import { present } from '../../../base/assert.ts'
 import { type KeyValueOperation } from '../../ports/key-value-store.ts'
@@ -13,17 +13,17 @@ import { doomedRow, sharedRow, type SharedUse } from '../table/rows.ts'
 import { type SharedTally } from './shared-tally.ts'
 
 interface SharedFile {
-  /** Bytes that rows name. */
+  /** Bytes that extent rows reference. */
   live: number
-  /** Bytes written whose rows are still to come. */
+  /** Bytes that are written but whose rows are pending. */
   pending: number
   written: number
   isOpen: boolean
-  /** Needed bytes that an evacuation had to leave here, since they cannot be read. */
+  /** Live bytes that an evacuation left behind because they are unreadable. */
   stuck: number
 }
 
-/** A writer leaves a file that is at least half dead once its waste is 1/16 of `wasteMax`: 4 MiB of 64. */
+/** A writer abandons a file that is at least half dead once its waste reaches 1/16 of `wasteMax` (4 MiB of 64 MiB). */
 const openShare = 1 / 16
 
 export class SharedSpace {
@@ -31,19 +31,19 @@ export class SharedSpace {
   readonly #last: number | undefined
   readonly #files = new Map<number, SharedFile>()
   /**
-   * Files that may be empty, for the next batch to look at: closed since the last one, or found without a
-   * needed byte.
+   * Files that the next table batch must check because they may be empty: those closed since the last batch, and those
+   * recovered with no live bytes.
    */
   readonly #closed = new Set<number>()
-  /** True when bytes have died since `wasteful` was last asked. */
+  /** True if bytes may have become dead since the last call of `filesToEvacuate`. */
   #mayWaste = true
-  /** True when `wasteful` has answered for a full disk, and no file has changed since. */
+  /** True if `filesToEvacuate` has run for a full disk and no file has changed since. */
   #isFullAnswered = false
-  /** During a replay the journal may name bytes that have no row yet: no file is removed. */
+  /** No file is deleted during replay, because the journal may reference bytes that have no row yet. */
   #isReplaying = true
 
   /**
-   * `found`: the counts in the table, by file. `wasteMax`: dead bytes that may stay in files that are at
+   * `found` holds the table's counts by file ID. `wasteMax` is the total of dead bytes tolerated in files that are at
    * least half dead.
    */
   constructor(found: ReadonlyMap<number, SharedUse>, wasteMax: number) {
@@ -56,39 +56,39 @@ export class SharedSpace {
   }
 
   /**
-   * The newest shared file that the last process left, for a writer to go on with; undefined when it is
-   * mostly dead.
+   * Returns the newest shared file of the previous incarnation, for a writer to continue. Returns undefined if that
+   * file is mostly dead.
    */
   lastFound(): number | undefined {
     const file = this.#last === undefined ? undefined : this.#files.get(this.#last)
     return file === undefined || isMostlyDead(file) ? undefined : this.#last
   }
 
-  /** Replay found bytes in a file whose rows are still to come. */
+  /** Counts bytes that replay found in a file and whose rows are pending. */
   replayed(fileId: number, bytes: number): void {
     const file = this.#made(fileId)
     file.pending += bytes
     file.written = Math.max(file.written, file.live + file.pending)
   }
 
-  /** Replay is over: files that nothing names may go. */
+  /** Allows unreferenced files to be deleted from now on. */
   replayIsOver(): void {
     this.#isReplaying = false
   }
 
-  /** A file is written to from now on. */
+  /** Marks a file as open for writing. */
   open(fileId: number): void {
     this.#made(fileId).isOpen = true
   }
 
-  /** A writer has reserved room in the file. */
+  /** Counts space that a writer has reserved in the file. */
   take(fileId: number, bytes: number): void {
     const file = this.#of(fileId)
     file.pending += bytes
     file.written += bytes
   }
 
-  /** Nothing more is written to it. */
+  /** Marks a file as no longer written to. */
   close(fileId: number): void {
     this.#of(fileId).isOpen = false
     this.#closed.add(fileId)
@@ -96,8 +96,8 @@ export class SharedSpace {
   }
 
   /**
-   * Whether a writer should leave this file: nothing in it is needed any more, or half of it is dead and the
-   * waste is worth getting back.
+   * True if a writer should stop using this file, because it has no live bytes or is half dead with enough waste to be
+   * worth reclaiming.
    */
   isWorthLeaving(fileId: number): boolean {
     const file = this.#of(fileId)
@@ -107,9 +107,9 @@ export class SharedSpace {
   }
 
   /**
-   * The files to evacuate: those that are at least half dead, once they waste a whole file together, or any
-   * waste when the disk is full. They are named again only after a change: an evacuation may find nothing to
-   * move, as when the rows of deleted records are still to go, and must then wait.
+   * Returns the files that are at least half dead, once their combined waste reaches `wasteMax`, or regardless of the
+   * amount if the disk is full. Files are returned again only after a change. An evacuation may find nothing to move,
+   * for example while the rows of deleted records await removal, and must then wait instead of spinning.
    */
   wasteful(isDiskFull: boolean): ReadonlySet<number> {
     const found = new Set<number>()
@@ -127,7 +127,7 @@ export class SharedSpace {
     return waste >= this.#wasteMax || isDiskFull ? found : new Set()
   }
 
-  /** Evacuation went through these files; `unreadable`: the needed bytes that it had to leave, by file. */
+  /** Records a finished evacuation. `unreadable` holds the live bytes that it had to leave behind, by file ID. */
   evacuated(fileIds: ReadonlySet<number>, unreadable: ReadonlyMap<number, number>): void {
     for (const fileId of fileIds) {
       const file = this.#files.get(fileId)
@@ -136,8 +136,8 @@ export class SharedSpace {
   }
 
   /**
-   * Counts what a table batch changes; returns the rows to write with it, and the files that nothing names
-   * any more.
+   * Applies the changes of one table batch. Returns the rows to write with that batch, and the files that became
+   * obsolete.
    */
   plan({ added, removed }: SharedTally): TablePlan {
     const operations: KeyValueOperation[] = []
@@ -168,7 +168,7 @@ export class SharedSpace {
     return present(this.#files.get(fileId), `shared file ${fileId}`)
   }
 
-  /** A file that may be new. */
+  /** Returns a file's entry, adding an empty one if necessary. */
   #made(fileId: number): SharedFile {
     const fresh = { live: 0, pending: 0, written: 0, isOpen: false, stuck: 0 }
     const file = this.#files.get(fileId) ?? fresh

@@ -1,16 +1,19 @@
-/** Sums up how one table batch changes the needed bytes of files that logs share. */
+/**
+ * Accumulates how one table batch changes the live bytes of shared segment files. `SharedSpace.plan` turns the totals
+ * into rows.
+ */
 import { isShared, type Extent } from '../table/extent.ts'
 
 export class SharedTally {
   readonly added = new Map<number, number>()
   readonly removed = new Map<number, number>()
 
-  /** Newly written bytes get their row. */
+  /** Counts an extent that gets a row. */
   add(extent: Extent): void {
     if (isShared(extent)) count(this.added, extent, extent.length)
   }
 
-  /** The row goes; all but `leftBytes` of the extent are of no use any more. */
+  /** Counts an extent whose row is removed. All but `leftBytes` of it become dead. */
   remove(extent: Extent, leftBytes = 0): void {
     if (isShared(extent)) count(this.removed, extent, extent.length - leftBytes)
   }

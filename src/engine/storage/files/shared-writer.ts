@@ -1,7 +1,7 @@
 /**
- * Writes runs of many logs, one after the other, to a file that they share: one write and one sync
- * for all of them. Goes on in the last file of the process before, and to a new one, prepared in the
- * background, when that is full. The table knows of a file before it is made, so that a crash leaves no stray.
+ * Appends the runs of many logs to one shared segment file, so that a single write and fsync cover all of them. The
+ * writer can resume the last file of the previous incarnation, and rolls to a file prepared in the background when the
+ * current one is full. A file's row is written before the file is created, so a crash leaves no stray file.
  */
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { put } from '../table/log-table.ts'
@@ -16,7 +16,7 @@ export interface SharedWriterParts extends TableParts {
 }
 
 interface Output {
-  /** Held until the file is full. */
+  /** Held until the writer leaves the file. */
   readonly handle: SegmentHandle
   position: number
 }
@@ -28,7 +28,7 @@ export class SharedWriter implements SharedRoom {
   #current: Output | undefined
   #next: Output | undefined
 
-  /** `mayGoOn`: in the last file of the process before. */
+  /** With `mayResume`, the writer continues the last shared file of the previous incarnation. */
   constructor(parts: SharedWriterParts, mayGoOn: boolean) {
     this.#parts = parts
     this.#mayGoOn = mayGoOn
@@ -36,8 +36,8 @@ export class SharedWriter implements SharedRoom {
   }
 
   /**
-   * Writes the slices, and syncs them if `isDurable`. The caller then puts their extents into the table:
-   * until it does, the file cannot go.
+   * Writes the slices, and syncs them if `isDurable`. The caller must then add their extents to the table. Until it
+   * does, the file cannot be deleted.
    */
   async write(slices: readonly Uint8Array[], isDurable: boolean): Promise<Reservation> {
     const bytes = slices.reduce((sum, { length }) => sum + length, 0)
@@ -52,8 +52,8 @@ export class SharedWriter implements SharedRoom {
   }
 
   /**
-   * Reserves room behind earlier reservations, for bytes that are written immediately; undefined while no
-   * file is ready.
+   * Reserves space after all earlier reservations, for bytes that the caller writes immediately. Returns undefined if
+   * no file is ready.
    */
   reserve(bytes: number): Reservation | undefined {
     const { shared, settings } = this.#parts
@@ -70,7 +70,7 @@ export class SharedWriter implements SharedRoom {
     return { handle, position }
   }
 
-  /** Leaves the present file when next to nothing in it is needed any more, so that it can go. */
+  /** Stops writing to the current file if it is mostly dead, so that its space can be reclaimed. */
   leaveWaste(): void {
     const { shared, files, table } = this.#parts
     const left = this.#current
@@ -78,7 +78,7 @@ export class SharedWriter implements SharedRoom {
     this.#current = undefined
     shared.close(left.handle.fileId)
     files.release(left.handle)
-    // The next table batch removes the file: this one, in case there is no other.
+    // Only a table batch can mark the file obsolete, so queue an empty one in case no other follows.
     table.enqueue({ rows: [] })
   }
 
@@ -102,19 +102,19 @@ export class SharedWriter implements SharedRoom {
     this.#next = (await this.#reopenLast()) ?? (await this.#create())
   }
 
-  /** The last file of the process before; undefined when it cannot be gone on with. */
+  /** Reopens the last file of the previous incarnation. Returns undefined if it cannot be resumed. */
   async #reopenLast(): Promise<Output | undefined> {
     const { shared, files } = this.#parts
     const fileId = this.#mayGoOn ? shared.lastFound() : undefined
     this.#mayGoOn = false
     if (fileId === undefined) return undefined
-    shared.open(fileId) // before anything is waited for: it must not go meanwhile
+    shared.open(fileId) // Before any await, so that the file is not deleted meanwhile.
     const last = await files.reopen(fileId, sharedOwner, false)
     if (last === undefined) shared.close(fileId)
     return last
   }
 
-  /** Makes a file. Its row is durable before it exists: no crash leaves a file that the table does not know. */
+  /** Creates a file after making its row durable, so that no crash leaves a file unknown to the table. */
   async #create(): Promise<Output> {
     const { files, table, mark, guard, shared } = this.#parts
     const fileId = await guard.run(async () => mark.takeId('file'))

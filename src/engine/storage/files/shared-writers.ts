@@ -1,7 +1,7 @@
 /**
- * The writers of shared files: one for what is settled, of all logs, one for what moves, and several for direct
- * writes. All logs of a topic write through the same one of those: their records are deleted together, by
- * retention or with the topic, and then whole files go.
+ * The set of writers for a directory's shared files: one for checkpoints, one for rewrites, and several for direct
+ * writes. All logs of a topic use the same direct writer. Their records are deleted together, by retention or with the
+ * topic, which then frees entire files.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -10,7 +10,7 @@ import { SharedWriter, type SharedWriterParts } from './shared-writer.ts'
 
 export class SharedWriters {
   readonly forSettling: SharedWriter
-  /** For what moves. In a file of its own, since syncs of the settler's file must be short. */
+  /** Compaction and evacuation use separate files, because fsyncs of the checkpoint file must stay short. */
   readonly forMoving: SharedWriter
   readonly #ofTopics: readonly SharedWriter[]
 
@@ -21,16 +21,13 @@ export class SharedWriters {
     this.#ofTopics = Array.from({ length: topicWriterCount }, () => new SharedWriter(parts, false))
   }
 
-  /** The writer for direct writes of a topic's logs. */
+  /** Returns the writer for the direct writes of a topic's logs. */
   of(topicId: TopicId): SharedWriter {
     const index = crc32c(utf8(topicId)) % this.#ofTopics.length
     return this.#ofTopics[index] ?? this.forSettling
   }
 
-  /**
-   * Makes every writer leave a file of which next to nothing is needed, so that the rest can move and the
-   * file go.
-   */
+  /** Makes every writer abandon a mostly dead file, so that the live bytes can be evacuated and the file deleted. */
   leaveWaste(): void {
     for (const writer of [this.forSettling, this.forMoving, ...this.#ofTopics]) writer.leaveWaste()
   }

@@ -1,17 +1,19 @@
 /**
- * The group commit of one flush mode. All appends that arrive while a group is being written form the next
- * group, so that one sync serves many. A log with 32 KiB in a group goes straight to a segment file that the
- * logs of its topic share, one with 256 KiB to a file of its own (by default); everything smaller goes in one
- * write to the journal, along with a list of what lies where. One group is in flight; it is answered when all
- * of it is durable.
+ * Group commit for one flush mode. All appends that arrive while a group is being written form the next group, so one
+ * fsync serves many appends. One group is in flight at a time, and it is acknowledged when all of its writes are
+ * durable.
  *
- * A log with unsettled bytes may still go straight to a file: then the unsettled bytes are written there
- * again, before the new ones, and their journal entries are settled by that. Without it a busy log would
- * never leave the journal.
+ * A log's bytes in a group go to one of three destinations (with default settings):
+ * - From 256 KiB: directly to the log's dedicated segment file.
+ * - From 32 KiB: directly to a segment file that the logs of its topic share.
+ * - Otherwise: to the journal, in a single write that also records where the direct writes went.
+ *
+ * A log with uncheckpointed bytes can still write directly. The direct write absorbs those bytes by writing them again
+ * ahead of the new ones, which checkpoints their journal entries. Otherwise a busy log would never leave the journal.
  *
  * Invariants:
- * - the appends and cuts of a log are written in the order of its calls;
- * - each is in one group only; one that finds no room waits, and so does all that follows it in its log.
+ * - The appends and truncations of a log are written in call order.
+ * - Each of them is in exactly one group. If one does not fit, it waits, and so does every later write of its log.
  */
 import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
@@ -27,10 +29,10 @@ import { type IntervalFlush } from './interval-flush.ts'
 import { type CutEntry, tableBytes, type JournalEntry } from './journal-group.ts'
 import { type CommittedGroup, type GroupPlace, type JournalRing } from './journal-ring.ts'
 
-/** At 60 % of the allowed unsettled bytes all logs are settled, so that appends seldom have to wait at 100 %. */
+/** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
 const settleAllShare = 0.6
 
-/** An append, cut or start move that waits for its group. */
+/** An append or a truncation entry that is waiting for its group. */
 interface WaitingWrite {
   readonly log: LogState
   readonly entry: TailEntry | undefined
@@ -39,7 +41,7 @@ interface WaitingWrite {
   readonly reject: (cause: Error) => void
 }
 
-/** A write of one log straight to a file. */
+/** A write of one log that bypasses the journal and goes to a segment file. */
 interface Direct {
   readonly log: LogState
   readonly items: readonly WaitingWrite[]
@@ -78,7 +80,7 @@ export class GroupCommit {
     this.#parts = parts
   }
 
-  /** Commits an append; resolves with the log's durable end. */
+  /** Commits an append. Resolves with the log's durable offset. */
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
   append(log: LogState, entry: TailEntry): Promise<Offset> {
     return new Promise<Offset>((resolve, reject) => {
@@ -89,14 +91,14 @@ export class GroupCommit {
     })
   }
 
-  /** Commits a truncation, restart, drop or start move; resolves when its journal entry is durable. */
+  /** Commits a truncation, restart, drop or start offset change. Resolves when its journal entry is durable. */
   async cut(log: LogState, cut: CutEntry): Promise<CommittedGroup> {
     return new Promise<CommittedGroup>((resolve, reject) => {
       this.#submit({ log, entry: undefined, cut, resolve, reject })
     })
   }
 
-  /** Rejects everything that waits or is in flight: some of it may be on the disk, nobody knows what. */
+  /** Rejects every waiting and in-flight write. The outcome is unknown, because some of them may be on disk. */
   fail(cause: Error): void {
     const group = this.#inFlight
     const all = [
@@ -113,7 +115,7 @@ export class GroupCommit {
     this.#parts.room.ring()
   }
 
-  /** Throws when the directory takes no writes, which rejects the promise that is being made. */
+  /** Throws if the directory does not accept writes, which rejects the promise that the caller is constructing. */
   #submit(item: WaitingWrite): void {
     const { guard, lifecycle, room } = this.#parts
     guard.assertWritable()
@@ -129,7 +131,7 @@ export class GroupCommit {
 
   async #run(signal: AbortSignal): Promise<void> {
     try {
-      await Promise.resolve() // all that is appended in this turn goes into one group
+      await Promise.resolve() // Let all appends of this tick join the same group.
       while (this.#waiting.length > 0 && !signal.aborted) {
         const group = this.#form()
         if (group === undefined) await this.#parts.room.wait({ signal })
@@ -140,7 +142,7 @@ export class GroupCommit {
     }
   }
 
-  /** Takes what fits into the next group; undefined when nothing can start now. */
+  /** Forms the next group from the waiting writes that fit. Returns undefined if none can start now. */
   #form(): WriteGroup | undefined {
     const { journaled, direct } = this.#take(this.#isHeldBack())
     if (journaled.length === 0 && direct.length === 0) return undefined
@@ -160,19 +162,19 @@ export class GroupCommit {
       bodiesBytes += entry.bytes.length
     }
     const { bytes, place, isNewLife } = this.ring.encode(entries, bodiesBytes)
-    // All logs that keep journal files in use are settled, but for the newest two files.
+    // Checkpoint every log that keeps a journal file other than the newest two in use.
     if (isNewLife) this.#parts.settler.settleAllSoon(this.ring.staleLives())
     return { journaled, direct, place, slices: [bytes, ...bodies] }
   }
 
-  /** True while appends have to wait for room in the journal; starts the settling that makes it. */
+  /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
   #isHeldBack(): boolean {
     const { settings, settler, interval, table } = this.#parts
     const { unsettledBytesMax, journalCountMax } = settings
     const { unsettledBytes } = settler
     const isTooLong = this.ring.lives().length > journalCountMax
     if (!isTooLong && unsettledBytes < unsettledBytesMax * settleAllShare) return false
-    // Logs of both flush modes: their unsettled bytes count against one bound.
+    // Checkpoint the logs of both flush modes, because their uncheckpointed bytes count against the same limit.
     if (!settler.isBehind) settler.settleAllSoon()
     if (!isTooLong && unsettledBytes < unsettledBytesMax) return false
     if (isTooLong && this.ring.mode === 'interval') interval.hurry()
@@ -181,8 +183,8 @@ export class GroupCommit {
   }
 
   /**
-   * Decides for each log: straight to a file, into the journal, or wait for a later group. While appends are
-   * held back, cuts go on, and so do the appends that a cut waits for.
+   * Decides for each log whether it writes directly, writes to the journal, or waits for a later group. Throttling does
+   * not delay truncations, or the appends that a truncation is waiting for.
    */
   #take(isHeldBack: boolean): {
     readonly journaled: readonly WaitingWrite[]
@@ -200,7 +202,7 @@ export class GroupCommit {
         left.push(...all)
         continue
       }
-      // Only the appends before a cut or start move go straight to a file; what follows them waits.
+      // Only the appends before the first truncation entry can be written directly. Later writes wait.
       const appends = appendsOf(items)
       const mustWait = isHeldBack && items[0]?.cut === undefined && log.phase === 'open'
       const straight = mustWait ? undefined : this.#goStraight(log, appends, budget)
@@ -215,7 +217,7 @@ export class GroupCommit {
     return { journaled, direct }
   }
 
-  /** Sorts what waits by log, and sets `goesStraight` where a log has enough to go straight to a file. */
+  /** Groups the waiting writes by log, and sets `writesDirectly` on each log that has enough bytes. */
   #waitingByLog(): ReadonlyMap<LogState, readonly WaitingWrite[]> {
     const { directBytesMin, directSyncBytesMin } = this.#parts.settings
     const byLog = new Map<LogState, WaitingWrite[]>()
@@ -231,16 +233,16 @@ export class GroupCommit {
       log.goStraight(bytes >= directBytesMin)
       if (log.goesStraight) straightBytes += bytes
     }
-    // With `ack` direct writes cost one more sync. That takes longer than to write a little twice, to the
-    // journal now and to a file later; but what is too much for the journal must go straight.
+    // With `ack`, direct writes cost an extra fsync. For a small amount that is slower than writing it twice, to the
+    // journal now and to a segment file later. Data that is too large for the journal must still be written directly.
     const isMuch = straightBytes >= Math.min(directSyncBytesMin, this.ring.bodiesBytesMax())
     if (this.ring.mode === 'ack' && !isMuch) for (const log of byLog.keys()) log.goStraight(false)
     return byLog
   }
 
   /**
-   * Takes room in a segment file for the appends of a log and what the journal holds of it; undefined when
-   * they have to go by the journal.
+   * Reserves segment file space for a log's appends and for the bytes that the journal holds for it. Returns undefined
+   * if the appends must go through the journal.
    */
   #goStraight(log: LogState, items: readonly WaitingWrite[], budget: Budget): Direct | undefined {
     if (!log.goesStraight) return undefined
@@ -260,8 +262,8 @@ export class GroupCommit {
   }
 
   /**
-   * Room in the log's own file, for 256 KiB or what the journal cannot take, if that file is ready; else in a
-   * shared one.
+   * Reserves space in the log's dedicated file if that is ready and the write reaches `ownFileBytesMin` or the
+   * journal's group limit. Otherwise reserves space in a shared file.
    */
   #roomFor(log: LogState, entries: readonly TailEntry[]): SegmentRoom | undefined {
     const { writer } = log
@@ -283,12 +285,12 @@ export class GroupCommit {
     return { ...place, segmentId }
   }
 
-  /** How many of a log's items the journal can take into this group. */
+  /** Returns how many of a log's writes fit into this journal group. */
   #fitting(items: readonly WaitingWrite[], budget: Budget): number {
     for (const [index, { log, entry }] of items.entries()) {
       const length = entry?.bytes.length ?? 0
       if (length > budget.bodiesMax) {
-        // Too large for the journal: it goes straight to a file as soon as the log is settled.
+        // Too large for the journal. It is written directly once the log is checkpointed.
         this.#parts.settler.settleSoon(log)
         return index
       }
@@ -307,17 +309,17 @@ export class GroupCommit {
     const { place, direct, journaled } = group
     const writes = this.#writeDirect(direct)
     writes.push(place.life.file.file.write(place.position, group.slices))
-    // While the disk works, small appends are copied out of the large frames in which they came.
+    // While the disk is busy, copy small appends out of the large network frames that they arrived in.
     for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
     const failed = (await Promise.allSettled(writes)).find(({ status }) => status === 'rejected')
     if (failed?.status === 'rejected') throw failed.reason
     if (this.ring.mode === 'ack') await this.#mark(group)
-    if (this.#inFlight !== group) return // a write elsewhere has failed, and all of it was rejected
+    if (this.#inFlight !== group) return // Another write failed, and this group was already rejected.
     this.#inFlight = undefined
     this.#complete(group)
   }
 
-  /** One write for each file; appends of logs that share the file lie there one after the other. */
+  /** Issues one write per file. The appends of logs that share a file are contiguous in it. */
   #writeDirect(direct: readonly Direct[]): Promise<void>[] {
     const writes = new Map<
       SegmentHandle,
@@ -338,8 +340,8 @@ export class GroupCommit {
   }
 
   /**
-   * Notes in the commit mark that the group is answered. For the metadata log the answer waits until that is
-   * written.
+   * Records the group as acknowledged in the commit mark. For the metadata log, the acknowledgement waits until the
+   * mark is written.
    */
   async #mark({ place, journaled, direct }: WriteGroup): Promise<void> {
     const { mark } = this.#parts
@@ -376,22 +378,25 @@ export class GroupCommit {
     settler.holdsMore(heldBytes)
     if (this.ring.mode === 'interval') interval.noteGroup(done)
     for (const slice of slices) disk.wrote(slice.length)
-    // Only now: a settle takes whole groups, since the table remembers how far it got by group.
+    // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
     for (const { log } of journaled)
       if (log.isSettleDue(settings.settleBytes)) settler.settleInTime(log)
     for (const item of journaled) answer(item, done)
     for (const { items } of direct) for (const item of items) answer(item, done)
   }
 
-  /** The start has moved in the journal: now it moves in memory, and the table drops what lies below. */
+  /**
+   * Applies a start offset change that is now in the journal: updates memory, and has the table drop the segments below
+   * it.
+   */
   #moveStart(log: LogState, offset: Offset, { life }: CommittedGroup): void {
     log.moveStart(offset)
-    // A start move that runs alone has made its log go on in a new file: the last segment may go, too.
+    // An exclusive start change has switched the log to a new segment, so the last segment may be dropped too.
     const act = { type: 'start' as const, offset, mayDropLast: log.phase === 'alone' }
     this.#parts.table.enqueue({ log, act, row: log.row, holds: [life] })
   }
 
-  /** Places the extents of a direct write; returns the bytes that the journal need not hold any more. */
+  /** Records the extents of a direct write. Returns the number of bytes that the journal no longer needs to hold. */
   #completeDirect(direct: Direct, { number, life }: CommittedGroup): number {
     const { cache, interval, disk } = this.#parts
     const { log, items, absorbed, entries, extents, handle } = direct
@@ -412,7 +417,7 @@ export class GroupCommit {
   }
 }
 
-/** The appends before a log's first cut or start move. */
+/** Returns the appends that precede a log's first truncation entry. */
 function appendsOf(items: readonly WaitingWrite[]): readonly WaitingWrite[] {
   const end = items.findIndex(({ entry }) => entry === undefined)
   return end === -1 ? items : items.slice(0, end)
@@ -424,7 +429,7 @@ interface Budget {
   readonly bodiesMax: number
 }
 
-/** Moves the durable end of the log behind a durable append. */
+/** Advances the log's durable offset past a committed append. */
 function advance({ log, entry }: WaitingWrite): void {
   if (entry !== undefined) log.survives(entry.run.next)
 }
@@ -435,9 +440,10 @@ function answer({ log, resolve }: WaitingWrite, group: CommittedGroup): void {
 }
 
 /**
- * The first of a log's appends, as many as one segment holds, or one extent where segments are smaller. A group's appends
- * share a segment with what the journal holds of the log: with all of a burst it would be too large and yet the active one,
- * where nothing is compacted. None while what is held leaves no room.
+ * Returns as many of a log's first appends as fit into one segment, or into one extent if segments are smaller. The
+ * appends in a group share a segment with the bytes that the journal holds for the log. Taking an entire burst would
+ * create an oversized active segment, which compaction cannot touch. Returns nothing while the held bytes leave no
+ * space.
  */
 function withinSegment(log: LogState, items: readonly WaitingWrite[]): readonly WaitingWrite[] {
   let leftBytes = Math.max(log.policy.segmentBytes, extentBytesMax) - log.heldBytes

@@ -1,7 +1,7 @@
 /**
- * Passes extents on to the table once their bytes are durable, those of a log in order, and does the background
- * syncs of `flush=interval` for that: each segment file every 16 MiB, so that the kernel never has to throttle its
- * writers, and everything that is dirty every `log.flush.interval.ms`.
+ * Passes extents to the segment table once their bytes are durable, in order per log, and runs the background fsyncs of
+ * `flush=interval`. Each segment file is synced every 16 MiB, so that the kernel never has to throttle its writers, and
+ * all dirty files are synced every `log.flush.interval.ms`.
  */
 import { type File } from '../../ports/file-store.ts'
 import { Bell } from '../../runtime/bell.ts'
@@ -19,24 +19,24 @@ const syncsAtOnce = 4
 interface Dirty {
   readonly file: File
   readonly syncing: Coalescer
-  /** The present use of a journal file: once it is over, nothing needs the file any more. */
+  /** For a journal file, its current generation. Once that is retired, the file needs no sync. */
   life: JournalLife | undefined
-  /** Held for as long as the file is dirty. */
+  /** Held while the file is dirty. */
   handles: SegmentHandle[]
   writes: UnsyncedWrite[]
-  /** Bytes written since they last led to a sync. */
+  /** Bytes written since the last sync was triggered. */
   bytes: number
-  /** Counts writes: a sync does not cover those that came after it began, and the file stays dirty. */
+  /** Counts writes. A sync does not cover writes made after it began, so the file then stays dirty. */
   notedCount: number
 }
 
-/** Extents of a log whose rows are to follow. */
+/** Extents of one log that are written to a segment file but have no table rows yet. */
 export interface PlacedExtents {
   readonly log: LogState
   readonly extents: readonly Extent[]
-  /** The last group that they reflect. */
+  /** The last journal group that the extents cover. */
   readonly group: number
-  /** Lives of the journal entries that they reflect. */
+  /** The generation of each journal entry that the extents cover. */
   readonly holds: readonly JournalLife[]
 }
 
@@ -46,7 +46,6 @@ interface UnsyncedWrite {
   isSynced: boolean
 }
 
-/** Keeps track of what `interval` logs have not synced. */
 export class IntervalFlush {
   readonly #parts: TableParts
   readonly #dirty = new Map<File, Dirty>()
@@ -61,7 +60,10 @@ export class IntervalFlush {
     this.#parts = parts
   }
 
-  /** Logs have new extents in a file. `isDurable`: they are synced; else that happens here. Releases `handle`. */
+  /**
+   * Registers extents that were written to a file. Unless `isDurable`, this class syncs them first. Takes over the
+   * reference to `handle`.
+   */
   place(handle: SegmentHandle, written: readonly PlacedExtents[], isDurable: boolean): void {
     if (isDurable) {
       this.#parts.files.release(handle)
@@ -82,7 +84,7 @@ export class IntervalFlush {
     this.#syncSoon(dirty)
   }
 
-  /** Passes on extents that are durable, after earlier ones of their log. */
+  /** Passes on extents that are already durable, after any earlier extents of their log. */
   follow(placed: PlacedExtents): void {
     const queue = this.#waiting.get(placed.log)
     if (queue === undefined) this.#toTable(placed)
@@ -90,8 +92,8 @@ export class IntervalFlush {
   }
 
   /**
-   * A group has reached the page cache. Its journal file waits for the next `flush`: most of them are not needed any
-   * more by then, and are never synced.
+   * Records that a group has reached the page cache. Its journal file waits for the next `flush`. By then most journal
+   * files are retired, and so are never synced.
    */
   noteGroup({ number, life }: CommittedGroup): void {
     const dirty = this.#dirtyOf(life.file.file)
@@ -100,7 +102,7 @@ export class IntervalFlush {
     this.#lastGroup = number
   }
 
-  /** Syncs every file with rows of a log that wait for it; they leave before this resolves. */
+  /** Syncs every file that the log's pending extents are waiting for. Their rows are queued when this resolves. */
   async syncWaiting(log: LogState): Promise<void> {
     for (;;) {
       const [first] = this.#waiting.get(log) ?? []
@@ -109,7 +111,7 @@ export class IntervalFlush {
     }
   }
 
-  /** Syncs what is dirty every `log.flush.interval.ms`, or sooner after `hurry`, until `signal` aborts. */
+  /** Syncs dirty files every `log.flush.interval.ms`, or sooner after `expedite`, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, guard, settings } = this.#parts
     const timeout = { clock, ms: settings.flushIntervalMs }
@@ -124,13 +126,13 @@ export class IntervalFlush {
       }
   }
 
-  /** Has everything synced now, in the background. */
+  /** Starts a background flush now. */
   hurry(): void {
     this.#isDue = true
     this.#hurried.ring()
   }
 
-  /** Syncs everything, and notes in the commit mark that all groups before survive a power loss. */
+  /** Syncs all dirty files, and records in the commit mark that all earlier groups survive a power loss. */
   async flush(): Promise<void> {
     await this.#flushing.run()
   }
@@ -185,7 +187,7 @@ export class IntervalFlush {
     if (dirty.notedCount === notedCount) this.#dirty.delete(dirty.file)
   }
 
-  /** Passes on the oldest waiting rows of a log, as far as their bytes are durable. */
+  /** Passes a log's oldest waiting extents to the table, up to the first that is not synced. */
   #release(log: LogState): void {
     const queue = this.#waiting.get(log)
     while (queue?.[0]?.isSynced === true) {

@@ -1,20 +1,24 @@
 /**
- * Groups as they lie in a journal file, each at a 4 KiB boundary:
+ * The on-disk format of a journal group, the unit of group commit. A group starts at a 4 KiB boundary and consists of a
+ * header, the entries, and the bodies (the batches of the `held` entries, in order).
  *
- *   header, 64 bytes
- *      0 magic 'SLJG'   4 format      8 life of the file   16 group number
- *     24 last group answered          32 life before       40 last group kept of it
- *     48 entry count    52 bytes of bodies
- *     56 CRC of the previous group    60 CRC of header and entries
- *   entries, 64 bytes each
- *      0 kind 1 (3 free)   4 log id    8 first offset   16 next offset   24 greatest timestamp
- *     32 position (of the bodies in this group, or in the segment file)
- *     40 file id   44 length   48 leader epoch   52 batch count   56 CRC of the batch headers   60 segment
- *   bodies: the batches of the entries of kind `held`, in order
+ *     header (64 bytes)                           entry (64 bytes)
+ *      0  magic 'SLJG'                             0  kind (1 byte, 3 unused)
+ *      4  format version                           4  log ID
+ *      8  generation of the file                   8  first offset
+ *     16  group number                            16  next offset
+ *     24  last acknowledged group                 24  maximum timestamp
+ *     32  previous generation                     32  position in the bodies or in the segment file
+ *     40  last group kept of that generation      40  file ID
+ *     48  entry count                             44  length
+ *     52  size of the bodies                      48  leader epoch
+ *     56  CRC of the previous group               52  batch count
+ *     60  CRC of the header and entries           56  CRC of the batch headers
+ *                                                 60  segment ID
  *
- * The entries carry the CRC of their batches' headers, so the group's CRC proves those as well;
- * bodies are proven by their own batch CRCs. The group's CRC begins with the directory and the flush
- * mode, so a journal file of another directory or ring has no groups here.
+ * Each entry carries the CRC of its batch headers, so the group's CRC covers those too. Bodies are verified by their
+ * batch CRCs. The group's CRC is seeded with the directory ID and the flush mode, so a journal file from another
+ * directory or ring yields no valid groups.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -23,7 +27,7 @@ import { epoch, offset, type DirectoryId, type Offset } from '../../../base/id.t
 import { type FlushMode } from '../log-policy.ts'
 import { type RunSummary } from '../log/run.ts'
 
-/** Groups start at multiples of this. */
+/** Every group starts at a multiple of this size. */
 export const groupAlignBytes = 4096
 
 const magic = 0x534c4a47
@@ -33,9 +37,12 @@ const entryBytes = 64
 const kinds = ['held', 'extent', 'truncate', 'restart', 'drop', 'start'] as const
 
 /**
- * One entry. `held`: the run's bytes are in this group. `extent`: they are in a segment file, and may
- * begin before the log's end: then they take the place of what earlier groups held of it. `start`: what
- * lies below the offset is not in the log any more.
+ * One entry of a group.
+ *
+ * - `held`: the run's bytes are in this group's bodies.
+ * - `extent`: the bytes are in a segment file. The run may begin before the log's end, in which case it replaces what
+ *   earlier groups held for those offsets.
+ * - `start`: records below the offset are no longer part of the log.
  */
 export type JournalEntry =
   | {
@@ -54,7 +61,10 @@ export type JournalEntry =
     }
   | (CutEntry & { readonly logId: number })
 
-/** An entry that takes records off a log. Unlike the others, a move of its start takes its turn among the appends. */
+/**
+ * An entry that removes records from a log. `start` is queued among the appends, while the other kinds need exclusive
+ * access to the log.
+ */
 export type CutEntry =
   | { readonly kind: 'truncate' | 'restart'; readonly offset: Offset }
   | { readonly kind: 'start'; readonly offset: Offset }
@@ -63,41 +73,41 @@ export type CutEntry =
 export interface GroupHeader {
   readonly life: number
   readonly number: number
-  /** Groups up to this one were answered when it was written. */
+  /** The last group that was acknowledged when this one was written. */
   readonly answered: number
   readonly previousLife: number
-  /** Groups of the previous life after this one are void: recovery has cut them off. */
+  /** Groups of the previous generation with a higher number are void, because recovery discarded them. */
   readonly keptThrough: number
   readonly previousCrc: number
 }
 
-/** A group read back; the CRC of header and entries was right. */
+/** A group whose header and entries passed the CRC check. */
 export interface ReadGroup extends GroupHeader {
   readonly entries: readonly JournalEntry[]
   readonly crc: number
-  /** Index of the bodies in the bytes it was read from. */
+  /** The position of the bodies in the buffer that was decoded. */
   readonly bodiesAt: number
   readonly bodiesBytes: number
-  /** Index after the whole group, at the next boundary. */
+  /** The position of the first boundary after the group. */
   readonly endAt: number
 }
 
-/** The seed of a ring's CRCs: groups of another directory or flush mode never match. */
+/** Returns the CRC seed of a ring, which keeps groups of another directory or flush mode from validating. */
 export function ringSeed(directoryId: DirectoryId, mode: FlushMode): number {
   return crc32c(utf8(`${directoryId} ${mode}`))
 }
 
-/** Bytes of a group's header and entries. */
+/** Returns the size of a group's header and entries. */
 export function tableBytes(entryCount: number): number {
   return headerBytes + entryCount * entryBytes
 }
 
-/** Rounds up to the next boundary. */
+/** Rounds up to the next group boundary. */
 export function aligned(bytes: number): number {
   return Math.ceil(bytes / groupAlignBytes) * groupAlignBytes
 }
 
-/** Writes header and entries; `crc` is handed on to the next group. */
+/** Encodes the header and entries. The returned `crc` goes into the next group's header. */
 export function encodeGroup(
   header: GroupHeader,
   entries: readonly JournalEntry[],
@@ -125,8 +135,8 @@ export function encodeGroup(
 }
 
 /**
- * Length of header and entries as the header claims it, before any CRC is checked; undefined when no group is
- * there.
+ * Returns the size of the header and entries according to the unverified header, or undefined if no group starts at
+ * `at`.
  */
 export function tableBytesAt(bytes: Uint8Array, at: number): number | undefined {
   if (at + headerBytes > bytes.length) return undefined
@@ -135,8 +145,8 @@ export function tableBytesAt(bytes: Uint8Array, at: number): number | undefined 
 }
 
 /**
- * Reads header and entries of the group at a boundary; undefined when they are not there with a right CRC.
- * The caller checks the bodies.
+ * Decodes the header and entries at a boundary. Returns undefined if they are missing or fail the CRC check. The caller
+ * verifies the bodies.
  */
 export function decodeGroup(bytes: Uint8Array, at: number, seed: number): ReadGroup | undefined {
   const bodiesAt = at + (tableBytesAt(bytes, at) ?? Infinity)
@@ -166,7 +176,7 @@ export function decodeGroup(bytes: Uint8Array, at: number, seed: number): ReadGr
   }
 }
 
-/** CRC over header and entries, the CRC field left out. */
+/** Computes the CRC of the header and entries, excluding the CRC field. */
 function groupCrc(table: Uint8Array, seed: number): number {
   return crc32c(table.subarray(headerBytes), crc32c(table.subarray(0, headerBytes - 4), seed))
 }

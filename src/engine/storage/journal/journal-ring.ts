@@ -1,13 +1,13 @@
 /**
- * The ring of journal files of one flush mode. A use of a file is a *life* with a number of its own;
- * groups go into the newest life one after the other, and a file is used again only when everything
- * in it is reflected by synced table batches and the commit mark says so in both slots.
+ * The ring of preallocated, recycled journal files for one flush mode. Each use of a file is a *generation* with a
+ * unique number, and groups are appended to the newest generation. A file is reused only when synced table batches
+ * cover all of its entries and both slots of the commit mark say so.
  *
  * Invariants:
- * - lives and group numbers grow in the order of writing, over all files;
- * - lives retire strictly oldest first;
- * - a file in `#free` is allocated, synced and named in its synced directory, and its next life's
- *   number is reserved.
+ * - Generation and group numbers increase in write order, across all files.
+ * - Generations retire strictly oldest first.
+ * - A file in `#free` is allocated and synced, its directory entry is synced, and its next generation number is
+ *   reserved.
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type DirectoryId } from '../../../base/id.ts'
@@ -25,7 +25,7 @@ import {
 } from './journal-group.ts'
 import { type FlushMode } from '../log-policy.ts'
 
-/** A journal file. */
+/** An open journal file. */
 export interface RingFile {
   readonly path: string
   readonly file: File
@@ -36,21 +36,21 @@ interface FreeFile extends RingFile {
   readonly life: number
 }
 
-/** One use of a journal file. */
+/** One use of a journal file, from its first group until it is retired. */
 export interface JournalLife {
   readonly ring: JournalRing
   readonly life: number
   readonly file: RingFile
   readonly firstGroup: number
-  /** Where the next group goes. */
+  /** The position of the next group. */
   position: number
-  /** Entries that no synced table batch reflects yet. */
+  /** The number of entries that no synced table batch covers yet. */
   heldCount: number
-  /** Its file may be written anew. */
+  /** True once the file may be overwritten. */
   isRetired: boolean
 }
 
-/** A group that is durable. */
+/** A group that is durable under its flush mode. */
 export interface CommittedGroup {
   readonly number: number
   readonly life: JournalLife
@@ -58,19 +58,19 @@ export interface CommittedGroup {
 
 /** The state of a ring after recovery. */
 export interface RecoveredRing {
-  /** Lives that are still needed, oldest first. */
+  /** The generations that are still needed, oldest first. */
   readonly lives: readonly Pick<JournalLife, 'life' | 'file' | 'firstGroup'>[]
   readonly freeFiles: readonly RingFile[]
   readonly lastLife: number
-  /** The last group that counts. */
+  /** The last group that recovery kept. */
   readonly lastGroup: number
-  /** Above every group number that anything remembers, groups that were cut off included. */
+  /** Higher than every group number recorded anywhere, including those of discarded groups. */
   readonly nextGroup: number
   readonly lastCrc: number
   readonly fileCount: number
 }
 
-/** Where a group goes. */
+/** Where a group is to be written. */
 export interface GroupPlace {
   readonly life: JournalLife
   readonly position: number
@@ -95,9 +95,9 @@ export class JournalRing {
   #keptThrough: number
   #previousCrc: number
   #isPreparing = false
-  /** False until recovery has brought back what the lives hold. */
+  /** False until recovery has replayed the existing generations. */
   #mayRetire = false
-  /** The life that this process writes; recovered ones are only read. */
+  /** The generation that this process writes to. Recovered generations are read-only. */
   #current: JournalLife | undefined
 
   private constructor(parts: LifeParts, { mode, directoryId, recovered }: OpenRing) {
@@ -115,8 +115,8 @@ export class JournalRing {
   }
 
   /**
-   * Opens the ring on a fresh life. Its first group is synced before anything else is written: it
-   * says which group of the life before was the last one kept, so that what was cut stays cut.
+   * Opens the ring and starts a new generation. Its first group is synced before anything else is written. That group
+   * records the last group kept from the previous generation, so discarded groups can never reappear.
    */
   static async open(parts: LifeParts, options: OpenRing): Promise<JournalRing> {
     const ring = new JournalRing(parts, options)
@@ -124,7 +124,7 @@ export class JournalRing {
       await ring.#begin(options.recovered.freeFiles)
       return ring
     } catch (cause) {
-      await ring.close() // nobody else knows of it: a full disk is tried again and again
+      await ring.close() // Do not leak handles: on a full disk, the open is retried repeatedly.
       throw cause
     }
   }
@@ -136,34 +136,37 @@ export class JournalRing {
     const cut = freeFiles.filter((file) => !this.#isWhole(file))
     for (const file of [...cut, ...spare.splice(freeCountMax)]) await this.#discard(file)
     for (const file of spare) await this.#addFree(file)
-    // Small, since the open of the directory waits for it; large ones follow when they are needed.
+    // Start small, because opening the directory waits for this file. Larger files follow on demand.
     if (this.#free.length === 0) await this.#prepare(this.#parts.settings.journalFirstBytes)
     const { bytes, place } = this.encode([], 0)
     await place.life.file.file.write(place.position, [bytes])
     await place.life.file.file.sync()
   }
 
-  /** A file whose preparation ran out of space, or that somebody cut, is too short for a group. */
+  /** False for a file that is too short, because its allocation ran out of space or it was truncated externally. */
   #isWhole({ capacity }: RingFile): boolean {
     return capacity >= this.#parts.settings.journalFirstBytes
   }
 
-  /** Number of the last group that was placed. */
+  /** Returns the number of the last encoded group. */
   lastGroup(): number {
     return this.#nextGroup - 1
   }
 
-  /** Lives before the newest two: what they hold should be settled. */
+  /** Returns all generations except the newest two. Their entries should be checkpointed. */
   staleLives(): readonly JournalLife[] {
     return this.#lives.slice(0, -2)
   }
 
-  /** Lives in use, oldest first, the present one included. */
+  /** Returns the generations in use, oldest first, including the current one. */
   lives(): readonly JournalLife[] {
     return this.#lives
   }
 
-  /** Most bytes of bodies in one group: a third of the smallest file, since entries can take as much again. */
+  /**
+   * Returns the limit on a group's bodies: at most a third of the smallest file, because entries can take as much
+   * again.
+   */
   bodiesBytesMax(): number {
     const smallest = [...this.#free, this.#newest().file].reduce(
       (least, { capacity }) => Math.min(least, capacity),
@@ -172,10 +175,7 @@ export class JournalRing {
     return Math.min(groupBytesMax, Math.floor(smallest / 3))
   }
 
-  /**
-   * Whether a group of this many bytes fits now; a new file is prepared in the background when the present
-   * one is half full.
-   */
+  /** True if a group of this size fits now. Starts preparing a new file once the current one is half full. */
   hasRoom(bytes: number): boolean {
     const newest = this.#newest()
     const isHalfFull = newest.position + bytes > newest.file.capacity / 2
@@ -188,7 +188,7 @@ export class JournalRing {
     return (this.#free[0]?.capacity ?? 0) >= length
   }
 
-  /** Places a group and encodes its table; `hasRoom` was asked before. */
+  /** Assigns a group its position and encodes its header and entries. The caller must have checked `hasSpace`. */
   encode(
     entries: readonly JournalEntry[],
     bodiesBytes: number,
@@ -215,27 +215,27 @@ export class JournalRing {
     return { bytes, place: { life, position, header }, isNewLife }
   }
 
-  /** Counts an entry: its journal life stays in use until the table reflects the entry. */
+  /** Counts an entry against its generation, which stays in use until the table covers the entry. */
   hold(life: JournalLife): void {
     life.heldCount += 1
   }
 
-  /** A synced table batch reflects an entry. */
+  /** Releases an entry that a synced table batch now covers. */
   release(life: JournalLife): void {
     life.heldCount -= 1
     assert(life.heldCount >= 0, 'a journal entry was released twice')
     if (life === this.#lives[0]) this.#retireSoon()
   }
 
-  /** Recovery has counted what all lives hold: from now on those that hold nothing retire. */
+  /** Allows generations that hold no entries to retire. Called once recovery has counted the entries of all of them. */
   async beginRetiring(): Promise<void> {
     this.#mayRetire = true
     await this.#retiring.run()
   }
 
   /**
-   * Retires all lives that hold nothing. When nothing is held at all, the commit mark says so, and the next
-   * open has nothing to replay.
+   * Retires every generation that holds no entries. If nothing is held at all, the commit mark is updated so that the
+   * next open has nothing to replay.
    */
   async retireAll(): Promise<void> {
     await this.#retiring.run()
@@ -245,14 +245,13 @@ export class JournalRing {
     this.#parts.mark.noteRing(this.mode, { answered: last, floor: last + 1 })
   }
 
-  /** Closes all files. */
   async close(): Promise<void> {
     for (const { file } of [...this.#lives.map((life) => life.file), ...this.#free])
       await file.close()
   }
 
   #newest(): JournalLife {
-    return present(this.#lives.at(-1), 'a life of a journal ring')
+    return present(this.#lives.at(-1), 'a generation of the journal ring')
   }
 
   #lifeFor(length: number, number: number): JournalLife {
@@ -278,7 +277,7 @@ export class JournalRing {
     while (await this.#retireOldest()) this.#parts.room.ring()
   }
 
-  /** False when the oldest life is still needed. */
+  /** Retires the oldest generations that hold no entries. Returns false if the oldest is still needed. */
   async #retireOldest(): Promise<boolean> {
     const retired: JournalLife[] = []
     for (const [index, life] of this.#lives.entries()) {
@@ -339,7 +338,7 @@ export class JournalRing {
 
 export interface OpenRing {
   readonly mode: FlushMode
-  /** Part of the seed of the groups' CRCs. */
+  /** Part of the CRC seed of the ring's groups. */
   readonly directoryId: DirectoryId
   readonly recovered: RecoveredRing
 }

@@ -1,9 +1,10 @@
 /**
- * Reads batches of a log from disk: one seek in the table finds their extents (those without a row yet are
- * known in memory), and one file read brings each stretch of neighbours. The headers must match the CRC in
- * the row, and bodies their own CRC where `provesBodies` asks for it. If they do not, or the file cannot be
- * read, although the log did not change meanwhile, the disk has lost them: the range is quarantined before
- * the reader gets its error, so that the log can always name the range.
+ * Reads a log's batches from the in-memory tail or from disk. A disk read finds the extents with one table seek
+ * (extents without a row yet are known in memory), and issues one file read per contiguous span.
+ *
+ * Batch headers are checked against the CRC in the extent's row, and bodies against their batch CRC if `provesBodies`
+ * is set. If a check or the read fails although the log did not change meanwhile, the data is corrupt. The range is
+ * then quarantined before the caller gets the error, so the log can always report it.
  */
 import { hold } from '../../../base/lent-memory.ts'
 import { type Offset } from '../../../base/id.ts'
@@ -20,14 +21,14 @@ import { RecentReads } from './recent-reads.ts'
 import { cutRun, greater, isRun, lesser } from './run.ts'
 import { type TableParts } from '../table/segment-table.ts'
 
-/** Enough for several answers of 1 MiB, also where the extents are small. */
+/** Enough for several 1 MiB responses, even if the extents are small. */
 const extentsPerSeek = 64
 
-/** Result of `LogReader.check`. */
+/** The result of `LogReader.check`. */
 export interface CheckedRange {
   readonly extentCount: number
   readonly bytes: number
-  /** Where to look next. */
+  /** The offset at which to continue. */
   readonly next: Offset
   readonly isDamaged: boolean
 }
@@ -45,7 +46,7 @@ export class LogReader {
     this.#ahead = new ReadsAhead(parts, async (log, query) => this.#fromDisk(log, query))
   }
 
-  /** Batches from memory at once, else from disk. */
+  /** Returns synchronously if the batches are in memory, and otherwise reads them from disk. */
   read(log: LogState, query: LogQuery): LogRead | Promise<LogRead> {
     const upTo = boundOf(log, query)
     if (query.from >= upTo) {
@@ -58,7 +59,7 @@ export class LogReader {
     return readsAhead ? this.#withNext(log, query) : this.#fromDisk(log, query)
   }
 
-  /** As `#fromDisk`, and begins the next read of a reader that is behind. */
+  /** Like `#fromDisk`, but also prefetches the next read for a lagging reader. */
   async #withNext(log: LogState, query: LogQuery): Promise<LogRead> {
     const read = (await this.#ahead.take(log, query)) ?? (await this.#fromDisk(log, query))
     const isBehind = read.nextOffset < diskEndOf(log, query)
@@ -67,7 +68,7 @@ export class LogReader {
     return read
   }
 
-  /** One read from disk, filled up to `bytesMax` with what earlier reads left in memory. */
+  /** Performs one disk read, then fills the result up to `bytesMax` from the read cache. */
   async #fromDisk(log: LogState, query: LogQuery): Promise<LogRead> {
     const read = await this.#readOnce(log, query)
     const slices = [...read.slices]
@@ -98,15 +99,14 @@ export class LogReader {
       const { from, provesBodies = false } = query
       const recent = provesBodies ? undefined : this.#recent.find(log, from)
       const again = recent && cut(recent.bytes, query, end)
-      // Behind its last batch a compacted extent may end with a gap: what follows is elsewhere.
+      // A compacted extent may end with an offset gap after its last batch. The next batch is then in another extent.
       if (again !== undefined && again.slices.length > 0) return again
-      // A reader that goes on from its last read gets a full 1 MiB from the disk, however small its answers
-      // are: the next ones come from memory.
+      // For a sequential reader, read a full 1 MiB however small its requests are. The next ones then hit the cache.
       const bytesMax = this.#recent.endAt(log, from) ? extentBytesMax : query.bytesMax
       const extents = await this.#extentsFor(log, { from, bytesMax })
       const stretches = stretchesOf(log, extents, { from, bytesMax })
       const [bytes, ...following] = await this.#bytesOfAll(log, stretches, { layout, provesBodies })
-      // Retention moved the start beyond `from` during the read: the bytes are right, so the reader gets them.
+      // Retention advanced the start past `from` during the read. The bytes are still valid, so return them.
       const isStale = from < log.start
       if (isStale && bytes !== undefined) return cut(bytes, query, end)
       if (layout !== log.layout || isStale) continue
@@ -116,7 +116,7 @@ export class LogReader {
           this.#keep(log, stretches[index], { bytes: stretch, limit })
         return read
       }
-      // The table may know more by now than when these extents were looked up.
+      // The table may have changed since these extents were looked up.
       this.#extents.forget(log)
       if (tryCount < 3) continue
       const missing = await this.#missing(log, query.from)
@@ -127,7 +127,7 @@ export class LogReader {
     }
   }
 
-  /** All bytes of an extent, proven by its row. */
+  /** Reads an entire extent and verifies it against its row. */
   async bytesOfExtent(log: LogState, extent: Extent, provesBodies: boolean): Promise<Uint8Array> {
     if (log.isDamagedAt(extent.first)) throw damagedAt(log, extent.first)
     const how = { layout: log.layout, provesBodies }
@@ -137,10 +137,7 @@ export class LogReader {
     return bytes
   }
 
-  /**
-   * For the scrubber: reads what lies at `from` on disk and checks it, bodies included; undefined when
-   * nothing is there.
-   */
+  /** Reads and fully verifies the data on disk at `from`, for the scrubber. Returns undefined if there is none. */
   async check(log: LogState, from: Offset, bytesMax: number): Promise<CheckedRange | undefined> {
     const { layout } = log
     const at = greater(from, log.start)
@@ -160,19 +157,19 @@ export class LogReader {
       return layout === log.layout ? checked(extents, last.next, false) : checked([], at, false)
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
-      return checked([], at, false) // the next call begins here again, and reads up to the range that is quarantined by then
+      return checked([], at, false) // The next call restarts here, and stops at the range that is now quarantined.
     }
   }
 
-  /** The range from an offset without a row to the next row. */
+  /** Returns the range from an offset that has no row up to the next valid row. */
   async #missing(log: LogState, from: Offset): Promise<DamagedRange> {
     const row = await this.#parts.table.nextSound(log.logId, from)
     return { first: from, next: row !== undefined && row.first > from ? row.first : log.tableEnd }
   }
 
   /**
-   * Keeps bytes for later reads, unless they reach beyond `limit`: those rows wait for their truncation, and
-   * other records will take their offsets.
+   * Caches bytes for later reads unless they extend beyond `limit`. Rows beyond it await truncation, and other records
+   * will reuse their offsets.
    */
   #keep(
     log: LogState,
@@ -185,8 +182,8 @@ export class LogReader {
   }
 
   /**
-   * Reads all stretches at once. Only a failure of the first one rejects: the others are read ahead, and are
-   * undefined when they fail.
+   * Reads all spans concurrently. Only a failure of the first span rejects. The others are read ahead, and yield
+   * undefined on failure.
    */
   async #bytesOfAll(
     log: LogState,
@@ -199,7 +196,10 @@ export class LogReader {
     return Promise.all([this.#bytesOf(log, first, how), ...others])
   }
 
-  /** The bytes of neighbouring extents, proven by their rows; undefined when the log changed meanwhile. */
+  /**
+   * Reads contiguous extents and verifies them against their rows. Returns undefined if that fails because the log
+   * changed.
+   */
   async #bytesOf(
     log: LogState,
     extents: readonly Extent[],
@@ -228,8 +228,8 @@ export class LogReader {
   }
 
   /**
-   * Quarantines an extent and rejects. Undefined when the log was cut, or the extent moved or went, even if that
-   * was before the read began.
+   * Quarantines an extent and rejects. Returns undefined instead if the log was truncated or the extent was moved or
+   * deleted, even if that happened before the read began.
    */
   async #lose(
     log: LogState,
@@ -251,26 +251,26 @@ export class LogReader {
     throw new StorageFault('corrupt', `${where} ${why}`, { cause })
   }
 
-  /** Extents from the offset on, as many as one seek finds, or those that an earlier one left if they are enough. */
+  /** Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. */
   async #extentsFor(log: LogState, { from, bytesMax }: LogQuery): Promise<readonly Extent[]> {
     const known = this.#extents.find(log, from)
     if (lengthOf(known) >= Math.min(bytesMax, extentBytesMax)) return known
     const { layout, tableEnd } = log
     const extents = await this.#extentsAt(log, from, extentsPerSeek)
-    // Rows beyond that end wait for their truncation, and other records will take their offsets.
+    // Do not cache rows beyond that end. They await truncation, and other records will reuse their offsets.
     const lasting = extents.filter(({ next }) => next <= tableEnd)
     if (lasting.length > 0) this.#extents.keep(log, { layout, extents: lasting })
     return extents
   }
 
-  /** Without the rows that were cut off and wait for their truncation: their bytes may be damaged. */
+  /** Looks up extents, omitting rows that await truncation, because their bytes may be corrupt. */
   async #extentsAt(log: LogState, from: Offset, countMax: number): Promise<readonly Extent[]> {
     if (from >= log.tableEnd) return log.placedFrom(from, countMax)
     const extents = await this.#parts.table.extentsAt(log.logId, from, countMax)
     return extents.filter(({ first }) => first < log.tableEnd)
   }
 
-  /** The first of the extents of a failed read that cannot be read alone, a second time, either. */
+  /** After a failed read, retries each extent alone and returns the first that fails again. */
   async #firstLost(extents: readonly Extent[]): Promise<Extent | undefined> {
     for (const extent of extents)
       try {
@@ -283,7 +283,7 @@ export class LogReader {
   }
 }
 
-/** Extents from the offset on, in stretches that lie side by side, up to what is asked for. */
+/** Groups the extents starting at `from` into physically contiguous spans, up to the query's size limit. */
 function stretchesOf(
   log: LogState,
   found: readonly Extent[],
@@ -308,7 +308,7 @@ function stretchesOf(
   return stretches
 }
 
-/** True when a segment file, or a place in it, is not there any more. */
+/** True if the fault means that a segment file, or part of it, is missing or unreadable. */
 function isLoss(cause: unknown): boolean {
   return cause instanceof StorageFault && (cause.code === 'io' || cause.code === 'not-found')
 }
@@ -336,7 +336,7 @@ function nothingAt(from: Offset): LogRead {
   return { slices: [], nextOffset: from, bytes: 0 }
 }
 
-/** Where reads from disk end: what the table has beyond waits to be cut off. */
+/** Returns the offset at which disk reads stop. Table rows beyond it await truncation. */
 function diskEndOf(log: LogState, query: LogQuery): Offset {
   return lesser(boundOf(log, query), query.from < log.tableEnd ? log.tableEnd : log.placedEnd)
 }

@@ -1,16 +1,19 @@
 /**
- * The state of one open log: which of its batches are in memory, in the journal, in segment files and in the
- * table, and what may be done with it now. Purely synchronous. All others read its fields; only its methods
+ * The in-memory state of one open log: which batches are in memory, in the journal, in segment files and in the table,
+ * and which operations are allowed. It is fully synchronous. Other components read its fields, but only its methods
  * change them.
  *
- * From the start of the log to its end, without a gap:
+ * The log is covered from start to end without gaps:
  *
- *   start ──── table rows ──── tableEnd ── placed extents ── placedEnd ── held and in flight ── end
- *              (LevelDB)                   (rows follow)                   (memory and journal)
+ *     start ──── table rows ──── tableEnd ── placed extents ── placedEnd ── held and in flight ── end
+ *                (LevelDB)                   (rows pending)                 (memory and journal)
+ *
+ * An extent is *placed* when it is written to a segment file but has no row yet. An entry is *held* while the journal
+ * has its only copy on disk.
  *
  * Invariants:
- * - memory has everything from `placedEnd` on;
- * - `durable` <= `end`, and everything below it would survive.
+ * - Everything from `placedEnd` on is in memory.
+ * - `durable` <= `end`, and everything below `durable` is durable under the log's flush mode.
  */
 import { assert } from '../../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
@@ -29,36 +32,36 @@ import { greater, lesser, runOf, type RunSummary } from './run.ts'
 import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
 
 /**
- * The settler leaves a log that writes straight to files alone until the journal holds 16 × `settleBytes` of
- * it: the log's next write takes these bytes along.
+ * A log that writes directly is not checkpointed until the journal holds 16 × `settleBytes` of it, because its next
+ * direct write will absorb those bytes.
  */
 const patience = 16
 
 /**
- * The steps of a log's life:
+ * The lifecycle of a log:
  *
- *   replaying ──▶ open ◀──▶ resting ──▶ alone ──▶ dropped
- *                  ▲                      │
- *                  └──────────────────────┘
+ *     replaying ──▶ open ◀──▶ resting ──▶ alone ──▶ dropped
+ *                    ▲                      │
+ *                    └──────────────────────┘
  *
- * - `replaying`: recovery brings back what the journal holds of it. Nothing is settled in the background.
- * - `open`: appends go to the group commit at once, and are settled in the background.
- * - `resting`: a cut or a change of mode wants the log for itself. New appends wait for it; what is on its way
- *   ends, and is settled.
- * - `alone`: that operation runs, and nothing else of the log is on its way.
- * - `dropped`: all its records are gone, and it takes no new ones.
+ * - `replaying`: recovery is replaying the journal. There are no background checkpoints.
+ * - `open`: appends go to the group commit immediately and are checkpointed in the background.
+ * - `resting`: a truncation or a flush mode change is waiting for exclusive access. New appends are deferred, while
+ *   operations in flight drain and checkpoints continue.
+ * - `alone`: the exclusive operation is running, and nothing else is in flight for the log.
+ * - `dropped`: all records are gone, and appends are rejected.
  */
 export type LogPhase = 'replaying' | 'open' | 'resting' | 'alone' | 'dropped'
 
-/** An entry of the journal that no table batch reflects yet. */
+/** A journal entry that no table batch covers yet. */
 export interface HeldEntry {
   readonly life: JournalLife
   readonly group: number
-  /** Absent for a truncation or restart. */
+  /** Undefined for a truncation or restart. */
   readonly entry: TailEntry | undefined
-  /** Bytes of it that the journal holds, whatever was cut off since. */
+  /** The bytes that the journal holds for the entry, regardless of later truncations. */
   readonly bytes: number
-  /** When its group was written, by the monotonic clock; absent for one that recovery brought back. */
+  /** When its group was written, by the monotonic clock. Absent for an entry that recovery replayed. */
   readonly atMs?: number
 }
 
@@ -66,23 +69,23 @@ export interface LogParts {
   readonly row: LogRow
   readonly table: LogTable
   readonly producers: readonly ProducersSnapshot[]
-  /** Extents whose bytes are known to be damaged. */
+  /** Extents whose bytes are known to be corrupt. */
   readonly quarantined: readonly DamagedRange[]
   readonly pool: ChunkPool
   readonly sharedRoom: SharedRoom
   readonly life: LifeParts
 }
 
-/** Offsets whose records cannot be read from disk. */
+/** A range of offsets whose records cannot be read from disk. */
 export interface DamagedRange {
   readonly first: Offset
   readonly next: Offset
 }
 
-/** The state of a log as all others see it. */
+/** The read-only view of a log's state that other components use. */
 export type LogState = Readonly<OwnState>
 
-/** Takes a log up as the table has it; it is `replaying` until `open` is called. */
+/** Creates a log's state from its table rows. The log is `replaying` until `open` is called. */
 export function logStateOf(parts: LogParts): LogState {
   return new OwnState(parts)
 }
@@ -97,36 +100,39 @@ class OwnState {
   readonly producers: ProducersSnapshots
   readonly writer: SegmentWriter
   readonly sharedRoom: SharedRoom
-  /** Rings when something of the log that was on its way has ended, and when appends may go on. */
+  /** Notified when an operation in flight completes, and when appends may resume. */
   readonly changed = new Bell()
   phase: LogPhase = 'replaying'
-  /** Its row in the table, as it is or soon will be. */
+  /** The log's table row, including changes that are not yet written. */
   row: LogRow
   policy: LogPolicy
   start: Offset
   end: Offset
   durable: Offset
-  /** Rows of the table are good below this; the rest of the table waits for its truncation. */
+  /** Table rows are valid below this offset. Any rows beyond it await truncation. */
   tableEnd: Offset
   placedEnd: Offset
-  /** Raised by everything that changes where on disk an offset lies: cuts, drops of segments and rewrites. */
+  /**
+   * A version that is incremented whenever the disk location of an offset may change: by truncations, segment drops and
+   * rewrites.
+   */
   layout = 0
-  /** Quarantined ranges: the disk returned other bytes than were written there. A cut of the range removes it. */
+  /** Quarantined ranges, whose data on disk differs from what was written. Truncating a range away removes it. */
   damaged: readonly DamagedRange[] = []
   heldBytes = 0
-  /** Its last appends were large and went straight to a file: the next such write takes the held bytes along. */
+  /** True if the last appends were large enough to bypass the journal. The next direct write absorbs the held bytes. */
   goesStraight = false
-  /** Appends, cuts and settles on their way. */
+  /** The number of appends, truncations and checkpoints in flight. */
   inFlightCount = 0
   #held: HeldEntry[] = []
   #placed: Extent[] = []
-  /** Table works on their way. */
+  /** The number of table changes that are queued or being written. */
   #tableWorkCount = 0
-  /** Operations that want the log for themselves, the one that runs included. */
+  /** The number of operations that want exclusive access, including the running one. */
   #restCount = 0
-  /** The greatest `supersededBy` of the leaders from which records were fetched. */
+  /** The highest `supersededBy` of any leader that this replica has fetched from. */
   #fetchedUnder = offset(0)
-  /** Its row says `unclean` for no other reason than a damaged range that this life has found. */
+  /** True if the row is `unclean` only because of a corrupt range found during this incarnation. */
   #isUncleanByDamage = false
 
   constructor({ row, table, producers, quarantined, pool, sharedRoom, life }: LogParts) {
@@ -150,84 +156,93 @@ class OwnState {
     this.writer = new SegmentWriter(this, table.segments.at(-1)?.fileId, life)
   }
 
-  /** Records that the journal has and the table does not, oldest first. */
+  /** The entries that are in the journal but not yet in a segment file, oldest first. */
   get held(): readonly HeldEntry[] {
     return this.#held
   }
 
-  /** True while nothing of this log is on its way anywhere. */
+  /** True if the log has no write, checkpoint or table change in flight. */
   isQuiet(): boolean {
     return this.inFlightCount === 0 && this.#tableWorkCount === 0 && this.#placed.length === 0
   }
 
-  /** True while the settler may place it in the background. */
+  /** True if the log has held entries and may be checkpointed in the background. */
   maySettle(): boolean {
     return this.#held.length > 0 && (this.phase === 'open' || this.phase === 'resting')
   }
 
-  /** Recovery has brought back all that the journal held of it. */
+  /** Opens the log for appends, once recovery has replayed its journal entries. */
   open(): void {
-    assert(this.phase === 'replaying', `a log that is ${this.phase} was replayed`)
+    assert(this.phase === 'replaying', `cannot finish replay of a log in phase ${this.phase}`)
     this.phase = 'open'
   }
 
-  /** An operation wants the log for itself. */
+  /** Registers an operation that needs exclusive access. New appends are deferred from now on. */
   rest(): void {
     this.#restCount += 1
     if (this.phase === 'open') this.phase = 'resting'
   }
 
-  /** The operation's turn has come. */
+  /** Starts the exclusive operation. The log must be idle. */
   beAlone(): void {
-    assert(this.isQuiet() && this.phase === 'resting', `a log that is ${this.phase} does not rest`)
+    assert(
+      this.isQuiet() && this.phase === 'resting',
+      `exclusive access needs an idle, resting log (phase ${this.phase})`,
+    )
     this.phase = 'alone'
   }
 
-  /** The operation has ended, or was given up. */
+  /** Ends an exclusive operation, whether it completed or was abandoned. */
   goOn(): void {
     this.#restCount -= 1
     if (this.phase !== 'dropped') this.phase = this.#restCount === 0 ? 'open' : 'resting'
     this.changed.ring()
   }
 
-  /** All its records are gone, by an entry of this journal group. */
+  /** Discards all records. `group` is the journal group that recorded the drop. */
   drop(group: number): void {
     this.restartAt(offset(0))
     this.change({ droppedBy: group })
     this.phase = 'dropped'
   }
 
-  /** An append, cut or settle begins. */
+  /** Counts an append, truncation or checkpoint as in flight. */
   begin(): void {
     this.inFlightCount += 1
   }
 
-  /** An append, cut or settle has ended. */
+  /** Completes an operation that `beginOperation` counted. */
   finish(): void {
     this.inFlightCount -= 1
     this.changed.ring()
   }
 
-  /** Changes fields of its row; who calls it has the row written. */
+  /** Updates fields of the log's row in memory. The caller writes the row. */
   change(fields: Partial<LogRow>): void {
     this.row = { ...this.row, ...fields }
     if ('unclean' in fields) this.#isUncleanByDamage = false
   }
 
-  /** The row of a range is missing: the log is unclean until that range is gone. Who calls it has the row written. */
+  /**
+   * Marks the log unclean because an extent row is missing, until that range is removed. The caller writes the log's
+   * row.
+   */
   lostRow(): void {
     this.#isUncleanByDamage ||= this.row.unclean === undefined
     this.row = { ...this.row, unclean: 'corrupt' }
   }
 
-  /** Takes over what can be changed at once; the flush mode cannot. */
+  /** Applies the settings that can change immediately, which excludes the flush mode. */
   adopt(policy: LogPolicy): void {
     this.policy = policy
     if (policy.segmentBytes !== this.row.segmentBytes)
       this.change({ segmentBytes: policy.segmentBytes })
   }
 
-  /** Its segments, oldest first: those of the table, then extents whose rows follow, then what only memory has. */
+  /**
+   * Returns the segments, oldest first. They include table rows, placed extents, and batches that are in no segment
+   * file yet.
+   */
   segments(): readonly SegmentView[] {
     const sums = this.#sums()
     return sums.map((sum, index) => viewOf(sum, this.end, index === sums.length - 1))
@@ -247,14 +262,14 @@ class OwnState {
     return sums
   }
 
-  /** Size and age of one of its segments. */
+  /** Returns the size and age of one segment. */
   fillOf(segmentId: number): SegmentFill {
     const segment = this.#sums().find(({ fileId }) => fileId === segmentId)
     const firstMs = segment?.firstTimestampMs ?? -1
     return { bytes: segment?.bytes ?? 0, firstMs: firstMs < 0 ? undefined : firstMs }
   }
 
-  /** Moves the start of the log up to `at`. */
+  /** Advances the log start offset to `at`. */
   moveStart(at: Offset): void {
     if (at <= this.start) return
     this.start = at
@@ -262,45 +277,47 @@ class OwnState {
     this.#keepDamage(({ next }) => next > at)
   }
 
-  /** Takes bytes in at the end. `mayHaveGaps`: they come from a log that was compacted. */
+  /** Appends batches in memory. `mayHaveGaps` allows offset gaps, for batches from a compacted log. */
   append(bytes: Uint8Array, mayHaveGaps: boolean): TailEntry {
     const run = runOf([bytes], mayHaveGaps ? this.end : undefined)
     assert(run.first === this.end, `appended at ${run.first}, the log ends at ${this.end}`)
     return this.appendRun(run, bytes)
   }
 
-  /** As `append`, for bytes whose headers were read already. */
+  /** Like `append`, for batches whose headers are already parsed. */
   appendRun(run: RunSummary, bytes: Uint8Array): TailEntry {
     this.epochs.assign(run.epoch, run.first)
     this.end = run.next
     return this.tail.push(run, bytes)
   }
 
-  /** Everything below `end` would survive. */
+  /** Records that everything below `end` is durable. */
   survives(end: Offset): void {
     this.durable = end
   }
 
-  /** Notes whether its appends in this group are large enough to go straight to a file. */
+  /** Records whether the log's appends in this group are large enough to bypass the journal. */
   goStraight(isLarge: boolean): void {
     this.goesStraight = isLarge
   }
 
-  /** Whether the journal holds enough of this log to settle it; see `patience`. */
+  /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
   isSettleDue(settleBytes: number): boolean {
     return this.heldBytes >= (this.goesStraight ? patience * settleBytes : settleBytes)
   }
 
-  /** The journal holds an entry, durably. */
+  /** Records an entry that is committed to the journal. */
   hold(held: HeldEntry): void {
     this.#held.push(held)
     this.heldBytes += held.bytes
   }
 
   /**
-   * Takes out what the journal holds, all of it or the groups that were written within so many ms of the first: it is
-   * being placed, or was cut off. All that came before a cut goes together with it: a replay that began between them
-   * would find records, or an earlier cut, that do not fit the log's end, and take that for damage.
+   * Removes and returns held entries, which are being placed or were truncated. It takes all of them, or only the
+   * groups written within `withinMs` of the first.
+   *
+   * A truncation is always taken together with everything before it. A replay that started between them would find
+   * records, or an earlier truncation, that do not match the log's end, and would mistake that for corruption.
    */
   takeHeld(withinMs = Infinity): readonly HeldEntry[] {
     const all = this.#held
@@ -315,7 +332,7 @@ class OwnState {
     return held
   }
 
-  /** Extents lie in their file; their rows follow. */
+  /** Records extents that are written to a segment file and whose rows are pending. */
   place(extents: readonly Extent[]): void {
     for (const extent of extents) {
       assert(extent.first === this.placedEnd, `placed at ${extent.first}, not ${this.placedEnd}`)
@@ -324,7 +341,7 @@ class OwnState {
     }
   }
 
-  /** As `place`, for what recovery found behind the end of the log. */
+  /** Like `place`, for extents that recovery found beyond the end of the log. */
   replayPlaced(extents: readonly Extent[]): void {
     this.tail.clear()
     for (const { epoch, first } of extents) this.epochs.assign(epoch, first)
@@ -333,18 +350,21 @@ class OwnState {
     this.durable = this.placedEnd
   }
 
-  /** Placed extents from the one that holds an offset on. */
+  /** Returns placed extents, starting with the one that contains `from`. */
   placedFrom(from: Offset, countMax: number): readonly Extent[] {
     const index = extentIndex(this.#placed, from)
     return index < 0 ? [] : this.#placed.slice(index, index + countMax)
   }
 
-  /** A change of its rows is on its way to the table. */
+  /** Counts a change of the log's rows that was queued for the table. */
   rowsFollow(): void {
     this.#tableWorkCount += 1
   }
 
-  /** That change is made. `placed`: the oldest placed extents have their rows; absent: other rows have changed. */
+  /**
+   * Completes a table change. `placed` lists the oldest placed extents, which now have rows. If it is absent, existing
+   * rows have changed.
+   */
   rowsAreWritten(placed?: readonly Extent[]): void {
     this.#tableWorkCount -= 1
     if (placed === undefined) this.layout += 1
@@ -356,7 +376,7 @@ class OwnState {
     this.changed.ring()
   }
 
-  /** Notes a quarantined range, unless it is known. */
+  /** Records a quarantined range, unless it is already known. */
   foundDamage({ first, next }: DamagedRange): void {
     if (this.isDamagedAt(first)) return
     const after = this.damaged.findIndex((range) => range.first > first)
@@ -364,41 +384,43 @@ class OwnState {
     this.damaged = this.damaged.toSpliced(at, 0, { first, next })
   }
 
-  /** Whether a known damage covers this offset. */
   isDamagedAt(at: Offset): boolean {
     return this.damaged.some(({ first, next }) => first <= at && at < next)
   }
 
-  /** Where known damage starts. */
+  /** Returns the first offset in the log that is known to be corrupt. */
   damagedFrom(): Offset | undefined {
     const range = this.damaged.find(({ next }) => next > this.start)
     if (range === undefined) return undefined
     return range.first < this.start ? this.start : range.first
   }
 
-  /** Compaction replaced records: readers get what it left, not what memory still has of before. */
+  /** Evicts cached batches that compaction has replaced, so that readers see the compacted records. */
   wasRewritten({ isTaken, joined, from }: Rewrite): void {
     const [first] = from
     const last = from.at(-1)
     if (!isTaken || joined === undefined || first === undefined || last === undefined) return
     this.tail.dropBefore(last.next)
-    // Compaction proved what it copied: damage that is known there lay in the old places.
+    // Compaction verified what it copied, so any corruption known in this range was in the old locations.
     this.#keepDamage((range) => range.next <= first.first || range.first >= last.next)
   }
 
-  /** See `PartitionLog.supersededBy`: by compaction here, or at a leader from which records were fetched. */
+  /**
+   * See `PartitionLog.supersededBy`. Covers both local compaction and compaction by leaders that this replica fetched
+   * from.
+   */
   supersededBy(): Offset {
     return greater(this.table.supersededBy, this.#fetchedUnder)
   }
 
-  /** See `PartitionLog.noteSuperseded`; true when this changed anything. */
+  /** See `PartitionLog.raiseSuperseded`. Returns true if the value changed. */
   noteSuperseded(below: Offset): boolean {
     if (below <= this.#fetchedUnder) return false
     this.#fetchedUnder = below
     return true
   }
 
-  /** See `PartitionLog.noteWhole`; true when this changed anything. */
+  /** See `PartitionLog.clampSuperseded`. Returns true if the value changed. */
   noteWhole(): boolean {
     if (this.supersededBy() <= this.durable) return false
     this.#fetchedUnder = lesser(this.#fetchedUnder, this.durable)
@@ -406,7 +428,7 @@ class OwnState {
     return true
   }
 
-  /** Drops what is at or after `end`, the start of a batch, from memory; rows follow. */
+  /** Truncates the in-memory state at `end`, which must be a batch boundary. The caller truncates the table. */
   cutTo(end: Offset): void {
     this.layout += 1
     this.tail.cutTo(end)
@@ -419,7 +441,7 @@ class OwnState {
     this.#keepDamage(({ first }) => first < end)
   }
 
-  /** Empties the log in memory; it goes on at `at`. */
+  /** Empties the in-memory state and restarts the log at `at`. */
   restartAt(at: Offset): void {
     this.cutTo(offset(0))
     this.start = at
@@ -431,8 +453,8 @@ class OwnState {
   }
 
   /**
-   * Keeps the damaged ranges for which `isKept` is true. Without any the log is clean again, unless it was unclean
-   * at the open: records may be missing at its end too, and the controller has to hear of that.
+   * Keeps only the corrupt ranges that satisfy `isKept`. If none remain, the log is clean again, unless it was already
+   * unclean when it was opened: records may then also be missing at its end, which the controller must learn.
    */
   #keepDamage(isKept: (range: DamagedRange) => boolean): void {
     if (this.damaged.length === 0) return
@@ -441,7 +463,7 @@ class OwnState {
   }
 }
 
-/** The name of a log in messages, and in lists of logs. */
+/** Returns the name that identifies a log in messages and map keys. */
 export function nameOf(log: { readonly topicId: string; readonly partition: number }): string {
   return `${log.topicId}-${log.partition}`
 }

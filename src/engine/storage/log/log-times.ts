@@ -1,10 +1,9 @@
 /**
- * Finds batches by time, using only the greatest timestamp that each segment, extent and batch header claims.
- * Segments and extents that cannot match are skipped without a read; what has no row yet is searched in
- * memory. Records are not opened here.
+ * Timestamp lookups in a log, for ListOffsets. The search uses only the maximum timestamp of each segment, extent and
+ * batch header, and never decodes records. Segments and extents that cannot match are skipped without a read, and
+ * batches that have no row yet are scanned.
  *
- * Invariant: the log may be cut, dropped from or compacted between two steps, so each step looks the segments
- * up anew, from an offset on.
+ * The log may be truncated, trimmed or compacted between two steps, so each step looks up the segments again by offset.
  */
 import { type Offset } from '../../../base/id.ts'
 import { maxTimestampMs } from '../../../core/record/batch-header.ts'
@@ -27,7 +26,7 @@ interface OffsetRange {
 
 const rowsPerScan = 256
 
-/** The first batch that ends after `from` and claims a timestamp of at least `timestampMs`. */
+/** Finds the first batch that ends after `from` and whose maximum timestamp is at least `timestampMs`. */
 export async function batchAtTime(
   parts: LogTimesParts,
   log: LogState,
@@ -48,7 +47,9 @@ export async function batchAtTime(
   }
 }
 
-/** The greatest timestamp below `below` that a batch before `upTo` claims; -1 when none does. */
+/**
+ * Returns the highest batch header timestamp less than `below` among the batches before `upTo`, or -1 if there is none.
+ */
 export async function greatestTimestampMs(
   parts: LogTimesParts,
   log: LogState,
@@ -73,8 +74,8 @@ export async function greatestTimestampMs(
 }
 
 /**
- * The first extent whose greatest timestamp is late enough, else where memory begins; and how many bytes to
- * read there.
+ * Finds the first extent whose maximum timestamp is high enough, or else the end of the table. Returns that offset and
+ * the number of bytes to read there.
  */
 async function placeAtTime(
   { table }: LogTimesParts,
@@ -93,7 +94,7 @@ async function placeAtTime(
     if (found !== undefined && found.first < log.tableEnd)
       return { first: greater(found.first, from), bytes: found.length }
     const last = extents.at(-1)
-    // There should be a row: the read of this offset reports the damage.
+    // A row is missing. Reading this offset will report the corruption.
     if (last === undefined) return { first: at, bytes: 1 }
     at = last.next
   }
@@ -103,7 +104,7 @@ async function placeAtTime(
 interface Search {
   readonly range: OffsetRange
   readonly below: number
-  /** The greatest timestamp so far: only later ones count. */
+  /** The highest timestamp found so far. */
   readonly bestMs: number
 }
 

@@ -1,8 +1,10 @@
 /**
- * A log in one life of its directory, and the operations that change more than its end. Appends and start moves
- * go straight on. A cut (truncate, restart, drop) or a change of flush mode first waits until nothing of the log
- * is on its way, then changes memory, the journal and the table, in this order. Appends that arrive meanwhile are
- * in the log at once and are committed after it, unless it has cut them off.
+ * A log within one incarnation of its directory. This class orders its appends, truncations and configuration changes.
+ *
+ * Appends, and most start offset changes, go to the group commit immediately. A truncation, restart, drop or flush mode
+ * change needs exclusive access: it waits until the log is idle, then updates memory, the journal and the table, in
+ * that order. Appends that arrive meanwhile enter the log immediately and are committed afterwards, unless the
+ * operation truncated them.
  */
 import { assert } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
@@ -28,7 +30,7 @@ export interface OpenLogParts extends TableParts {
   readonly mover: Mover
 }
 
-/** An append that is in the log and waits for the operation that has the log for itself. */
+/** An append that is in the log but is not committed until the exclusive operation completes. */
 interface Deferred {
   readonly entry: TailEntry
   readonly resolve: (end: Promise<Offset>) => void
@@ -39,9 +41,9 @@ export class OpenLog {
   readonly state: LogState
   readonly parts: OpenLogParts
   #commit: GroupCommit
-  /** The operations that want the log for themselves take turns, in the order of their calls. */
+  /** Runs exclusive operations one at a time, in call order. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
-  /** Appends since the last such call. */
+  /** The appends since the last exclusive operation was requested. */
   #deferred: Deferred[] = []
 
   constructor(state: LogState, commit: GroupCommit, parts: OpenLogParts) {
@@ -70,7 +72,7 @@ export class OpenLog {
 
   /** See `PartitionLog.truncateTo`. */
   async truncateTo(offset: Offset): Promise<void> {
-    // Asked now: what is appended from here on lies beyond the offset, too.
+    // Check now, not when the operation runs: later appends also lie beyond the offset, and must not be removed.
     if (offset < this.state.end) await this.#alone(async () => this.#truncate(offset))
   }
 
@@ -79,12 +81,12 @@ export class OpenLog {
     await this.#alone(async () => this.#restart(offset))
   }
 
-  /** Drops the log; that is durable when this resolves, rows and files follow. */
+  /** Drops the log. The drop is durable when this resolves, and the rows and files are removed later. */
   async drop(): Promise<void> {
     await this.#alone(async () => {
       const { number } = await this.#commit.cut(this.state, { kind: 'drop' })
       this.#dropTable(number)
-      // The journal of this mode is not synced yet.
+      // In this mode the journal entry is not synced yet, so make the drop durable through the table.
       if (this.state.row.flush === 'interval') await this.parts.table.flush()
     })
   }
@@ -92,7 +94,7 @@ export class OpenLog {
   /** See `PartitionLog.startAt`. */
   async startAt(offset: Offset): Promise<void> {
     const { state } = this
-    assert(offset <= state.end, `a start at ${offset} in a log that ends at ${state.end}`)
+    assert(offset <= state.end, `start offset ${offset} is beyond the log end offset ${state.end}`)
     while (state.phase === 'resting' || state.phase === 'alone') await state.changed.wait()
     this.parts.guard.assertWritable()
     if (offset > state.end)
@@ -115,20 +117,22 @@ export class OpenLog {
     await this.#alone(async () => this.#changeFlush(policy.flush))
   }
 
-  /** Has the log's tail row written anew, and the snapshots of producers that the table has reached. */
+  /** Queues a rewrite of the log's tail row, and of any producer snapshot that the table has reached. */
   writeTail(): void {
     if (this.parts.guard.isWritable())
       this.parts.table.enqueue({ log: this.state, act: { type: 'extents', extents: [] } })
   }
 
-  /** Recovery replays a start move from the journal. */
+  /** Replays a start offset change from the journal during recovery. */
   replayStart(offset: Offset, life: JournalLife): void {
     life.ring.hold(life)
     this.state.moveStart(offset)
     this.#dropBelowStart([life])
   }
 
-  /** Recovery replays a cut from the journal: as when it was made, but without a new journal entry. */
+  /**
+   * Replays a truncation, restart or drop during recovery. It has the original effect, but writes no new journal entry.
+   */
   async replay(cut: Exclude<CutEntry, { readonly kind: 'start' }>, group: number): Promise<void> {
     const { state } = this
     await this.parts.table.flush()
@@ -142,13 +146,13 @@ export class OpenLog {
     }
   }
 
-  /** Recovery empties the log: it goes on at an offset. */
+  /** Empties the log during recovery and restarts it at `offset`. */
   replayRestart(offset: Offset, group: number): void {
     this.state.restartAt(offset)
     this.#restartTable(offset, group)
   }
 
-  /** Runs `act` when the calls before it are done and nothing of the log is on its way. */
+  /** Runs `act` once earlier exclusive operations have completed and the log is idle. */
   async #alone(act: () => Promise<void>): Promise<void> {
     const { state, parts } = this
     parts.guard.assertWritable()
@@ -158,7 +162,8 @@ export class OpenLog {
     await this.#turns.run(async () => {
       try {
         this.#submit(before)
-        // Asked again in the same turn as `act`: a settle may have begun while `#untilQuiet` returned.
+        // Check again in the same tick as `act`, because a checkpoint may have started while `#untilIdle` was
+        // returning.
         do await this.#untilQuiet()
         while (!state.isQuiet())
         if (state.phase === 'dropped') return
@@ -172,14 +177,17 @@ export class OpenLog {
     })
   }
 
-  /** Commits appends that had to wait, in order; refuses those that were cut off. */
+  /** Commits deferred appends in order, and rejects those that were truncated. */
   #submit(deferred: readonly Deferred[]): void {
     for (const { entry, resolve, reject } of deferred)
       if (entry.isGone) reject(this.#isCut())
       else resolve(this.#commit.append(this.state, entry))
   }
 
-  /** A failed directory cuts off all that is not durable. Its own fault tells the caller whether the disk was only full. */
+  /**
+   * Returns the error for a truncated append. A failed directory truncates everything that is not durable, and its
+   * fault takes precedence, because it shows the caller whether the disk was merely full.
+   */
   #isCut(): StorageFault {
     const message = `${nameOf(this.state)} was truncated before the append`
     return this.parts.guard.failure() ?? new StorageFault('closed', message)
@@ -220,15 +228,16 @@ export class OpenLog {
     this.parts.table.enqueue({
       log: state,
       act: { type: 'truncate', offset: boundary, shortened },
-      row: state.row, // what was damaged may be gone with it
+      row: state.row, // The truncation may have removed the corruption and cleared `unclean`.
       settledThrough: group,
       holds: this.#takeHeld(),
     })
   }
 
   /**
-   * Where a truncation at `offset` really cuts: at the start of the batch that holds it. `shortened` is what
-   * stays of the extent that holds the offset; undefined when nothing stays, or the extent has no row yet.
+   * Finds where a truncation at `offset` takes effect: at the start of the batch that contains it. `shortened`
+   * describes what remains of the extent that contains the offset. It is undefined if nothing remains or the extent has
+   * no row yet.
    */
   async #boundaryOf(
     offset: Offset,
@@ -236,7 +245,7 @@ export class OpenLog {
     const { state } = this
     const { table, reader } = this.parts
     const [extent] = offset < state.table.end ? await table.extentsAt(state.logId, offset, 1) : []
-    // Nothing of it stays, so it need not be readable: this is how a damaged extent is cut off.
+    // None of the extent remains, so it need not be readable. This is how a corrupt extent is truncated away.
     if (extent?.first === offset) return { boundary: offset, shortened: undefined }
     const entry = state.tail.find(offset)
     const first = extent?.first ?? entry?.run.first
@@ -250,8 +259,8 @@ export class OpenLog {
   }
 
   /**
-   * Lowers the commit mark before a cut of the metadata log, so that it never names records that the log does
-   * not have. A log that ends before its mark has lost records, and keeps the mark as the proof.
+   * Lowers the commit mark before the metadata log is truncated, so that the mark never refers to records that the log
+   * lacks. A log that already ends before its mark has lost records, and keeps the mark as evidence.
    */
   async #lowerMark(boundary: Offset): Promise<void> {
     const { mark, markEachGroup } = this.parts
@@ -269,7 +278,8 @@ export class OpenLog {
 
   async #restart(offset: Offset): Promise<void> {
     const { state } = this
-    // A replica that begins below the start has lost its records there, and those after them are of no use: the mark proves it.
+    // A restart below the start offset means that the replica lost its records there, and the later ones are useless.
+    // The mark is kept as evidence.
     if (offset >= state.start) await this.#lowerMark(state.start)
     state.restartAt(offset)
     const { number } = await this.#commit.cut(state, { kind: 'restart', offset })
@@ -301,8 +311,8 @@ export class OpenLog {
   }
 
   /**
-   * Settles the log before its start moves, so that the table's rows are complete up to the new start. When
-   * all of them go, new records go to a new file, so that the old one can be removed.
+   * Checkpoints the log before advancing its start, so that the table's rows are complete up to the new start. If all
+   * rows are dropped, new records go to a new segment so that the old file can be deleted.
    */
   async #settleAndStartAt(offset: Offset): Promise<void> {
     const { state } = this
@@ -313,7 +323,7 @@ export class OpenLog {
     await this.#commit.cut(state, { kind: 'start', offset })
   }
 
-  /** Drops the table's rows below the start, which was moved before. */
+  /** Drops the table's rows below the current start offset. */
   #dropBelowStart(holds: readonly JournalLife[] = []): void {
     const { state } = this
     const act = { type: 'start' as const, offset: state.start, mayDropLast: false }

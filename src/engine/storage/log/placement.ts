@@ -1,12 +1,15 @@
-/** Gathers the appends that go to a segment file into extents: neighbours of one epoch, up to 1 MiB together. */
+/**
+ * Groups the appends that are written to a segment file into extents. An extent combines consecutive appends of one
+ * leader epoch, up to 1 MiB.
+ */
 import { type Extent } from '../table/extent.ts'
 import { runOf } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
-/** One read of neighbouring extents is at most this long, so a longer extent only costs. */
+/** The limit on a single read of adjacent extents. A larger extent would have no benefit. */
 export const extentBytesMax = 1024 * 1024
 
-/** Places entries one after the other from `position` on. */
+/** Lays out entries consecutively from `position`, and returns the resulting extents. */
 export function extentsOf(
   entries: readonly TailEntry[],
   { segmentId, fileId, position }: Pick<Extent, 'segmentId' | 'fileId' | 'position'>,
@@ -41,7 +44,7 @@ export function extentsOf(
   return extents
 }
 
-/** Greatest timestamp of entries. */
+/** Returns the maximum timestamp of the entries, or -1 if there is none. */
 export function newestOf(entries: readonly TailEntry[]): number {
   return entries.reduce((newest, { run }) => Math.max(newest, run.maxTimestampMs), -1)
 }

@@ -1,8 +1,9 @@
 /**
- * Reads from disk what a reader will ask for next, while it works on its last answer. A consumer of Kafka has one fetch
- * under way, so without this the disk and the consumer would take turns.
+ * Prefetches a reader's next read from disk while it processes the previous response. A Kafka consumer has one fetch in
+ * flight per broker, so without prefetching the disk and the consumer would alternate instead of overlapping.
  *
- * Invariant: a read that was made ahead is given to one reader, and only if the log has not changed since it began.
+ * Invariant: a prefetched read is given to at most one reader, and only if the log has not changed since the read
+ * began.
  */
 import { Defect } from '../../../base/assert.ts'
 import { letGo } from '../../../base/lent-memory.ts'
@@ -16,13 +17,13 @@ interface ReadAhead extends Pick<LogState, 'layout' | 'damaged'> {
   readonly log: LogState
   readonly query: LogQuery
   readonly beganAtMs: number
-  /** Undefined after a failure: the reader meets it in a read of its own. */
+  /** Resolves to undefined on failure. The reader then encounters the error in a normal read. */
   readonly read: Promise<LogRead | undefined>
 }
 
-/** Reads of 1 MiB at most that wait for their readers. Further readers do without. */
+/** The maximum number of prefetched reads, each at most 1 MiB. Additional readers get no prefetching. */
 const readCountMax = 16
-/** A read that nobody has asked for in this time gives its place to another. */
+/** A prefetched read that is unclaimed for this long may be evicted by a new one. */
 const keptMs = 2000
 
 export class ReadsAhead {
@@ -39,7 +40,7 @@ export class ReadsAhead {
     this.#read = read
   }
 
-  /** Begins the read that follows `last`, if there is room for it. */
+  /** Starts the read that follows `last`, if a slot is available. */
   goOn(log: LogState, query: LogQuery, last: LogRead): void {
     const { clock, lifecycle } = this.#parts
     const beganAtMs = clock.nowMs()
@@ -57,7 +58,7 @@ export class ReadsAhead {
     })
   }
 
-  /** The read that was made ahead for a query; undefined when there is none, or it does not answer the query. */
+  /** Claims the prefetched read for a query. Yields undefined if there is none or it does not satisfy the query. */
   take(log: LogState, query: LogQuery): Promise<LogRead | undefined> | undefined {
     const index = this.#waiting.findIndex((one) => one.log === log && one.query.from === query.from)
     const [ahead] = index < 0 ? [] : this.#waiting.splice(index, 1)
@@ -72,10 +73,10 @@ export class ReadsAhead {
   }
 
   async #readWithin(log: LogState, query: LogQuery): Promise<LogRead | undefined> {
-    await sleep(this.#parts.clock, 0) // the answer before this one goes to its socket first
+    await sleep(this.#parts.clock, 0) // Let the previous response reach its socket first.
     try {
       const read = await this.#read(log, query)
-      // A single batch may be far larger than what was asked for.
+      // A single batch can be far larger than the requested size.
       return read.bytes <= query.bytesMax ? read : undefined
     } catch (cause) {
       if (cause instanceof Defect) throw cause

@@ -1,6 +1,6 @@
 /**
- * Keeps the extents that were looked up last. One seek in the table brings more of them than an answer takes,
- * so a reader that goes on needs no other seek for its next answers.
+ * Caches the result of the last extent lookup for each log. One table seek returns more extents than a response needs,
+ * so a sequential reader can serve its next few reads without another seek.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type Extent, extentIndex } from '../table/extent.ts'
@@ -14,10 +14,13 @@ interface RecentRows {
 const logCountMax = 64
 
 export class RecentExtents {
-  /** Oldest look-up first. */
+  /** Ordered by lookup time, oldest first. */
   readonly #found = new Map<LogState, RecentRows>()
 
-  /** Extents from the one that holds the offset on; none when the log has changed since they were looked up. */
+  /**
+   * Returns the cached extents, starting with the one that contains `from`. Returns none if the log's layout has
+   * changed.
+   */
   find(log: LogState, from: Offset): readonly Extent[] {
     const recent = this.#found.get(log)
     if (recent?.layout !== log.layout) return []
@@ -25,7 +28,7 @@ export class RecentExtents {
     return index < 0 ? [] : recent.extents.slice(index)
   }
 
-  /** Keeps what was looked up under that layout of the log. */
+  /** Caches extents together with the layout version at which they were looked up. */
   keep(log: LogState, recent: RecentRows): void {
     this.#found.delete(log)
     this.#found.set(log, recent)
@@ -33,7 +36,7 @@ export class RecentExtents {
     if (this.#found.size > logCountMax && oldest !== undefined) this.#found.delete(oldest)
   }
 
-  /** The next reader of the log is to look them up anew. */
+  /** Forces the next read of the log to query the table. */
   forget(log: LogState): void {
     this.#found.delete(log)
   }

@@ -1,13 +1,14 @@
 /**
- * Keeps the extents that were read from disk last. An answer often takes only a part of an extent; the next
- * reads take the rest from here. When the log has changed since, or damage was found in it, it is read anew.
+ * An LRU cache of the extent data most recently read from disk. A response often uses only part of an extent, and the
+ * following reads take the rest from here. An entry becomes invalid when its log's layout changes or corruption is
+ * found in the log.
  */
 import { present } from '../../../base/assert.ts'
 import { letGo } from '../../../base/lent-memory.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type LogState } from './log-state.ts'
 
-/** Extents of one log that lie side by side, as they were on disk. */
+/** The bytes of contiguous extents of one log, as read from disk. */
 export interface ReadRange {
   readonly first: Offset
   readonly next: Offset
@@ -20,17 +21,17 @@ interface RecentRange extends ReadRange {
   readonly damaged: LogState['damaged']
 }
 
-/** Bytes of all ranges, enough for eight readers of 1 MiB each; a single larger range is kept all the same. */
+/** Enough for eight readers of 1 MiB each. A single larger range is still cached. */
 const heldBytesMax = 8_388_608
-/** Each read searches all ranges: with thousands of small ones that took longer than the disk. */
+/** Every read scans all ranges, and scanning thousands of small ones is slower than the disk. */
 const rangeCountMax = 64
 
 export class RecentReads {
-  /** Oldest use first. */
+  /** Least recently used first. */
   readonly #ranges: RecentRange[] = []
   #heldBytes = 0
 
-  /** The range that holds the offset. */
+  /** Returns the cached range that contains `from`. */
   find(log: LogState, from: Offset): ReadRange | undefined {
     const index = this.#ranges.findLastIndex(
       (range) => range.log === log && range.first <= from && from < range.next,
@@ -45,12 +46,12 @@ export class RecentReads {
     return undefined
   }
 
-  /** Whether a reader has come to this offset by reading what lies before it. */
+  /** True if a cached range ends at `from`, which indicates a sequential reader. */
   endAt(log: LogState, from: Offset): boolean {
     return this.#ranges.some((range) => range.log === log && range.next === from)
   }
 
-  /** Takes over a range that was read; the ones that were used longest ago go. */
+  /** Takes ownership of a range, and evicts the least recently used ranges if necessary. */
   keep(log: LogState, range: ReadRange): void {
     const { layout, damaged } = log
     this.#ranges.push({ ...range, log, layout, damaged })

@@ -1,10 +1,10 @@
 /**
- * Runs: consecutive whole batches of one log and one leader epoch. Their headers are looked at once,
- * when they come in; everything else about them is arithmetic on the result.
+ * A run is a sequence of consecutive, complete record batches of one log and one leader epoch. The headers of a run are
+ * parsed once, on arrival, into a `RunSummary` that the rest of the storage engine works with.
  *
- * A run covers all offsets from `first` up to `next`. Where compaction took records out, its batches
- * do not: an offset without a batch belongs to the run of the batch after it. So the runs of a log
- * are gapless whatever was compacted, and a hole between two of them is always damage.
+ * A run covers every offset from `first` up to `next`, even where compaction has removed batches: an offset without a
+ * batch belongs to the run of the following batch. The runs of a log therefore have no gaps, and a gap between two runs
+ * always indicates corruption.
  */
 import { assert } from '../../../base/assert.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -21,23 +21,25 @@ import {
   wholeBatchBytes,
 } from '../../../core/record/batch-header.ts'
 
-/** The sum of what the batch headers of a run say. */
+/** A summary of the batch headers of a run. */
 export interface RunSummary {
-  /** The first offset that it covers: of its first record, unless what came before was compacted. */
+  /** The first offset covered. This is the first record's offset, unless compaction removed the records before it. */
   readonly first: Offset
-  /** Offset after the last record. */
+  /** The offset after the last record. */
   readonly next: Offset
   readonly epoch: Epoch
   readonly batchCount: number
   readonly maxTimestampMs: number
-  /** CRC32C over the 61-byte headers, in order: base offsets and epochs included, which no batch CRC covers. */
+  /**
+   * The CRC32C of the 61-byte batch headers, in order. Unlike the batch CRC, it covers base offsets and leader epochs.
+   */
   readonly headersCrc: number
   readonly length: number
 }
 
 /**
- * Reads the headers of a run; undefined when the bytes are not whole, consecutive batches of one
- * epoch. With `coveredFrom`, offsets may be missing from there on: they were compacted.
+ * Summarizes the headers of a run. Returns undefined unless the bytes are complete, consecutive batches of one epoch.
+ * With `coveredFrom`, the run starts at that offset and may have gaps left by compaction.
  */
 export function describeRun(
   slices: readonly Uint8Array[],
@@ -72,14 +74,14 @@ export function describeRun(
   return { first, next, epoch, batchCount, maxTimestampMs: greatestMs, headersCrc, length }
 }
 
-/** As `describeRun`, for bytes that must be a run: anything else is a bug. */
+/** Like `describeRun`, but asserts that the bytes are a valid run. */
 export function runOf(slices: readonly Uint8Array[], coveredFrom?: Offset): RunSummary {
   const run = describeRun(slices, coveredFrom)
   assert(run !== undefined, 'appended bytes are not consecutive whole batches of one leader epoch')
   return run
 }
 
-/** True when every batch's own CRC proves its body. */
+/** True if every batch passes its CRC check. */
 export function bodiesAreSound(bytes: Uint8Array): boolean {
   let at = 0
   while (at < bytes.length) {
@@ -90,7 +92,7 @@ export function bodiesAreSound(bytes: Uint8Array): boolean {
   return true
 }
 
-/** The batches of a run, one by one. */
+/** Splits a run into its batches, without copying. */
 export function batchesOf(bytes: Uint8Array): readonly Uint8Array[] {
   const batches: Uint8Array[] = []
   forEachBatch(bytes, (at, length) => {
@@ -99,36 +101,38 @@ export function batchesOf(bytes: Uint8Array): readonly Uint8Array[] {
   return batches
 }
 
-/** Whether bytes are a run as it was written: by the CRC of its headers and, if asked, by those of its bodies. */
+/** True if `bytes` match `run`, by the CRC of the headers and optionally by each batch's CRC. */
 export function isRun(bytes: Uint8Array, run: RunSummary, provesBodies: boolean): boolean {
   const found = describeRun([bytes], run.first)
   if (found?.headersCrc !== run.headersCrc || found.next !== run.next) return false
   return !provesBodies || bodiesAreSound(bytes)
 }
 
-/** Index in a run of the batch that holds `offset`, or the length of the run when it ends before. */
+/** Returns the byte position of the batch that contains `offset`, or the run's length if the run ends before it. */
 export function indexOfBatch(bytes: Uint8Array, offset: Offset): number {
   let at = 0
   while (at < bytes.length && nextOffset(bytes, at) <= offset) at += wholeLength(bytes, at)
   return at
 }
 
-/** Where `cutRun` stops. */
+/** The limits at which `sliceRun` stops. */
 export interface CutBound {
-  /** Batches that end beyond it are left out. */
+  /** Batches that end after this offset are excluded. */
   readonly upTo: Offset
   readonly bytesMax: number
-  /** The first batch is taken however large it is. */
+  /** Includes the first batch even if it exceeds `bytesMax`. */
   readonly atLeastOne: boolean
 }
 
-/** Whole batches of a run. */
+/** Complete batches from a run, and the offset that follows them. */
 export interface CutBatches {
   readonly slice: Uint8Array
   readonly next: Offset
 }
 
-/** The batches of a run from the one that holds `from` on, within the bounds; undefined for none. */
+/**
+ * Returns the batches within the limits, starting with the one that contains `from`, or undefined if there are none.
+ */
 export function cutRun(bytes: Uint8Array, from: Offset, bound: CutBound): CutBatches | undefined {
   const start = indexOfBatch(bytes, from)
   let end = start

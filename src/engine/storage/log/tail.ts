@@ -1,12 +1,11 @@
 /**
- * The newest batches of logs in memory. A log's tail is a gapless list of entries, one an append,
- * from some offset up to the end of the log: what is not yet on disk is always there, what is on
- * disk stays as long as the cache has room, so that followers and consumers at the tail never read
- * from disk.
+ * Keeps the newest batches of each log in memory. A log's tail is a gapless list with one entry per append, ending at
+ * the log end offset. It always contains the batches that are not yet in a segment file. Older batches stay while the
+ * cache has space, so followers and consumers that are caught up never read from disk.
  *
- * Small appends are copied out of the frame they came in (a view would keep a frame of 1 MiB alive)
- * into chunks, in the order of their arrival, whatever their log: ten thousand logs must not hold a chunk
- * each. A chunk that a reader was given is never used again: it is left to the garbage collector.
+ * Small appends are copied out of the network frame that they arrived in, because a view would keep the entire 1 MiB
+ * frame alive. They are packed into chunks in arrival order regardless of their log, so that ten thousand logs do not
+ * hold a chunk each. A chunk that a reader has seen is never recycled, and is left to the garbage collector.
  */
 import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
@@ -21,10 +20,10 @@ import {
 } from './run.ts'
 
 const chunkBytes = 256 * 1024
-/** More than this is copied into memory of its own. */
+/** A larger append is copied to a separate buffer instead of a chunk. */
 const chunkedBytesMax = chunkBytes / 8
 const freeChunksMax = 64
-/** A view is kept when it is at least this share of its buffer; else it is copied. */
+/** A view that covers at least this fraction of its buffer is kept. A smaller one is copied. */
 export const viewShareMin = 1 / 8
 
 const nothing = new Uint8Array(0)
@@ -32,7 +31,7 @@ const nothing = new Uint8Array(0)
 interface Chunk {
   readonly bytes: Uint8Array
   entryCount: number
-  /** A reader or a write may still look at it. */
+  /** True if a reader or a write may still reference the chunk. */
   isShared: boolean
 }
 
@@ -42,19 +41,19 @@ export interface TailEntry {
   run: RunSummary
   bytes: Uint8Array
   chunk: Chunk | undefined
-  /** Cut off or let go. */
+  /** True once the entry is truncated or evicted. */
   isGone: boolean
-  /** Memory that the cache counts for it, shared with its neighbours. */
+  /** The buffer that the cache accounts for this entry. Neighbouring entries may share it. */
   cached: ArrayBufferLike | undefined
 }
 
-/** The chunks of a directory. */
+/** Allocates and recycles the chunks of one directory. */
 export class ChunkPool {
   readonly #free: Uint8Array[] = []
   #chunk: Chunk | undefined
   #usedBytes = 0
 
-  /** Copies bytes into the present chunk. */
+  /** Copies bytes into the current chunk. */
   copy(bytes: Uint8Array): { readonly chunk: Chunk; readonly copy: Uint8Array } {
     let chunk = this.#chunk
     if (chunk === undefined || this.#usedBytes + bytes.length > chunkBytes) {
@@ -75,7 +74,7 @@ export class ChunkPool {
     return { chunk, copy: chunk.bytes.subarray(at, at + bytes.length) }
   }
 
-  /** An entry in a chunk is let go. */
+  /** Releases one entry's reference to a chunk. */
   release(chunk: Chunk): void {
     chunk.entryCount -= 1
     this.#giveBack(chunk)
@@ -87,7 +86,7 @@ export class ChunkPool {
   }
 }
 
-/** The tail of one log. */
+/** The in-memory tail of one log. */
 export class LogTail {
   readonly #pool: ChunkPool
   #entries: TailEntry[] = []
@@ -97,7 +96,6 @@ export class LogTail {
     this.#pool = pool
   }
 
-  /** Adds an append at the end. */
   push(run: RunSummary, bytes: Uint8Array): TailEntry {
     const entry: TailEntry = {
       tail: this,
@@ -111,7 +109,7 @@ export class LogTail {
     return entry
   }
 
-  /** Copies an entry out of the frame it came in. */
+  /** Copies an entry out of the network frame that it arrived in, unless it fills enough of that frame. */
   detach(entry: TailEntry): void {
     if (entry.isGone || entry.chunk !== undefined) return
     const { bytes } = entry
@@ -124,7 +122,7 @@ export class LogTail {
     entry.bytes = copy
   }
 
-  /** Batches from memory; undefined when `from` is below what memory has. */
+  /** Reads batches from memory. Returns undefined if the tail does not contain `query.from`. */
   read(query: LogQuery, upTo: Offset): LogRead | undefined {
     let index = this.#indexOf(query.from)
     if (index < 0) return undefined
@@ -146,19 +144,19 @@ export class LogTail {
     return { slices, nextOffset: next, bytes }
   }
 
-  /** The runs at or after an offset, which is the start of an append or the end. */
+  /** Yields the runs at or after `offset`, which must be the start of an append or the log end offset. */
   *runsFrom(offset: Offset): IterableIterator<RunSummary> {
     const from = this.#indexOf(offset)
     for (let at = from < 0 ? this.#entries.length : from; at < this.#entries.length; at++)
       yield present(this.#entries[at], 'an entry of the tail').run
   }
 
-  /** The entry that holds `offset`, if memory has it. */
+  /** Returns the entry that contains `offset`, if it is in memory. */
   find(offset: Offset): TailEntry | undefined {
     return this.#entries[this.#indexOf(offset)]
   }
 
-  /** Drops what is at or after `end`, which is the start of a batch. */
+  /** Drops everything at or after `end`, which must be a batch boundary. */
   cutTo(end: Offset): void {
     let last = this.#entries.length - 1
     for (; last >= this.#headAt; last--) {
@@ -177,13 +175,16 @@ export class LogTail {
     if (this.#headAt >= this.#entries.length) this.#reset()
   }
 
-  /** Drops everything, for a log that goes on at another offset. */
+  /** Drops all entries, for a log that continues at another offset. */
   clear(): void {
     for (const entry of this.#entries) entry.isGone = true
     this.#reset()
   }
 
-  /** Lets the oldest entry go, and its bytes at once: the lists that still name it are swept now and then only. */
+  /**
+   * Evicts the oldest entry. Its bytes are released immediately, because the lists that still reference the entry are
+   * compacted only occasionally.
+   */
   dropFront(entry: TailEntry): void {
     if (this.#entries[this.#headAt] !== entry) return
     this.#headAt += 1
@@ -197,7 +198,7 @@ export class LogTail {
     }
   }
 
-  /** Lets go what ends at or before `end`, as far as its place on disk is known. */
+  /** Evicts the entries that end at or before `end`, stopping at the first that is not yet in a segment file. */
   dropBefore(end: Offset): void {
     for (;;) {
       const entry = this.#entries[this.#headAt]
@@ -225,12 +226,12 @@ export class LogTail {
 }
 
 /**
- * Entries whose place on disk is known, oldest first, bounded in the memory that they keep alive:
- * views of one frame count as the frame, once.
+ * Limits the memory of tail entries that are already in segment files, evicting the oldest first. It counts retained
+ * buffers rather than entry sizes, so several views of one frame count as that frame, once.
  */
 export class TailCache {
   readonly #bytesMax: number
-  /** How many entries are views of it. Weak: a `Map` would keep buffers that are gone (`base/in-flight.ts`). */
+  /** The number of entries that view each buffer. A `Map` would retain deleted buffers (see `base/in-flight.ts`). */
   readonly #buffers = new WeakMap<ArrayBufferLike, number>()
   #entries: TailEntry[] = []
   #headAt = 0
@@ -240,7 +241,7 @@ export class TailCache {
     this.#bytesMax = bytesMax
   }
 
-  /** The entry may be let go from now on. */
+  /** Makes an entry eligible for eviction. */
   add(entry: TailEntry): void {
     if (entry.isGone) return
     const { buffer } = entry.bytes
@@ -272,14 +273,14 @@ export class TailCache {
   }
 }
 
-/** The part of an entry within the bounds; when all of it is, its batches are not looked at. */
+/** Returns the part of an entry that is within the limits. If the entire entry fits, its batches are not parsed. */
 function cutOf(entry: TailEntry, from: Offset, bound: CutBound): CutBatches | undefined {
   const { bytes, run } = entry
   const isWhole = from <= run.first && run.next <= bound.upTo && bytes.length <= bound.bytesMax
   return isWhole ? { slice: bytes, next: run.next } : cutRun(bytes, from, bound)
 }
 
-/** Neighbours in one buffer become one slice. */
+/** Appends a slice, merging it with the previous one if they are adjacent in the same buffer. */
 function joinOrPush(slices: Uint8Array[], slice: Uint8Array): void {
   const last = slices.at(-1)
   if (

@@ -1,12 +1,13 @@
 /**
- * Reads the journal files of one flush mode when a directory is opened, and decides which groups
- * count. Nothing is written here.
+ * Reads the journal files of one flush mode during recovery, and decides which groups are valid. Nothing is written
+ * here.
  *
- *   lives, oldest first:   5: … 8 9 10 11?     6: 10 11 12 …
- *                                   └ void: life 6 starts with group 10
+ *     generations, oldest first:   5: … 8 9 10 11?     6: 10 11 12 …
+ *                                           └ void, because generation 6 starts with group 10
  *
- * Groups must be dense from the floor to the last. A torn tail is cut when nothing says that it was
- * answered; else, or with a hole, answered data is gone and no log of the mode can be vouched for.
+ * Groups must be contiguous from the floor to the last one. A torn tail is discarded if there is no evidence that it
+ * was acknowledged. Otherwise, or if there is a gap, acknowledged data is lost and every log of that flush mode is
+ * unclean.
  */
 import { type DirectoryId } from '../../../base/id.ts'
 import { type FileStore } from '../../ports/file-store.ts'
@@ -21,38 +22,38 @@ import { scanGroups, type FoundGroup } from './scan-journal.ts'
 /** The journal of one flush mode, as recovery found it. */
 export interface RingImage {
   readonly mode: FlushMode
-  /** Gapless unless `isHoled`, oldest first. */
+  /** The valid groups, oldest first. They are contiguous unless `isHoled`. */
   readonly groups: readonly FoundGroup[]
   readonly ring: RecoveredRing
-  /** Answered groups are missing or damaged. */
+  /** True if acknowledged groups are missing or corrupt. */
   readonly isHoled: boolean
 }
 
-/** The facts by which `readRing` decides which groups count. */
+/** The information from which `readRing` decides which groups are valid. */
 export interface JudgeRing {
   readonly mark: RingMark
-  /** Clean stop: nothing in the files is needed. */
+  /** True after a clean shutdown, when nothing in the files is needed. */
   readonly wasClean: boolean
-  /** Another boot, and writes were not synced: whatever is above the recovery point may be gone. */
+  /** True if the host rebooted with unsynced writes. Anything after the last synced group may then be lost. */
   readonly mayHaveHoles: boolean
-  /** The page cache cannot be trusted: only what the mark names counts. */
+  /** True if the page cache cannot be trusted. Only the groups that the commit mark covers are then valid. */
   readonly trustsOnlyMark: boolean
-  /** Whether the direct ranges that a group names are there. */
+  /** Verifies the direct writes that a group references. */
   readonly rangesAreSound: (group: FoundGroup) => Promise<boolean>
-  /** The highest group number that the table remembers. */
+  /** The highest group number recorded in the table. */
   readonly lastSettled: number
 }
 
 const filesAtOnce = 8
 
-/** Reads all files of a mode. */
+/** Opens and scans all journal files of one flush mode. */
 export async function readRing(
   files: FileStore,
   where: {
     readonly directory: string
     readonly directoryId: DirectoryId
     readonly mode: FlushMode
-    /** Whether the files are going to be written to. */
+    /** True to open the files for writing. */
     readonly isOurs: boolean
   },
   judge: JudgeRing,
@@ -77,7 +78,7 @@ export async function readRing(
     : await mapBounded(filesAtOnce, found, async (file) => scanGroups(file, floor, seed))
   const groups = read.flat()
   const lastLife = groups.reduce((most, { life }) => Math.max(most, life), 0)
-  // Groups that are cut off now stay in their files: their numbers must end up below the floor, too.
+  // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
   const chosen = await choose(chain(groups), judge)
   const last = chosen.groups.at(-1)
@@ -101,14 +102,14 @@ export async function readRing(
   }
 }
 
-/** Whether each batch in the bodies of a group proves itself. */
+/** True if every batch in a group's bodies passes verification. */
 export async function bodiesOfAreSound(group: FoundGroup): Promise<boolean> {
   const { file, bodiesPosition, bodiesBytes, entries } = group
   const bodies = await file.file.read(bodiesPosition, bodiesBytes)
   return entries.every((entry) => entry.kind !== 'held' || heldRun(entry, bodies) !== undefined)
 }
 
-/** The bytes of an entry; undefined when they are not what was written. */
+/** Returns the bytes of a `held` entry, or undefined if they fail verification. */
 export function heldRun(
   { run, position }: Extract<JournalEntry, { kind: 'held' }>,
   bodies: Uint8Array,
@@ -117,7 +118,7 @@ export function heldRun(
   return isRun(bytes, run, true) ? bytes : undefined
 }
 
-/** In order, without what later lives declared void. */
+/** Sorts the groups into write order, and drops those that a later generation declared void. */
 function chain(groups: readonly FoundGroup[]): readonly FoundGroup[] {
   const sorted = [...groups].sort((a, b) =>
     a.life === b.life ? b.number - a.number : b.life - a.life,
@@ -151,12 +152,12 @@ async function choose(
     if (judge.trustsOnlyMark && group.number > answered)
       return { groups: kept, isHoled: isHoled || expected <= answered }
     const previous = kept.at(-1)
-    // Numbers of groups that were cut off are not used again: a life says where it goes on.
+    // The numbers of discarded groups are not reused, so a new generation records which group it follows.
     const isNext = group.number === expected || group.keptThrough === expected - 1
     const isMissing = !isNext || (previous !== undefined && previous.crc !== group.previousCrc)
     if (isMissing && judge.mayHaveHoles && expected > answered) return { groups: kept, isHoled }
     isHoled ||= isMissing
-    // Bodies of answered groups are checked by the replay, which cuts a log where they are damaged.
+    // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
     const isProven = group.number <= answered || isFollowed(groups, group, judge)
     if (!isProven && !(await isComplete(group, judge))) return { groups: kept, isHoled }
     kept.push(group)
@@ -165,12 +166,12 @@ async function choose(
   return { groups: kept, isHoled: isHoled || expected <= answered }
 }
 
-/** Whether all parts of a group verify: the bodies in its journal, and the ranges of files that it names. */
+/** Verifies all parts of a group: its bodies in the journal, and the segment file ranges that it references. */
 async function isComplete(group: FoundGroup, judge: JudgeRing): Promise<boolean> {
   return (await bodiesOfAreSound(group)) && (await judge.rangesAreSound(group))
 }
 
-/** Whether a later group proves that this one was finished: the next one started only then. */
+/** True if a later group proves that this one completed. A group starts only after the previous one is durable. */
 function isFollowed(groups: readonly FoundGroup[], group: FoundGroup, judge: JudgeRing): boolean {
   return !judge.mayHaveHoles && (groups.at(-1)?.number ?? 0) > group.number
 }

@@ -1,7 +1,7 @@
 /**
- * Reads the segment table when a directory is opened: every log's row, tail and segments, and the
- * extents above its last sealed segment. What does not fit together is cut off where the log stops
- * being gapless, taken out of service (its bytes are kept), and reported.
+ * Loads the segment table during recovery: each log's row, tail and segments, and the extents that its last segment row
+ * does not yet summarize. An inconsistent log is truncated at its first gap and reported. The extents after the gap are
+ * quarantined, and their bytes are kept.
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import { offset, type Offset } from '../../../base/id.ts'
@@ -48,33 +48,36 @@ import {
 import { allRows, type FoundTable } from '../table/segment-table.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 
-/** One log as the table has it. */
+/** One log, as loaded from the table. */
 export interface TableLog {
   readonly row: LogRow
   readonly table: LogTable
   readonly producers: readonly ProducersSnapshot[]
-  /** Rows were damaged or missing; the log ends where it was gapless. */
+  /** True if rows were corrupt or missing. The log then ends at its first gap. */
   readonly isDamaged: boolean
-  /** Extents whose bytes are known to be damaged. Their offsets stay in the log. */
+  /** Extents whose bytes are known to be corrupt. Their offsets remain part of the log. */
   readonly quarantined: readonly Extent[]
 }
 
-/** All that the table has. */
+/** The contents of the table. */
 export interface TableImage extends FoundTable {
   readonly logs: readonly TableLog[]
-  /** A batch was lost: no log can be vouched for. */
+  /** True if LevelDB lost a table batch, which makes every log unclean. */
   readonly isHoled: boolean
-  /** Now or before: whole logs may be missing, and the controller has not taken note yet. */
+  /**
+   * True if this or an earlier recovery found that entire logs may be missing, and the controller has not yet recorded
+   * it.
+   */
   readonly mayMissLogs: boolean
-  /** How much of each shared file is needed, by file id. */
+  /** The live and written bytes of each shared file, by file ID. */
   readonly sharedFiles: ReadonlyMap<number, SharedUse>
-  /** Rows that take what was cut off out of service. */
+  /** The operations that repair the table, including quarantining the discarded extents. */
   readonly repairs: readonly KeyValueOperation[]
 }
 
 const logsAtOnce = 8
 
-/** Reads everything; `lastNumberMin` is the batch that the commit mark names. */
+/** Loads the entire table. `lastNumberMin` is the table batch number recorded in the commit mark. */
 export async function readTable(
   store: KeyValueStore,
   where: { readonly path: string; readonly lastNumberMin: number },
@@ -87,7 +90,7 @@ export async function readTable(
   })
   const tails = await byLog(store, 'tail', decodeTailRow)
   const segments = await byLog(store, 'segment', decodeSegmentRow)
-  // Without a sound snapshot, the producers of a log are found by reading its batches.
+  // If a log has no valid snapshot, its producer state is rebuilt from its batches.
   const producers = await byLog(store, 'producers', decodeProducersRow)
   const quarantine = await byLog(store, 'quarantine', (entry) => entry)
   const known = new Set(rows.map(({ logId }) => logId))
@@ -131,7 +134,7 @@ export async function readTable(
   }
 }
 
-/** Reads how much of each shared file is needed; counts it anew when a row is damaged or a batch was lost. */
+/** Reads the live bytes of each shared file. Recounts them from the extents if a row is corrupt or a batch was lost. */
 async function readShared(
   store: KeyValueStore,
   isHoled: boolean,
@@ -156,7 +159,7 @@ async function readShared(
   return { files: found, isCounted: true }
 }
 
-/** Counts what was cut off out of the shared files; returns their new rows. */
+/** Subtracts the discarded extents from their shared files, and returns the updated rows. */
 function forget(
   { removed }: SharedTally,
   sharedFiles: Map<number, SharedUse>,
@@ -168,7 +171,7 @@ function forget(
   })
 }
 
-/** The rows of a kind, by the log that they belong to. */
+/** Reads all rows of one kind, grouped by log ID. */
 async function byLog<T>(
   store: KeyValueStore,
   kind: RowKind,
@@ -200,7 +203,7 @@ function readNumbers(
     batchNumberOf(first.key) === denseFrom &&
     entries.every((entry) => decodeBatchRow(entry) !== undefined)
   const isHoled = !isDense || lastNumber < lastNumberMin
-  // After a hole the numbers start afresh, so that the next open does not report it again.
+  // After a gap, the contiguous range restarts, so that the next open does not report the gap again.
   const goesOnAt = Math.max(lastNumber, lastNumberMin)
   return { lastNumber: goesOnAt, denseFrom: isHoled ? goesOnAt + 1 : denseFrom, isHoled }
 }
@@ -210,7 +213,7 @@ interface LogRows {
   readonly hasTail: boolean
   readonly segments: readonly (SegmentRow | undefined)[]
   readonly quarantine: readonly KeyValueEntry[]
-  /** Takes note of extents in shared files that go out of service. */
+  /** Collects the discarded extents that are in shared files. */
   readonly cutOff: SharedTally
 }
 
@@ -234,7 +237,7 @@ function soundLog(row: LogRow, table: LogTable, quarantined: readonly Extent[]):
   return { log: { row, table, isDamaged: false, quarantined }, repairs: [] }
 }
 
-/** The quarantined extents that are still a part of their log. */
+/** Returns the quarantined extents that are still part of their log. */
 async function stillThere(
   store: KeyValueStore,
   quarantine: readonly KeyValueEntry[],
@@ -244,13 +247,13 @@ async function stillThere(
     const row = { key: extentKey('extent', idOf(key), lastOffsetOf(key)), value }
     const extent = decodeExtent(row)
     const now = await store.get(row.key)
-    // A row of the same key but another place was written later, when the log was rebuilt.
+    // A row with the same key but a different location was written later, when the log was rebuilt.
     if (extent !== undefined && now !== undefined && equalBytes(now, value)) extents.push(extent)
   }
   return extents
 }
 
-/** Builds the table of a log; undefined when its segments, extents and tail do not agree. */
+/** Builds a log's table state. Returns undefined if its segment, extent and tail rows are inconsistent. */
 async function readSound(
   store: KeyValueStore,
   logId: number,
@@ -277,7 +280,10 @@ async function readSound(
   return agrees ? table : undefined
 }
 
-/** Segments by offset (file ids need not grow with it), without those that are only kept for their file. */
+/**
+ * Sorts segments by offset, because file IDs need not follow offset order. Omits empty segments that exist only to keep
+ * their file.
+ */
 function inOrder(segments: LogRows['segments']): readonly SegmentRow[] | undefined {
   const sound: SegmentRow[] = []
   for (const row of segments) {
@@ -287,7 +293,9 @@ function inOrder(segments: LogRows['segments']): readonly SegmentRow[] | undefin
   return sound.sort((left, right) => left.segment.base - right.segment.base)
 }
 
-/** Adds the extents behind those that a segment's row sums up; false when they do not go on from there. */
+/**
+ * Adds the extents that follow those summarized in a segment's row. Returns false if they do not continue the segment.
+ */
 async function addRest(
   store: KeyValueStore,
   logId: number,
@@ -301,7 +309,7 @@ async function addRest(
   return true
 }
 
-/** Builds the table of a log up to its first gap; what lies behind goes out of service. */
+/** Builds a log's table state up to its first gap, and quarantines everything after the gap. */
 async function readDamaged(
   store: KeyValueStore,
   row: LogRow,
@@ -328,11 +336,12 @@ async function readDamaged(
   for (const { key } of await allRows(store, rangeOfLog('segment', logId))) {
     const fileId = fileIdOf(key)
     if (table.segments.some((segment) => segment.fileId === fileId)) continue
-    // All its extents are out of service: it is empty, but its file is kept.
+    // All extents of this segment are quarantined. Keep an empty segment row so that its file is retained.
     const segment = emptySegment(fileId, offset(0))
     repairs.push(put(segmentRow(logId, { segment, isSealed: true })))
   }
-  // An empty quarantine row stands for a missing extent: the log is cut there now.
+  // An empty quarantine row stands for a missing extent. It is no longer needed, because the log is now truncated
+  // there.
   for (const { key, value } of quarantine)
     if (value.length === 0) repairs.push({ type: 'delete', key })
   for (const entry of bad) {
@@ -342,7 +351,7 @@ async function readDamaged(
     repairs.push({ type: 'delete', key: entry.key }, { type: 'put', key, value: entry.value })
   }
   repairs.push(put(table.tail()))
-  // Nothing was bad: the damage was in rows that could be made again.
+  // If every extent is valid and the tail agrees, the corruption was confined to rows that could be rebuilt.
   const agrees = tail?.end === table.end && tail.extentCount === table.extentCount
   const isDamaged = bad.length > 0 || !agrees
   const inside = quarantined.filter(({ next }) => next <= table.end)

@@ -1,7 +1,7 @@
 /**
- * Opens a directory: reads the table and the live journals, decides what counts, makes durable what
- * it is going to vouch for, starts a fresh journal life, and brings what the journal holds back
- * into memory. Only then is anything reported.
+ * Recovers a log directory. It reads the table and the live journal files, decides which data is valid, and syncs that
+ * data. It then starts a new journal generation and replays the journal into memory. Nothing is reported until all of
+ * these steps are complete.
  */
 import { type DirectoryId } from '../../../base/id.ts'
 import { type DirectoryReport, type UncleanLog } from '../../../core/api/register-broker.ts'
@@ -27,12 +27,12 @@ import { isRun } from '../log/run.ts'
 import { type FoundGroup } from './scan-journal.ts'
 import { segmentHeaderBytes, SegmentFiles } from '../files/segment-files.ts'
 
-/** A directory that is open. */
+/** The result of a successful recovery. */
 export interface Recovered {
   readonly life: DirectoryLife
   readonly marker: DirectoryMarker
   readonly report: DirectoryReport
-  /** Segment files that nothing names: reported, never used. */
+  /** Segment files that nothing references. They are reported but never read. */
   readonly strayFiles: readonly number[]
 }
 
@@ -43,9 +43,9 @@ interface OpeningDirectory {
   readonly rings: RingImage[]
   readonly wasClean: boolean
   readonly isOtherBoot: boolean
-  /** A write failed in this boot. */
+  /** True if a write failed during the current boot. */
   readonly hasFailed: boolean
-  /** Segment files that were there before anything was made. */
+  /** The segment files that existed before recovery created any. */
   readonly foundFiles: readonly number[]
   readonly losses: Losses
 }
@@ -53,7 +53,7 @@ interface OpeningDirectory {
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const syncsAtOnce = 8
 
-/** Recovers what is in a directory on `disk`; the caller holds its lock. It adds to `losses` also if it fails. */
+/** Recovers a directory whose lock the caller holds. Losses are added to `losses` even if recovery fails. */
 export async function recover(
   options: OpenLogDirectory,
   disk: DirectorySpace,
@@ -156,7 +156,7 @@ async function readMode(mode: FlushMode, opening: OpeningDirectory): Promise<Rin
   )
 }
 
-/** The highest group of a mode that a row names. */
+/** Returns the highest group number of a flush mode that any row records. */
 function lastSettled({ logs, dropped }: TableImage, mode: FlushMode): number {
   let last = 0
   for (const { row, table } of logs)
@@ -166,7 +166,10 @@ function lastSettled({ logs, dropped }: TableImage, mode: FlushMode): number {
   return last
 }
 
-/** Only ranges that the table does not reflect count: files of the others may be gone by now. */
+/**
+ * Verifies a group's direct writes. Ranges that the table already covers are skipped, because their files may have been
+ * deleted.
+ */
 async function rangesAreSound(
   group: FoundGroup,
   files: SegmentFiles,
@@ -187,18 +190,23 @@ async function rangesAreSound(
   return true
 }
 
-/** After a failed sync the pages count as clean: another open would sync nothing, and vouch for them. */
+/**
+ * Marks the directory as failed if a sync fails. The kernel treats the pages as clean after a failed fsync, so the next
+ * open would sync nothing and trust them.
+ */
 async function syncOrMark(opening: OpeningDirectory, found: DirectoryMarker): Promise<void> {
   const { fileStore, path } = opening.parts
   try {
     await syncAll(opening)
   } catch (cause) {
-    await markFailed(fileStore, path, found).catch(() => undefined) // the first failure is the one to tell
+    await markFailed(fileStore, path, found).catch(() => undefined) // Report the original failure instead.
     throw cause
   }
 }
 
-/** Recovered is not durable: what was read may be in the page cache alone. */
+/**
+ * Syncs everything that recovery relies on, because data that was read successfully may exist only in the page cache.
+ */
 async function syncAll({ parts, rings, foundFiles }: OpeningDirectory): Promise<void> {
   const { files, fileStore, path } = parts
   const lives = rings.flatMap(({ ring }) => ring.lives)
@@ -212,7 +220,7 @@ async function syncAll({ parts, rings, foundFiles }: OpeningDirectory): Promise<
     await fileStore.syncDirectory(directory)
 }
 
-/** Also the segment's own file: it may still be empty, or hold only a write that was cut off. */
+/** Includes each segment's dedicated file, which may still be empty or hold only a discarded write. */
 function filesNamedBy(rings: readonly RingImage[]): ReadonlySet<number> {
   const named = new Set<number>()
   const entries = rings.flatMap(({ groups }) => groups.flatMap((group) => group.entries))
@@ -221,12 +229,12 @@ function filesNamedBy(rings: readonly RingImage[]): ReadonlySet<number> {
   return named
 }
 
-/** Starts fresh journal lives, then puts logs and journals together. */
+/** Starts new journal generations, then replays the journals into the logs. */
 async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promise<void> {
   const { image, rings, parts, losses } = opening
   const { mark, telemetry } = parts
   const logs = image.logs.map((log) => ({ ...log, row: judged(log, opening) }))
-  // Written before anything is cut for good: a crash from here on must not forget which logs are unclean.
+  // Persist the unclean flags before anything is permanently truncated, so that a later crash cannot lose them.
   const unclean = logs.filter(({ row }, index) => row !== image.logs[index]?.row)
   tellDamage(opening, unclean.length)
   for (const { row } of unclean) losses.logIds.add(row.logId)
@@ -246,7 +254,7 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
     const replaying = { logs: byId, table, settler, shared, telemetry, losses }
     await replay(each.image, each.ring, replaying)
   }
-  // A hole is told once: with nothing held, the journal's files that have it retire.
+  // Report a gap only once: after a checkpoint nothing is held, so the journal files that contain the gap retire.
   const holding = life.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
   if (rings.some(({ isHoled }) => isHoled)) await settler.settle(holding)
   await table.flush()
@@ -256,7 +264,7 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
   life.begin()
 }
 
-/** Tells operators why logs are unclean: these may lead no partition until a sound replica has filled them up. */
+/** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
 function tellDamage({ parts, image, rings, hasFailed }: OpeningDirectory, logCount: number): void {
   const damaged = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
   const why = image.isHoled
@@ -270,7 +278,7 @@ function tellDamage({ parts, image, rings, hasFailed }: OpeningDirectory, logCou
   parts.telemetry.log('error', 'log-directory-damaged', { path: parts.path, why, logCount })
 }
 
-/** The row of a log, unclean where the table, the journal or the marker gives a reason. */
+/** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */
 function judged({ row, isDamaged }: TableLog, opening: OpeningDirectory): LogRow {
   const { image, rings, isOtherBoot, hasFailed } = opening
   const isHoled = rings.some((ring) => ring.mode === row.flush && ring.isHoled)
@@ -280,7 +288,9 @@ function judged({ row, isDamaged }: TableLog, opening: OpeningDirectory): LogRow
   return row
 }
 
-/** Files that no row and no journal names: those with batches in them, and those without. */
+/**
+ * Finds the files that neither the table nor the journal references, and separates those with batches from empty ones.
+ */
 async function findStrays({ parts, image, rings, foundFiles }: OpeningDirectory): Promise<{
   readonly strayFiles: readonly number[]
   readonly emptyFiles: readonly number[]

@@ -1,6 +1,6 @@
 /**
- * Brings the groups that recovery kept back into memory and on their way to the table, log by log in
- * group order, as if they had just been committed.
+ * Replays the journal groups that recovery kept, in group order. Their entries are restored to memory and queued for
+ * the table as if they had just been committed.
  */
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type Extent, isShared } from '../table/extent.ts'
@@ -16,12 +16,12 @@ import { type SharedSpace } from '../files/shared-space.ts'
 import { viewShareMin } from '../log/tail.ts'
 
 /**
- * The logs in which a recovery finds records missing. The recovery adds a log here before it writes that log's mark
- * `unclean`; the mark alone does not tell a new loss from an earlier one.
+ * The logs in which recovery found records missing. A log is added here before its `unclean` flag is written, because
+ * the flag alone does not distinguish a new loss from an earlier one.
  */
 export interface Losses {
   readonly logIds: Set<number>
-  /** Whole logs may be gone. */
+  /** True if entire logs may be missing. */
   isTableHoled: boolean
 }
 
@@ -34,7 +34,7 @@ export interface ReplayParts {
   readonly telemetry: Telemetry
 }
 
-/** Replays one ring; the logs whose chain broke end there, and are unclean. */
+/** Replays one ring. A log whose entries cannot be applied ends at that point and is marked unclean. */
 export async function replay(
   image: RingImage,
   ring: JournalRing,
@@ -64,15 +64,15 @@ export async function replay(
     }
   }
   for (const { logId } of broken) parts.losses.logIds.add(logId)
-  // Marked first: once a log is cut in the table, no later open can see that it was broken.
+  // Mark the logs first: once a log is truncated in the table, no later open can detect that it was broken.
   if (broken.size > 0) await parts.table.change([...broken], { unclean: 'corrupt' })
   for (const state of broken) await leaveBehind(state, image, parts)
   for (const log of parts.logs.values()) leaveGap(log, image)
 }
 
 /**
- * Cuts a broken log in the table as well: the next open must not find what followed the damage, and take it
- * for the continuation of what was appended since.
+ * Truncates a broken log in the table too. Otherwise the next open could find the entries after the corruption and
+ * mistake them for the continuation of newer appends.
  */
 async function leaveBehind(state: LogState, image: RingImage, parts: ReplayParts): Promise<void> {
   const last = image.groups.at(-1)
@@ -86,7 +86,7 @@ async function leaveBehind(state: LogState, image: RingImage, parts: ReplayParts
   })
 }
 
-/** Empties a log whose start was moved beyond records that did not survive: it goes on at its start. */
+/** Empties a log whose start offset was advanced past records that did not survive, and restarts it at that offset. */
 function leaveGap(log: OpenLog, image: RingImage): void {
   const { state } = log
   if (state.row.flush !== image.mode || state.phase === 'dropped') return
@@ -95,7 +95,7 @@ function leaveGap(log: OpenLog, image: RingImage): void {
   log.replayRestart(state.start, group)
 }
 
-/** Entries of logs that are there, of this mode, above what the table reflects. */
+/** True if the entry's log exists and uses this flush mode, and the table does not yet cover the entry. */
 function isWanted(
   entry: JournalEntry,
   group: FoundGroup,
@@ -115,7 +115,7 @@ interface At {
   readonly life: JournalLife
   readonly group: number
   readonly bodies: Uint8Array
-  /** Entries may stay views of `bodies` in memory, since a good part of that buffer is needed. */
+  /** True if entries may remain views of `bodies`, because they use enough of that buffer. */
   readonly mayKeepViews: boolean
 }
 
@@ -140,7 +140,7 @@ function byLog(
   return shares
 }
 
-/** False when an entry does not go on where the log ends, cuts it beyond that, or its bytes are damaged. */
+/** Returns false if an entry does not continue at the log's end, truncates beyond the end, or has corrupt bytes. */
 async function replayEntries(
   entries: readonly JournalEntry[],
   log: OpenLog,
@@ -186,8 +186,8 @@ function replayHeld(
 }
 
 /**
- * Replays a direct write. It replaces what earlier groups hold of the log from its first offset on; what they
- * hold before that offset is settled first.
+ * Replays a direct write. It replaces what earlier groups hold for the log from its first offset on. Held entries
+ * before that offset are checkpointed first.
  */
 async function replayExtents(
   extents: readonly Extent[],

@@ -1,7 +1,6 @@
 /**
- * How journal files are read when a directory is opened: headers and entries of all groups first,
- * past the bodies; then the bodies of those groups that need to be looked at, many small ones at
- * once.
+ * Reads journal files efficiently during recovery. The first pass reads the header and entries of every group and skips
+ * the bodies. The second pass reads only the bodies that are needed, combining small ones into one read.
  */
 import { Defect } from '../../../base/assert.ts'
 import {
@@ -12,7 +11,7 @@ import {
 } from '../journal/journal-group.ts'
 import { type RingFile } from '../journal/journal-ring.ts'
 
-/** A group in its file. */
+/** A decoded group and its location in a journal file. */
 export interface FoundGroup extends Omit<ReadGroup, 'bodiesAt' | 'endAt'> {
   readonly file: RingFile
   readonly bodiesPosition: number
@@ -24,7 +23,7 @@ const spanBytesMax = 256 * 1024
 const spansAhead = 4
 const nothing = new Uint8Array(0)
 
-/** Every group with a right CRC, at every boundary, not below the floor. */
+/** Checks every boundary of a file, and returns the groups that have a valid CRC and are not below the floor. */
 export async function scanGroups(
   file: RingFile,
   floor: number,
@@ -50,7 +49,7 @@ export async function scanGroups(
   return groups
 }
 
-/** A part of a file in memory: small after a jump, larger and larger where there is nothing to jump over. */
+/** A buffered part of a file. It is small after a seek, and doubles while the reads are sequential. */
 class Window {
   from = 0
   bytes: Uint8Array = nothing
@@ -61,7 +60,7 @@ class Window {
     this.#file = file
   }
 
-  /** Whether `length` bytes from `position` on are in memory, or all up to the end of the file. */
+  /** True if the window contains `length` bytes from `position`, or everything from there to the end of the file. */
   has(position: number, length: number): boolean {
     const end = Math.min(position + length, this.#file.capacity)
     return position >= this.from && end <= this.from + this.bytes.length
@@ -75,28 +74,28 @@ class Window {
   }
 }
 
-/** Neighbours in a file whose bodies come with one read. */
+/** Adjacent groups in a file whose bodies are fetched with one read. */
 interface Span {
   readonly file: RingFile
   readonly from: number
   readonly end: number
-  /** Index of the first group behind it. */
+  /** The index of the first group after the span. */
   readonly next: number
   readonly bytes: Promise<Uint8Array>
 }
 
-/** Reads the bodies of groups in their order, some spans ahead: the disk works while they are looked at. */
+/** Reads the bodies of groups in order, a few spans ahead, so that disk reads overlap with replay. */
 export class BodyReader {
   readonly #groups: readonly FoundGroup[]
   readonly #spans: Span[] = []
   #next = 0
 
-  /** All groups that will be asked for, in this order. */
+  /** `groups` lists every group that will be requested, in request order. */
   constructor(groups: readonly FoundGroup[]) {
     this.#groups = groups
   }
 
-  /** The bodies of a group, which comes after the one asked for before. */
+  /** Returns the bodies of a group, which must come after the previously requested one. */
   async read(group: FoundGroup): Promise<Uint8Array> {
     const { bodiesPosition, bodiesBytes } = group
     this.#readAhead()
@@ -108,7 +107,7 @@ export class BodyReader {
       this.#spans.shift()
       this.#readAhead()
     }
-    throw new Defect('a group whose bodies were not to be read')
+    throw new Defect('requested the bodies of a group that was not scheduled for reading')
   }
 
   #readAhead(): void {
@@ -116,13 +115,13 @@ export class BodyReader {
       const first = this.#groups[this.#next]
       if (first === undefined) return
       const span = this.#begin(first)
-      span.bytes.catch(() => undefined) // told to whoever asks for it
+      span.bytes.catch(() => undefined) // The error surfaces when `read` awaits the span.
       this.#next = span.next
       this.#spans.push(span)
     }
   }
 
-  /** Begins a read that takes along the bodies of the groups that follow, up to 256 KiB. */
+  /** Starts a read that also covers the bodies of the following groups, up to 256 KiB. */
   #begin({ file, bodiesPosition: from, bodiesBytes }: FoundGroup): Span {
     let end = from + bodiesBytes
     let next = this.#next + 1

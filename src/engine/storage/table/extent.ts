@@ -1,9 +1,21 @@
 /**
- * Extents: where a run lies on disk. The row of one, 62 bytes, under (log id, last offset):
+ * An extent is a run of batches together with its location on disk, and is the unit that the segment table indexes. Its
+ * row is keyed by (log ID, last offset) and has a 62-byte value:
  *
- *    0 format 1   kind 1   file id 4      6 position 8   14 length 4   18 leader epoch 4
- *   22 batch count 4   26 first offset 8   34 greatest timestamp 8   42 next offset 8
- *   50 CRC of the batch headers 4   54 segment 4   58 CRC of the key and of all before 4
+ *     offset  bytes  field
+ *          0      1  format version
+ *          1      1  kind
+ *          2      4  file ID
+ *          6      8  position
+ *         14      4  length
+ *         18      4  leader epoch
+ *         22      4  batch count
+ *         26      8  first offset
+ *         34      8  maximum timestamp
+ *         42      8  next offset
+ *         50      4  CRC of the batch headers
+ *         54      4  segment ID
+ *         58      4  CRC of the key and the preceding bytes
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
@@ -12,11 +24,11 @@ import { type KeyValueEntry } from '../../ports/key-value-store.ts'
 import { extentKey } from './keys.ts'
 import { type RunSummary } from '../log/run.ts'
 
-/** A run on disk. */
+/** A run that is stored in a segment file. */
 export interface Extent extends RunSummary {
-  /** The segment of its log that it belongs to, by the id of that segment's own file. */
+  /** The segment that the extent belongs to, identified by the ID of the segment's dedicated file. */
   readonly segmentId: number
-  /** Where it lies: that file, or one that logs share. */
+  /** The file that contains the bytes: the segment's dedicated file or a shared one. */
   readonly fileId: number
   readonly position: number
 }
@@ -26,7 +38,7 @@ const kindFile = 1
 const rowBytes = 62
 const crcAt = 58
 
-/** The row of an extent. */
+/** Encodes an extent as a table row. */
 export function extentRow(logId: number, extent: Extent): KeyValueEntry {
   const key = extentKey('extent', logId, extent.next - 1)
   const value = new Uint8Array(rowBytes)
@@ -46,7 +58,7 @@ export function extentRow(logId: number, extent: Extent): KeyValueEntry {
   return { key, value }
 }
 
-/** Reads a row; undefined when its CRC, format or shape is wrong. */
+/** Decodes an extent row. Returns undefined if its length, CRC or format is wrong. */
 export function decodeExtent(row: KeyValueEntry): Extent | undefined {
   const { key, value } = row
   if (value.length !== rowBytes) return undefined
@@ -66,12 +78,12 @@ export function decodeExtent(row: KeyValueEntry): Extent | undefined {
   }
 }
 
-/** Whether it lies in a file that logs share. */
+/** True if the extent is in a shared file. */
 export function isShared({ segmentId, fileId }: Extent): boolean {
   return segmentId !== fileId
 }
 
-/** Index of the extent that holds `wanted` in a gapless ascending list, or -1. */
+/** Returns the index of the extent that contains `target` in a gapless ascending list, or -1. */
 export function extentIndex(extents: readonly Extent[], wanted: Offset): number {
   let low = 0
   let high = extents.length

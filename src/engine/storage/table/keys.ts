@@ -1,18 +1,19 @@
 /**
- * Keys of the segment table. Their first letter tells the kind of row; numbers are big-endian, so that
- * LevelDB sorts rows by them.
+ * The key layout of the segment table. The first byte identifies the kind of row. Numbers are big-endian, so that
+ * LevelDB sorts rows numerically.
  *
- *   b batch number     written by every table batch          value: what it held
- *   c 0                how far the scrubber is
- *   d file             a segment file that is to go
- *   f file             what is needed of a file that logs share
- *   l log id           a log of this directory
- *   m 0                rows of whole logs may be missing
- *   p log id, offset   the producers of a log up to there
- *   q log id, offset   a range taken out of service          value: the extent it had
- *   s log id, file     a segment of a log
- *   t log id           the tail of a log
- *   x log id, offset   an extent, by its *last* offset: one seek finds any offset
+ *     key                  row
+ *     b  batch number      row count and checksum of a table batch, written by every batch
+ *     c  0                 the scrubber's cursor
+ *     d  file ID           an obsolete segment file that awaits deletion
+ *     f  file ID           the live and written bytes of a shared file
+ *     l  log ID            a log in this directory
+ *     m  0                 present if the rows of entire logs may be missing
+ *     p  log ID, offset    a producer snapshot up to that offset
+ *     q  log ID, offset    a quarantined range, with its former extent as the value
+ *     s  log ID, file ID   a segment of a log
+ *     t  log ID            the tail row: a log's offset range and checkpoint progress
+ *     x  log ID, offset    an extent, keyed by its *last* offset so that one seek finds any offset
  */
 import { int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
 import { offset, type Offset } from '../../../base/id.ts'
@@ -32,10 +33,9 @@ const letters = {
   extent: 'x'.charCodeAt(0),
 } as const
 
-/** Kinds of rows. */
 export type RowKind = keyof typeof letters
 
-/** Key of a table batch's own row. */
+/** Returns the key of the row that describes a table batch. */
 export function batchKey(number: number): Uint8Array {
   const key = new Uint8Array(9)
   key[0] = letters.batch
@@ -43,12 +43,12 @@ export function batchKey(number: number): Uint8Array {
   return key
 }
 
-/** Number in a batch row's key. */
+/** Extracts the batch number from a batch row's key. */
 export function batchNumberOf(key: Uint8Array): number {
   return int64At(key, 1)
 }
 
-/** Key of a row that one id names: a log, a tail, a file; of a row of the directory, by 0. */
+/** Returns the key of a row that a single log ID or file ID identifies. Directory-wide rows use ID 0. */
 export function idKey(
   kind: 'log' | 'tail' | 'doomed' | 'shared' | 'scrub' | 'missing',
   id: number,
@@ -59,12 +59,11 @@ export function idKey(
   return key
 }
 
-/** The first id in a key. */
+/** Extracts the first ID from a key. */
 export function idOf(key: Uint8Array): number {
   return uint32At(key, 1)
 }
 
-/** Key of a segment. */
 export function segmentKey(logId: number, fileId: number): Uint8Array {
   const key = new Uint8Array(9)
   key[0] = letters.segment
@@ -73,12 +72,12 @@ export function segmentKey(logId: number, fileId: number): Uint8Array {
   return key
 }
 
-/** File id in a segment's key. */
+/** Extracts the file ID from a segment row's key. */
 export function fileIdOf(key: Uint8Array): number {
   return uint32At(key, 5)
 }
 
-/** Key of an extent, or of a quarantined one, by the offset of its last record. */
+/** Returns the key of an extent or quarantine row, given the offset of its last record. */
 export function extentKey(
   kind: 'extent' | 'quarantine',
   logId: number,
@@ -91,7 +90,7 @@ export function extentKey(
   return key
 }
 
-/** Key of a snapshot of a log's producers, by the offset after the last record that it covers. */
+/** Returns the key of a producer snapshot, given the offset after the last record that it covers. */
 export function producersKey(logId: number, endOffset: number): Uint8Array {
   const key = new Uint8Array(13)
   key[0] = letters.producers
@@ -100,22 +99,22 @@ export function producersKey(logId: number, endOffset: number): Uint8Array {
   return key
 }
 
-/** Last offset in an extent's key, end offset in that of a snapshot. */
+/** Extracts the last offset from an extent's key, or the end offset from a snapshot's key. */
 export function lastOffsetOf(key: Uint8Array): Offset {
   return offset(int64At(key, 5))
 }
 
-/** All rows of a kind. */
+/** Returns the key range of all rows of one kind. */
 export function rangeOfKind(kind: RowKind): KeyRange {
   return { from: Uint8Array.of(letters[kind]), to: Uint8Array.of(letters[kind] + 1) }
 }
 
-/** All rows of a kind that belong to one log. */
+/** Returns the key range of one log's rows of one kind. */
 export function rangeOfLog(kind: 'extent' | 'segment' | 'quarantine', logId: number): KeyRange {
   return { from: logPrefix(kind, logId), to: logPrefix(kind, logId + 1) }
 }
 
-/** The extents of a log that end at `from` or later. */
+/** Returns the key range of a log's extents whose last offset is at least `from`. */
 export function extentsFrom(logId: number, from: Offset): KeyRange {
   return { from: extentKey('extent', logId, from), to: logPrefix('extent', logId + 1) }
 }

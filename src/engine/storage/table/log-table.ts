@@ -1,10 +1,12 @@
 /**
- * The rows of one log in the segment table, as of the last planned table batch: its range, its tail
- * row and its segments. Planning a change returns the rows that make it; plans are made and written
- * in one order, so this is always what the next batch starts from.
+ * An in-memory summary of one log's rows in the segment table: its offset range, tail row and segments. Each `plan`
+ * method updates the summary and returns the row operations for that change. Plans are created and written in the same
+ * order, so the summary is always the state that the next table batch starts from.
  *
- * Invariants: only the last segment is unsealed; the extents of a log are gapless from its first
- * one to `end`; `start` is at or after the first one's first offset.
+ * Invariants:
+ * - Only the last segment is unsealed.
+ * - The extents are gapless from the first one up to `end`.
+ * - `start` is at or after the first offset of the first extent.
  */
 import { assert, present } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
@@ -17,44 +19,43 @@ import { type RunSummary } from '../log/run.ts'
 import { type SharedTally } from '../files/shared-tally.ts'
 
 /**
- * After every 128 extents the row of the last segment is written with their sums, so that an open has to read
- * only the extents that follow.
+ * The last segment's row is rewritten with updated totals every 128 extents, so that recovery reads only the extents
+ * added since.
  */
 const extentsSummed = 128
 
-/** Extents of a log that were copied to another place, whole or without what compaction leaves out. */
+/** Replaces extents of a log with copies in another location. Compaction may have removed records from the copies. */
 export interface Rewrite {
-  /** `LogTable.version` when their rows were read: once it has grown, the copies are not taken. */
+  /** The `LogTable.version` at which the rows were read. The rewrite is discarded if the version has changed. */
   readonly version: number
   readonly from: readonly Extent[]
   readonly to: readonly Extent[]
-  /** Replaces their rows; made before the rewrite is queued, since that may take long. */
+  /** The operations that replace the rows. They are built before the rewrite is queued, because that can be slow. */
   readonly rows: readonly KeyValueOperation[]
-  /** Sealed segments that compaction made one; absent when the copies stay in the segments that they were in. */
+  /** The sealed segments that compaction merged. Absent if the copies stay in their original segments. */
   readonly joined?: JoinedSegments
-  /** Set in the last rewrite of a compaction: then everything below is compacted. */
+  /** Set by the last rewrite of a compaction: everything below this offset is then compacted. */
   readonly cleanedTo?: Offset | undefined
-  /** True once the table has taken the copies. */
+  /** True if the table applied the rewrite. */
   isTaken: boolean
 }
 
 interface JoinedSegments {
   readonly segments: readonly TableSegment[]
-  /** Id of the one that takes their place. */
+  /** The ID of the merged segment. */
   readonly segmentId: number
-  /** Dropped records had newer ones of their keys below this offset. */
+  /** Every removed record was superseded by a record below this offset. */
   readonly supersededBy: Offset
 }
 
-/** Rows to write and files that nothing names any more. */
+/** The row operations of a change, and the files that it makes obsolete. */
 export interface TablePlan {
   readonly operations: readonly KeyValueOperation[]
   readonly doomed: readonly number[]
-  /** There is more of the same to do, after the batch with this. */
+  /** True if the change is incomplete and continues in the next table batch. */
   readonly isPartial?: boolean
 }
 
-/** The table's view of one log. */
 export class LogTable {
   readonly logId: number
   start: Offset
@@ -62,16 +63,16 @@ export class LogTable {
   extentCount = 0
   settledThrough = 0
   segments: TableSegment[] = []
-  /** Compaction has gone through everything below. */
+  /** Everything below this offset is compacted. */
   cleanedTo: Offset
   /** See `PartitionLog.supersededBy`. */
   supersededBy: Offset
   /**
-   * Grows with every change of rows but appends, when it is planned and when it is written. So those who have read
-   * rows can tell whether these still hold.
+   * Incremented by every change other than an append, both when it is planned and when it is written. A reader of rows
+   * uses it to detect that they are stale.
    */
   version = 0
-  /** Extents of the last segment that its row sums up, as far as this process knows. */
+  /** The number of extents that the last segment's row summarizes, as far as this process knows. */
   #summedCount = 0
 
   constructor(logId: number, start: Offset) {
@@ -82,7 +83,7 @@ export class LogTable {
     this.supersededBy = start
   }
 
-  /** Adds extents at the end; the first one of a new segment seals the one before it. */
+  /** Appends extents. The first extent of a new segment seals the previous segment. */
   planExtents(extents: readonly Extent[], shared: SharedTally): TablePlan {
     const operations: KeyValueOperation[] = []
     for (const extent of extents) {
@@ -106,7 +107,7 @@ export class LogTable {
     return { operations, doomed: [] }
   }
 
-  /** Empties the log; it goes on at `offset`. `rows` are all its extents. */
+  /** Empties the log and restarts it at `offset`. `rows` must be all of its extent rows. */
   planRestart(offset: Offset, rows: readonly KeyValueEntry[], shared: SharedTally): TablePlan {
     for (const row of rows) removeShared(row, shared)
     const doomed = this.segments.map((segment) => segment.fileId)
@@ -120,7 +121,10 @@ export class LogTable {
     return { operations, doomed }
   }
 
-  /** Has rows name the copies of their extents, if it may, and no row of the log has changed since they were read. */
+  /**
+   * Points the rows at the copied extents, provided that `mayApply` is set and no row of the log has changed since they
+   * were read. Otherwise the copies become dead bytes.
+   */
   planRewrite(rewrite: Rewrite, mayTake: boolean, shared: SharedTally): TablePlan {
     const { version, from, to, rows, joined, cleanedTo } = rewrite
     const isTaken = mayTake && version === this.version
@@ -150,8 +154,8 @@ export class LogTable {
   }
 
   /**
-   * Cuts the log at `offset`. `rows` are its extents from the base of the segment that holds the
-   * offset on; `shortened` is what is left of the extent over the offset, if one is.
+   * Truncates the log at `offset`. `rows` are the extent rows from `segmentBaseBefore(offset)` on. `shortened` is what
+   * remains of the extent that spans the offset, if there is one.
    */
   planTruncation(
     offset: Offset,
@@ -195,13 +199,16 @@ export class LogTable {
     if (offset > this.supersededBy) this.supersededBy = offset
   }
 
-  /** The log starts at `offset` from now on. */
+  /** Advances the log start offset to `offset`. */
   moveStart(offset: Offset): void {
     if (offset > this.start) this.start = offset
     if (offset > this.cleanedTo) this.cleanedTo = offset
   }
 
-  /** How many segments lie wholly below the start; appends may still go to the last one, unless `mayDropLast`. */
+  /**
+   * Counts the segments that are entirely below the start offset. The last segment may still receive appends, so it is
+   * excluded unless `mayDropLast`.
+   */
   droppableCount(mayDropLast: boolean): number {
     const kept = this.segments.findIndex(({ next }) => next > this.start)
     const count = kept < 0 ? this.segments.length : kept
@@ -209,8 +216,8 @@ export class LogTable {
   }
 
   /**
-   * Removes some of the oldest extents, all of segments that go: a step from one sound state of the
-   * rows to another. `isLast`: there are no more, so the `count` oldest segments are empty now.
+   * Removes some of the oldest extents, all from segments that are being dropped. Each call leaves the rows consistent.
+   * `isLast` means that no such extents remain, so the `count` oldest segments are now empty.
    */
   planDrop(
     rows: readonly KeyValueEntry[],
@@ -244,18 +251,21 @@ export class LogTable {
     return { operations, doomed }
   }
 
-  /** The tail row as the plans so far leave it. */
+  /** Encodes the tail row as of the plans so far. */
   tail(): KeyValueEntry {
     const { logId, start, end, extentCount, settledThrough, cleanedTo, supersededBy } = this
     return tailRow({ logId, start, end, extentCount, settledThrough, cleanedTo, supersededBy })
   }
 
-  /** Where the segment begins that holds the record before `offset`; a truncation reads rows from there on. */
+  /**
+   * Returns the base offset of the segment that contains the record before `offset`. A truncation reads rows from
+   * there.
+   */
   baseOver(offset: Offset): Offset {
     return this.segments.findLast((segment) => segment.base < offset)?.base ?? this.start
   }
 
-  /** Which leader epoch starts at which offset, in what the table holds. */
+  /** Returns the leader epoch history of the records in the table. */
   epochs(): readonly EpochEntry[] {
     return this.segments.flatMap((segment) => segment.epochs)
   }
@@ -274,7 +284,7 @@ export class LogTable {
   }
 }
 
-/** Counts an extent into its segment. */
+/** Adds an extent to a segment's totals. */
 export function addToSegment(segment: TableSegment, extent: RunSummary): void {
   segment.next = extent.next
   if (segment.extentCount === 0) segment.firstTimestampMs = extent.maxTimestampMs
@@ -288,7 +298,7 @@ export function addToSegment(segment: TableSegment, extent: RunSummary): void {
     segment.epochs.push({ epoch: extent.epoch, startOffset: extent.first })
 }
 
-/** Counts the extent of a row out of its shared file; returns its bytes, or 0 when the row is damaged. */
+/** Subtracts a row's extent from its shared file. Returns the extent's length, or 0 if the row is corrupt. */
 function removeShared(row: KeyValueEntry, shared: SharedTally): number {
   const extent = decodeExtent(row)
   if (extent !== undefined) shared.remove(extent)

@@ -1,9 +1,10 @@
 /**
- * The snapshots of one log's idempotent producers: the newest in the table, the one before, and the last of
- * some earlier segments, so that a truncation finds one not far below. A snapshot waits in memory until the
- * table reaches its offset, and is written in that very batch: no crash leaves a snapshot of records that are
- * lost. It is valid while the record before its offset has the leader epoch that it names. At the log's start
- * there is no such record, so every cut of the log removes the snapshots above it.
+ * Stores the idempotent producer snapshots of one log. It keeps the newest, the previous one, and the last snapshot of
+ * a few earlier segments, so that one is available close below any recent truncation point.
+ *
+ * A snapshot waits in memory until the table reaches its offset, and is written in that same table batch. No crash can
+ * therefore leave a snapshot of lost records. A snapshot is valid while the record before its offset has the snapshot's
+ * leader epoch. At the log start there is no such record to check, so every truncation removes the snapshots above it.
  */
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { type EpochHistory } from '../../../core/record/epoch-history.ts'
@@ -13,44 +14,46 @@ import { put } from './log-table.ts'
 import { type ProducersSnapshot } from '../log-query.ts'
 import { producersRow } from './rows.ts'
 
-/** The part of a log that decides whether a snapshot is valid. */
+/** The log state that determines whether a snapshot is valid. */
 export interface LogRange {
   readonly start: Offset
   readonly end: Offset
   readonly epochs: EpochHistory
 }
 
-/** Snapshots that are kept besides the newest. */
+/** The number of snapshots kept in addition to the newest. */
 const keptCount = 4
 
 export class ProducersSnapshots {
   readonly #logId: number
-  /** In the table, by offset. */
+  /** The snapshots in the table, in offset order. */
   #kept: readonly ProducersSnapshot[]
-  /** Wait for the table, by offset: the one that it reaches first, and the newest. */
+  /**
+   * At most two snapshots that wait for the table, in offset order: the one that it will reach first, and the newest.
+   */
   #waiting: readonly ProducersSnapshot[] = []
-  /** Cut off: their rows go with the next batch. */
+  /** Truncated snapshots, whose rows the next table batch removes. */
   #gone: readonly ProducersSnapshot[] = []
 
-  /** `found` are those in the table. */
+  /** `stored` lists the snapshots that are already in the table. */
   constructor(logId: number, found: readonly ProducersSnapshot[] = []) {
     this.#logId = logId
     this.#kept = found
   }
 
-  /** The newest snapshot that is valid for the log. */
+  /** Returns the newest snapshot that is valid for the log. */
   newest(log: LogRange): ProducersSnapshot | undefined {
     return [...this.#kept, ...this.#waiting].findLast((snapshot) => isOf(log, snapshot))
   }
 
-  /** Keeps a snapshot until `reached`. */
+  /** Queues a snapshot until `planWrites` finds that the table has reached it. */
   offer(snapshot: ProducersSnapshot): void {
     this.#waiting = [...this.#waiting.slice(0, 1), snapshot]
   }
 
   /**
-   * Writes the newest snapshot that the table has reached, and removes those that are not needed any more, or were
-   * cut off. `log` is the log as the table has it.
+   * Returns the operations that write the newest snapshot that the table has reached, and that remove obsolete and
+   * truncated snapshots. `log` describes the log as the table sees it.
    */
   reached(log: LogRange, segmentOver: (end: Offset) => Offset): readonly KeyValueOperation[] {
     const isReached = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= log.end
@@ -75,13 +78,13 @@ export class ProducersSnapshots {
     return [...cutOff, ...removed, put(producersRow(this.#logId, newest))]
   }
 
-  /** True when only a snapshot that is not in the table yet covers the records below `start`. */
+  /** True if the records below `start` are covered only by a snapshot that is not yet in the table. */
   isAwaitedAt(start: Offset): boolean {
     const isEnough = ({ endOffset }: ProducersSnapshot): boolean => endOffset >= start
     return this.#waiting.some(isEnough) && !this.#kept.some(isEnough)
   }
 
-  /** Drops the snapshots beyond `end`, where the log is cut. */
+  /** Drops the snapshots beyond the truncation offset `end`. */
   cutTo(end: Offset): void {
     const isLeft = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= end
     this.#gone = [...this.#gone, ...this.#kept.filter((each) => !isLeft(each))]

@@ -1,6 +1,6 @@
 /**
- * Rows of the segment table besides extents. Each value ends with a CRC32C over its key and itself,
- * and starts with its format; a row that does not prove itself decodes to undefined.
+ * The types and codecs of all segment table rows except extents. Each value starts with a format version and ends with
+ * a CRC32C of the key and the value. A row that fails this check decodes to undefined.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -28,18 +28,22 @@ const roles: readonly LogRole[] = ['current', 'future', 'leaving']
 const reasons = [undefined, 'interval', 'corrupt'] as const
 
 /**
- * Why a log is unclean. `interval`: power was lost, maybe before its last writes were synced; `corrupt`:
- * records may be missing or damaged.
+ * Why a log is unclean. `interval`: the host lost power, possibly before the last writes were synced. `corrupt`:
+ * records may be missing or corrupt.
  */
 export type UncleanReason = 'interval' | 'corrupt'
 
 /**
- * `current`: the log is served. `future`: a copy that is on its way into this directory. `leaving`: about to
- * be replaced by a copy in another directory; it counts only when that copy turns out not to be `current`.
+ * A log's role in a move between directories.
+ *
+ * - `current`: the log is served.
+ * - `future`: the log is the destination of a move into this directory.
+ * - `leaving`: the log is about to be replaced by a copy in another directory. It is used only if that copy turns out
+ *   not to be `current`.
  */
 export type LogRole = 'current' | 'future' | 'leaving'
 
-/** Which partition a log id stands for, and how that log is kept. */
+/** Maps a log ID to its partition, and stores the log's configuration and status. */
 export interface LogRow {
   readonly logId: number
   readonly topicId: TopicId
@@ -48,85 +52,87 @@ export interface LogRow {
   readonly segmentBytes: number
   readonly role: LogRole
   /**
-   * Grows with each move between directories, and when a replica comes back to a partition of which a failed directory
-   * keeps an earlier log: of several logs of a partition the one with the greatest number counts.
+   * The copy number. If a broker has several logs of one partition, the highest number wins. It increases with each
+   * move between directories, and when a replica is recreated while a failed directory holds an earlier log.
    */
   readonly copy: number
-  /** Set until the controller has taken note. */
+  /** Set until the controller has recorded that the log is unclean. */
   readonly unclean: UncleanReason | undefined
-  /** The group that dropped it; the row stays until no live journal can name the log. */
+  /** The journal group that dropped the log. The row is kept until no live journal file can reference the log. */
   readonly droppedBy: number | undefined
 }
 
-/** The range of a log, and the last journal group whose records are in the table. */
+/** A log's offset range, and the last journal group whose records are in the table (`settledThrough`). */
 export interface TailRow {
   readonly logId: number
   readonly start: Offset
   readonly end: Offset
   readonly extentCount: number
   readonly settledThrough: number
-  /** Everything below was compacted. */
+  /** Everything below this offset is compacted. */
   readonly cleanedTo: Offset
   /** See `PartitionLog.supersededBy`. */
   readonly supersededBy: Offset
 }
 
-/** A segment of a log with the sum of its extents. */
+/** A segment of a log, with the totals of its extents. */
 export interface TableSegment {
-  /** Id of its own file. There may be none: its bytes can all lie in shared files. */
+  /**
+   * The ID of the segment's dedicated file. The file may not exist, because all of the bytes can be in shared files.
+   */
   readonly fileId: number
-  /** First offset of the extents that are there. */
+  /** The first offset of the remaining extents. */
   base: Offset
   next: Offset
   extentCount: number
   bytes: number
-  /** Greatest timestamp of its first extent. */
+  /** The maximum timestamp of the first extent. */
   firstTimestampMs: number
   maxTimestampMs: number
-  /** First offset of the first extent with that timestamp. */
+  /** The first offset of the first extent that has `maxTimestampMs`. */
   maxTimestampAt: Offset
   epochs: EpochEntry[]
 }
 
-/** A segment as its row has it. Without `isSealed` more extents may follow than the row sums up. */
+/** A decoded segment row. Unless `isSealed`, the segment may have more extents than the row summarizes. */
 export interface SegmentRow {
   readonly segment: TableSegment
   readonly isSealed: boolean
 }
 
-/** Count and checksum of the rows in one table batch. */
+/** The count and checksum of the rows in one table batch. */
 export interface BatchRow {
   readonly number: number
   readonly rowCount: number
   readonly rowsCrc: number
-  /** Batches from here up to this one have their rows. */
+  /** Every batch from this number up to `number` has a batch row. */
   readonly denseFrom: number
 }
 
-/** How far the scrubber is in its present pass. Times are wall times. */
+/** The scrubber's position in its current pass. Times are wall-clock times. */
 export interface ScrubCursor {
   readonly startedAtMs: number
-  /** When the last finished pass ended; absent before the first. */
+  /** When the last complete pass ended, or undefined if there has been none. */
   readonly lastEndedAtMs: number | undefined
-  /** Where it goes on. */
+  /** The log and offset at which the pass resumes. */
   readonly logId: number
   readonly next: Offset
-  /** Extents and bytes that this pass has read so far. */
+  /** The extents and bytes that this pass has read so far. */
   readonly extentCount: number
   readonly bytes: number
   readonly damagedCount: number
-  /** Damaged ranges that the last finished pass found. */
+  /** The number of corrupt ranges that the last complete pass found. */
   readonly lastDamagedCount: number
 }
 
-/** Bytes of batches in a file that logs share. */
+/** The byte counts of a shared segment file. */
 export interface SharedUse {
-  /** Bytes that extents still name. */
+  /** Bytes that extents still reference. */
   readonly live: number
   readonly written: number
 }
 
-/** The row of a log that is made now. */
+/** Returns the row of a newly created log. */
 export function newLogRow(
   logId: number,
   what: Pick<LogRow, 'topicId' | 'partition' | 'flush' | 'segmentBytes'> & {
@@ -205,7 +211,7 @@ export function decodeTailRow(entry: KeyValueEntry): TailRow | undefined {
   })
 }
 
-/** A segment without extents. */
+/** Returns a segment that has no extents. */
 export function emptySegment(fileId: number, base: Offset): TableSegment {
   const noTime = { firstTimestampMs: -1, maxTimestampMs: -1, maxTimestampAt: base }
   return { fileId, base, next: base, extentCount: 0, bytes: 0, ...noTime, epochs: [] }
@@ -312,17 +318,17 @@ export function decodeSharedRow(entry: KeyValueEntry): SharedUse | undefined {
   return decoded(entry, (reader) => ({ live: reader.int64(), written: reader.int64() }))
 }
 
-/** A file that is to go, whatever else happens. */
+/** Encodes the row that marks a file as obsolete, so that it is deleted even after a restart. */
 export function doomedRow(fileId: number): KeyValueEntry {
   return sealed(idKey('doomed', fileId), new ByteWriter(8).uint8(formatNumber))
 }
 
-/** Rows of whole logs may be missing: the controller has yet to take note. */
+/** Encodes the row that says that entire logs may be missing. It is kept until the controller has recorded that. */
 export function missingRow(): KeyValueEntry {
   return sealed(idKey('missing', 0), new ByteWriter(8).uint8(formatNumber))
 }
 
-/** True for a sound row of a file that is to go: a damaged key would name another file. */
+/** True if an obsolete-file row passes its CRC check. With a corrupt key, the wrong file would be deleted. */
 export function isDoomedRow(entry: KeyValueEntry): boolean {
   return decoded(entry, () => true) === true
 }

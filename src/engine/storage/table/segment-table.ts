@@ -1,10 +1,12 @@
 /**
- * The one writer of the segment table. Changes wait in one queue and go in order, many in one synced
- * batch; nobody waits for them on the path of an append, so they are gathered for a while. Each
- * batch carries its number as a row: a hole in the numbers shows that LevelDB lost one.
+ * The single writer of the segment table, the LevelDB index of a log directory. Changes are queued and written in
+ * order, many per synced batch. Appends never wait for the table, so changes can linger to form larger batches. Each
+ * batch writes its number as a row, and a gap in the numbers reveals that LevelDB lost a batch.
  *
- * Invariants: one batch in flight; batch numbers are dense; a change's journal entries are released
- * only after its batch was synced.
+ * Invariants:
+ * - One batch is in flight at a time.
+ * - Batch numbers are contiguous.
+ * - The journal entries that a change covers are released only after its batch is synced.
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { type Offset } from '../../../base/id.ts'
@@ -28,7 +30,7 @@ import { batchKey, extentKey, extentsFrom, idKey, rangeOfLog } from './keys.ts'
 import { put, remove, type LogTable, type Rewrite, type TablePlan } from './log-table.ts'
 import { batchRow, logRow, type LogRow } from './rows.ts'
 
-/** A change of one log. */
+/** A change to one log's rows. */
 export interface TableWork {
   readonly log: LogState
   readonly act:
@@ -40,38 +42,41 @@ export interface TableWork {
         readonly shortened: RunSummary | undefined
       }
     | { readonly type: 'restart'; readonly offset: Offset }
-    /** The log starts there, and whole segments below go; `mayDropLast`: no appends go to the last one. */
+    /**
+     * Advances the start offset and drops the segments below it. `mayDropLast`: the last segment receives no more
+     * appends.
+     */
     | { readonly type: 'start'; readonly offset: Offset; readonly mayDropLast: boolean }
-  /** The log's own row, where that changes, too. */
+  /** The log's row, if it changes too. */
   readonly row?: LogRow
-  /** Everything of the log in groups up to this one is reflected by it. */
+  /** With this change, the table covers all of the log's entries in journal groups up to this number. */
   readonly settledThrough?: number
-  /** Lives of the journal entries that it reflects, one an entry. */
+  /** The generation of each journal entry that the change covers. */
   readonly holds?: readonly JournalLife[]
 }
 
-/** A change of a log, or rows of none. */
+/** A change to one log, or raw row operations. */
 type QueuedWork = TableWork | { readonly rows: readonly KeyValueOperation[] }
 
-/** A file that no row names any more. */
+/** A segment file that no row references any more. */
 export interface DoomedFile {
   readonly fileId: number
   readonly delayMs: number
 }
 
-/** The parts that the users of the table are given. */
+/** The dependencies of the components that use the table. */
 export interface TableParts extends LifeParts {
   readonly table: SegmentTable
 }
 
-/** The table hands this to a new process, which goes on with it. */
+/** The recovered table state from which a new incarnation continues. */
 export interface FoundTable {
-  /** Number of the last batch, and from where on their rows are there. */
+  /** The number of the last batch. Batch rows exist from `denseFrom` up to this number. */
   readonly lastNumber: number
   readonly denseFrom: number
-  /** Files that no row names, and that are still there. */
+  /** Obsolete files that have not been deleted yet. */
   readonly doomed: readonly number[]
-  /** Rows of logs that are gone. Each stays until no journal file can name its log any more. */
+  /** The rows of dropped logs. Each is kept until no journal file can reference its log. */
   readonly dropped: readonly LogRow[]
 }
 
@@ -84,31 +89,31 @@ const gatherMs = 50
 const gatherCountMax = 256
 const batchWorksMax = 512
 /**
- * Rows of batch numbers that are kept: more than LevelDB's two log files of 1 MiB can hold, so a lost batch
- * shows.
+ * The number of batch rows to keep. It is more than LevelDB's two 1 MiB log files can hold, so a lost batch always
+ * leaves a visible gap.
  */
 const numberRowsKept = 16_384
 const scanCount = 1024
-/** A batch of more removals would hold up the event loop. */
+/** A batch with more deletions would block the event loop. */
 const dropRowsMax = 2048
-/** Rows between two looks at how long the event loop was held up. */
+/** The number of rows processed between checks of whether to yield to the event loop. */
 const pauseRowCount = 256
 
 export class SegmentTable {
   readonly store: KeyValueStore
-  /** Rings after each batch: files may be doomed, and bytes have died. */
+  /** Notified after each batch, which may have made files obsolete or bytes dead. */
   readonly written = new Bell()
   readonly #parts: SegmentTableParts
   readonly #writing: Coalescer
   readonly #queue: QueuedWork[] = []
   readonly #doomed: DoomedFile[]
-  /** By log id. */
+  /** Keyed by log ID. */
   readonly #dropped: Map<number, LogRow>
   #number: number
   #denseFrom: number
   readonly #arrival = new Bell()
   readonly #hurried = new Bell()
-  /** The queued rows have waited for more for long enough. */
+  /** True once the queued changes have lingered long enough. */
   #isGathered = false
 
   constructor(parts: SegmentTableParts) {
@@ -121,7 +126,7 @@ export class SegmentTable {
     this.#writing = new Coalescer(async () => this.#writeAll())
   }
 
-  /** Queues a change; it is written within 50 ms. */
+  /** Queues a change, which is written within 50 ms. */
   enqueue(work: QueuedWork): void {
     this.#queue.push(work)
     if ('log' in work) work.log.rowsFollow()
@@ -129,7 +134,7 @@ export class SegmentTable {
     if (this.#queue.length === gatherCountMax) this.hurry()
   }
 
-  /** Changes fields in the rows of logs; durable when it resolves. */
+  /** Updates fields in the rows of the given logs. The change is durable when this resolves. */
   async change(logs: readonly LogState[], fields: Partial<LogRow>): Promise<void> {
     for (const log of logs) {
       log.change(fields)
@@ -138,29 +143,29 @@ export class SegmentTable {
     await this.flushMarked()
   }
 
-  /** Writes all that is queued; synced when it resolves. */
+  /** Writes all queued changes. They are synced when this resolves. */
   async flush(): Promise<void> {
     await this.#writing.run()
   }
 
-  /** As `flush`, and names the batch in the commit mark: should LevelDB lose it, the next open sees that. */
+  /** Like `flush`, but also records the batch in the commit mark, so that the next open notices if LevelDB loses it. */
   async flushMarked(): Promise<void> {
     await this.flush()
     await this.#parts.mark.write()
   }
 
-  /** Hands over the files that no row names any more: whoever takes them removes them. */
+  /** Returns and clears the list of obsolete files. The caller must delete them. */
   takeDoomed(): readonly DoomedFile[] {
     return this.#doomed.splice(0)
   }
 
-  /** Writes what is queued without gathering more. */
+  /** Writes the queued changes without lingering. */
   hurry(): void {
     this.#isGathered = this.#queue.length > 0
     this.#hurried.ring()
   }
 
-  /** The first extents of a log that end after `from`, at most `countMax`. */
+  /** Returns up to `countMax` extents of a log that end after `from`, stopping at the first corrupt row. */
   async extentsAt(logId: number, from: Offset, countMax: number): Promise<readonly Extent[]> {
     const rows = await this.store.scan(extentsFrom(logId, from), countMax)
     const extents: Extent[] = []
@@ -172,7 +177,7 @@ export class SegmentTable {
     return extents
   }
 
-  /** The first extent of a log that ends after `from` and whose row is sound. */
+  /** Returns the first extent of a log that ends after `from` and has a valid row. */
   async nextSound(logId: number, from: Offset): Promise<Extent | undefined> {
     const cursor = this.store.cursor(extentsFrom(logId, from))
     try {
@@ -187,7 +192,7 @@ export class SegmentTable {
     }
   }
 
-  /** Writes what is queued, gathered for 50 ms unless there is much of it, until `signal` aborts. */
+  /** Writes queued changes until `signal` aborts, lingering for 50 ms unless the queue is long. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, guard } = this.#parts
     const timeout = { clock, ms: gatherMs }
@@ -202,7 +207,7 @@ export class SegmentTable {
       }
   }
 
-  /** Writes what is queued now; what comes meanwhile is gathered again. */
+  /** Writes the changes that are queued now. Changes that arrive meanwhile linger again. */
   async #writeAll(): Promise<void> {
     const { guard } = this.#parts
     let left = this.#queue.length
@@ -210,9 +215,8 @@ export class SegmentTable {
   }
 
   /**
-   * Writes one batch with the works at the head of the queue; returns how many are done. A work that has to
-   * read rows of its log waits for the next batch when this one changes that log: changed rows cannot be read
-   * yet.
+   * Writes one batch from the head of the queue, and returns the number of completed changes. A change that must read
+   * its log's rows waits for the next batch if this batch modifies that log, because unwritten rows cannot be read.
    */
   async #writeOne(countMax: number): Promise<number> {
     const works: QueuedWork[] = []
@@ -224,7 +228,7 @@ export class SegmentTable {
     let isPartial = false
     for (const work of this.#queue.slice(0, Math.min(batchWorksMax, countMax))) {
       if ('rows' in work) {
-        // One by one: there may be more than fit as arguments of a call.
+        // Push one at a time, because spreading a long array could exceed the argument limit.
         for (const operation of work.rows) operations.push(operation)
         works.push(work)
         continue
@@ -262,7 +266,7 @@ export class SegmentTable {
   async #plan({ log, act }: TableWork, shared: SharedTally): Promise<TablePlan> {
     const { table, logId } = log
     if (act.type === 'extents') return table.planExtents(act.extents, shared)
-    // A cut under way has looked at the rows that would be replaced.
+    // Apply a rewrite only to an open log: a truncation in progress has already read the rows that would be replaced.
     if (act.type === 'rewrite') return table.planRewrite(act.rewrite, log.phase === 'open', shared)
     let gone = rangeOfLog('quarantine', logId)
     let plan: TablePlan
@@ -277,12 +281,12 @@ export class SegmentTable {
       plan = await this.#planStart(table, act, shared)
       gone = { ...gone, to: extentKey('quarantine', logId, table.start) }
     }
-    // Other records will take the offsets of what is cut off.
+    // Remove the quarantine rows of the removed range, because other records may reuse its offsets.
     const quarantine = await allRows(this.store, gone)
     return { ...plan, operations: [...plan.operations, ...quarantine.map(remove)] }
   }
 
-  /** Plans one batch of a start move: the new start, and the removal of up to 2048 rows of segments below it. */
+  /** Plans one batch of a start offset change: the new start, and the removal of up to 2048 extent rows below it. */
   async #planStart(
     table: LogTable,
     act: { readonly offset: Offset; readonly mayDropLast: boolean },
@@ -298,7 +302,7 @@ export class SegmentTable {
     return { ...table.planDrop(rows, { count, isLast }, shared), isPartial: !isLast }
   }
 
-  /** Removes the rows of dropped logs, these and earlier ones, that no journal file names any more. */
+  /** Removes the rows of all dropped logs that no journal file references any more. */
   #forgetDropped(changed: ReadonlySet<LogState>): readonly KeyValueOperation[] {
     for (const { phase, row } of changed) if (phase === 'dropped') this.#dropped.set(row.logId, row)
     const { rings } = this.#parts.mark.state()
@@ -342,7 +346,7 @@ export class SegmentTable {
   }
 }
 
-/** All rows in a range. */
+/** Reads all rows in a key range. */
 export async function allRows(
   store: KeyValueStore,
   range: KeyRange,
@@ -359,7 +363,10 @@ export async function allRows(
   return rows
 }
 
-/** The rows that every change of a log writes anew: its tail, and the snapshots of producers that the table has reached. */
+/**
+ * Returns the rows that every change to a log rewrites: its tail row, and any producer snapshot that the table has
+ * reached.
+ */
 function rowsOf({
   phase,
   table,

@@ -1,10 +1,12 @@
 /**
- * Compacts the sealed segments of one log: notes the newest offset of each key in the dirty stretch, then copies
- * what survives of neighbouring segments, which become one. Neighbours are replaced oldest first, so that the older
- * values of a key are gone before its tombstone may be. `cleanedTo` moves with the last ones alone: after a crash in
- * between, compaction starts over and finds less to do.
+ * Log compaction for the sealed segments of one log, like Kafka's `Cleaner`. The first pass maps each key in the dirty
+ * range to its newest offset. The second pass copies the surviving records of each group of adjacent segments into one
+ * merged segment.
  *
- * Invariants: the active segment is never touched; what is copied was proven by its CRC first.
+ * Groups are replaced oldest first, so a key's older values are gone before its tombstone can be removed. `cleanedTo`
+ * advances only with the last group. After a crash before that, compaction starts over and has less to do.
+ *
+ * Invariants: the active segment is never modified, and every batch passes its CRC check before it is copied.
  */
 import { type Offset } from '../../../base/id.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
@@ -48,8 +50,8 @@ interface CleanerParts extends TableParts {
 }
 
 /**
- * Compacts a log as planned. Rejects with `StorageFault`: `closed` when it was aborted or the log
- * was cut meanwhile, `corrupt` when what is there cannot be read; the log is as good as before then.
+ * Runs a compaction task. Rejects with a `StorageFault`: `closed` if the task was aborted or the log was truncated
+ * meanwhile, `corrupt` if existing data cannot be read. The log stays valid after a failure.
  */
 export async function clean(
   parts: CleanerParts,
@@ -60,16 +62,16 @@ export async function clean(
   return parts.mover.alone(log, async () => new Cleaning(parts, log, task).run())
 }
 
-/** A stretch of sealed neighbours that become one segment. */
+/** Adjacent sealed segments that are merged into one. */
 interface Neighbours {
   readonly base: Offset
   readonly next: Offset
-  /** Below this the newest record of each key is known. */
+  /** The offset map is complete below this offset. */
   readonly upTo: Offset
   readonly segmentId: number
 }
 
-/** One compaction of one log. */
+/** One compaction run on one log. */
 class Cleaning {
   readonly #parts: CleanerParts
   readonly #log: LogState
@@ -91,7 +93,7 @@ class Cleaning {
 
   async run(): Promise<CompactionResult> {
     const { from, segmentBytes } = this.#task
-    // `log.table` has segments already whose rows cannot be read yet: those are left out.
+    // `log.table` may already list segments whose rows are not yet readable. Exclude them.
     const upTo = Math.min(this.#task.upTo, this.#log.tableEnd)
     const sealed = this.#log.table.segments.slice(0, -1).filter(({ next }) => next <= upTo)
     const last = sealed.at(-1)
@@ -108,7 +110,9 @@ class Cleaning {
     return { cleanedTo: noted, bytesBefore, bytesAfter }
   }
 
-  /** Notes the newest offset of each key; returns up to where the keys had room in memory. */
+  /**
+   * Maps each key to its newest offset. Returns the offset reached, which is earlier than planned if the map fills up.
+   */
   async #noteKeys(sealed: readonly TableSegment[], from: Offset): Promise<Offset> {
     let noted = from
     for (const segment of sealed) {
@@ -123,7 +127,7 @@ class Cleaning {
     return noted
   }
 
-  /** Copies what survives of neighbours and replaces them by it; returns its bytes. */
+  /** Replaces a group of segments with a copy of their surviving records. Returns the size of the copy. */
   async #rewrite(
     segments: readonly TableSegment[],
     upTo: Offset,
@@ -154,7 +158,10 @@ class Cleaning {
     }
   }
 
-  /** Gathers what survives into runs of one leader epoch, each of which covers all from the end of the one before. */
+  /**
+   * Copies the surviving batches as runs of one leader epoch. Each run covers the offsets from the end of the previous
+   * run.
+   */
   async #copy(
     group: Neighbours,
     copies: Copies,
@@ -208,7 +215,7 @@ class Cleaning {
     return { from, bytes, hasChanged }
   }
 
-  /** A batch as it is after compaction; undefined when it is gone. */
+  /** Returns the compacted form of a batch, or undefined if the batch is removed. */
   async #leftOf(
     batch: Uint8Array,
     rules: SurvivalRules,
@@ -226,8 +233,8 @@ class Cleaning {
   }
 
   /**
-   * Walks the records of a batch; undefined when its body is not records, whatever its producer meant: it
-   * stays as it is.
+   * Decompresses a batch and runs `walk` over its records. Returns undefined if the body cannot be decoded, in which
+   * case the batch is kept unchanged.
    */
   async #whenReadable<T>(
     batch: Uint8Array,
@@ -249,14 +256,14 @@ class Cleaning {
     }
   }
 
-  /** The batches between two offsets, each checked by its CRC; their extents are added to `read`. */
+  /** Yields the CRC-verified batches between two offsets, and adds their extents to `read`. */
   async *#batchesOf(from: Offset, to: Offset, read: Extent[]): AsyncGenerator<Uint8Array, void> {
     const { throttle, signal } = this.#task
     const { table, reader } = this.#parts
     for (let at = from; at < to;) {
       const extents = await table.extentsAt(this.#log.logId, at, extentsPerScan)
       const last = extents.at(-1)
-      if (last === undefined) throw this.#isOver('has no row where there was one')
+      if (last === undefined) throw this.#isOver('lost an extent row during compaction')
       for (const extent of extents.filter(({ next }) => next <= to)) {
         await throttle.take(extent.length, signal)
         this.#assertGoesOn()
@@ -273,7 +280,7 @@ class Cleaning {
 
   #assertGoesOn(): void {
     this.#parts.guard.assertWritable()
-    if (this.#task.signal.aborted) throw this.#isOver('is compacted another time')
+    if (this.#task.signal.aborted) throw this.#isOver('had its compaction aborted')
     if (this.#log.phase === 'dropped') throw this.#isOver('was dropped')
   }
 

@@ -1,4 +1,4 @@
-/** The task that `PartitionLog.compact` is given, and its result. */
+/** The argument and result types of `PartitionLog.compact`. */
 import { type Offset } from '../../../base/id.ts'
 import { type BatchEnds } from '../../../core/replica/compaction.ts'
 import { type CompactionPlan } from '../../../core/replica/compaction-plan.ts'
@@ -7,29 +7,28 @@ import { type Compressor } from '../../ports/compressor.ts'
 import { type Throttle } from '../../runtime/throttle.ts'
 
 export interface CompactionTask extends Pick<CompactionPlan, 'from' | 'upTo'> {
-  /** Milliseconds since the Unix epoch. */
+  /** The current time, in milliseconds since the Unix epoch. */
   readonly nowMs: number
   readonly deleteRetentionMs: number
-  /** Tombstones stay, however old. */
+  /** Retains tombstones regardless of their age. */
   readonly keepsTombstones?: boolean
-  /** Neighbours are joined up to this size. */
+  /** Adjacent segments are merged up to this size. */
   readonly segmentBytes: number
-  /** Memory for the keys. */
+  /** The memory limit of the map from keys to offsets. */
   readonly keysBytesMax: number
-  /** Seed for the hashes of keys. Producers do not know it, so they cannot choose keys that collide. */
+  /** The seed for key hashes. Producers do not know it, so they cannot choose keys that collide. */
   readonly seed: number
   readonly producerEnd: BatchEnds['producerEnd']
-  /** Transactions that were aborted below `upTo`: their records go. */
+  /** The aborted transactions below `upTo`, whose records are removed. */
   readonly aborted?: readonly AbortedRange[]
   readonly compressor: Compressor
-  /** Slows the compaction down by the bytes that it reads and writes. */
+  /** Limits the rate at which compaction reads and writes bytes. */
   readonly throttle: Throttle
   readonly signal: AbortSignal
 }
 
-/** The result of a compaction. */
 export interface CompactionResult {
-  /** Everything below is compacted; it can be less than was asked for, when the keys had no room. */
+  /** Everything below this offset is compacted. It is lower than requested if the offset map filled up. */
   readonly cleanedTo: Offset
   readonly bytesBefore: number
   readonly bytesAfter: number

@@ -1,7 +1,7 @@
 /**
- * Wins back the room that dead bytes take in shared files: what is still needed of files that are at least
- * half dead is copied to another one, log by log, and the old files go. It begins when that frees a whole
- * file's size, so the waste stays bounded, and each byte copied frees at least one more.
+ * Reclaims dead space in shared segment files. The live extents of files that are at least half dead are copied to
+ * another file, log by log, after which the old files are deleted. Evacuation starts once it can free a full file's
+ * worth of space, so waste stays bounded and each copied byte frees at least one dead byte.
  */
 import { StorageFault } from '../../ports/fault.ts'
 import { Bell } from '../../runtime/bell.ts'
@@ -15,7 +15,7 @@ import { type Extent } from '../table/extent.ts'
 import { type Mover, type MoverParts } from './mover.ts'
 
 const extentsPerScan = 256
-/** Producers and consumers do not notice that. */
+/** A rate that does not noticeably affect producers and consumers. */
 const bytesPerSecond = 64 * 1024 * 1024
 
 interface EvacuationParts extends MoverParts {
@@ -27,7 +27,7 @@ interface EvacuationParts extends MoverParts {
 
 interface Task {
   readonly fileIds: ReadonlySet<number>
-  /** Bytes by file. */
+  /** The live bytes that could not be read, by file ID. */
   readonly unreadable: Map<number, number>
   readonly signal: AbortSignal
 }
@@ -43,7 +43,10 @@ export class Evacuation {
     this.#turns = new Turns(parts.clock)
   }
 
-  /** Looks after each table batch, which is when bytes die, and when the disk fills up, until `signal` aborts. */
+  /**
+   * Checks for work after each table batch, which is when bytes become dead, and when the disk's space level changes.
+   * Runs until `signal` aborts.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { guard, shared, writers, table, disk } = this.#parts
     while (!signal.aborted && guard.isWritable()) {
@@ -56,14 +59,14 @@ export class Evacuation {
 
   async #evacuate(task: Task): Promise<void> {
     const { shared, logs, mover } = this.#parts
-    // A log that is being compacted comes last: its turn may take long to come.
+    // Handle logs that are being compacted last, because waiting for them can take a long time.
     const rank = (log: LogState): number => (mover.isBusy(log) ? 1 : 0)
     for (const log of [...logs].sort((left, right) => rank(left) - rank(right)))
       await mover.alone(log, async () => this.#empty(log, task))
     shared.evacuated(task.fileIds, task.unreadable)
   }
 
-  /** Moves what a log has in these files. */
+  /** Moves one log's extents out of the task's files. */
   async #empty(log: LogState, { fileIds, unreadable, signal }: Task): Promise<void> {
     const { table, guard, mover } = this.#parts
     for (let at = log.start; at < log.tableEnd && log.phase !== 'dropped';) {
@@ -71,7 +74,7 @@ export class Evacuation {
       const copies = mover.copy(log)
       const extents = await table.extentsAt(log.logId, at, extentsPerScan)
       const last = extents.at(-1)
-      if (last === undefined) return // its row is damaged: whoever reads it sees to that
+      if (last === undefined) return // The row is corrupt. The next reader will quarantine the range.
       const copied: Extent[] = []
       for (const extent of extents) {
         if (!fileIds.has(extent.fileId)) continue
@@ -90,7 +93,7 @@ export class Evacuation {
     }
   }
 
-  /** Undefined when it cannot be read: it stays where it is. */
+  /** Returns undefined if the extent is unreadable, in which case it stays where it is. */
   async #bytesOf(log: LogState, extent: Extent): Promise<Uint8Array | undefined> {
     try {
       return await this.#parts.reader.bytesOfExtent(log, extent, true)

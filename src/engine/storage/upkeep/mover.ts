@@ -1,9 +1,10 @@
 /**
- * Moves records of logs to other places, for compaction, which leaves some of them out, and for the evacuation of
- * files that are mostly dead. The copies are written to shared files and synced. Then one table batch has the rows
- * name them, and the old bytes are dead: a crash before it leaves the old rows, and dead copies.
+ * Copies a log's extents to a new location, for compaction and for the evacuation of mostly dead files. The copies are
+ * written to shared files and synced. One table batch then points the rows at them, which makes the old bytes dead. A
+ * crash before that batch leaves the old rows intact and the copies dead.
  *
- * Invariant: copies replace what was read only if no row of the log has changed since, but for appends.
+ * Invariant: the copies replace the originals only if no row of the log has changed since it was read, apart from
+ * appends.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type KeyValueOperation } from '../../ports/key-value-store.ts'
@@ -30,12 +31,12 @@ export class Mover {
     this.#parts = parts
   }
 
-  /** Runs `work`, which moves records of a log, when no other such work for the log runs. */
+  /** Runs `work` once no other rewrite of the log is running. */
   async alone<T>(log: LogState, work: () => Promise<T>): Promise<T> {
     while (this.#busy.has(log)) await log.changed.wait()
     this.#busy.add(log)
     try {
-      await this.#parts.table.flush() // what was changed before is where its row says
+      await this.#parts.table.flush() // Make the rows of earlier changes readable.
       return await work()
     } finally {
       this.#busy.delete(log)
@@ -43,18 +44,18 @@ export class Mover {
     }
   }
 
-  /** True while such work runs. */
+  /** True while a rewrite of the log is running. */
   isBusy(log: LogState): boolean {
     return this.#busy.has(log)
   }
 
-  /** Begins to copy records of a log, whose rows are read from now on. */
+  /** Starts a copy. Call this before reading the rows to be replaced, because it captures the table version. */
   copy(log: LogState): Copies {
     return new Copies(this.#parts, log)
   }
 }
 
-/** Runs of one log on their way to another place, until `replace` or `giveUp`. */
+/** Collects the copied runs of one log until `replace` or `discard` is called. */
 export class Copies {
   readonly #parts: MoverParts
   readonly #log: LogState
@@ -71,7 +72,7 @@ export class Copies {
     this.#version = log.table.version
   }
 
-  /** Copies a run, which belongs to this segment of its log from now on. */
+  /** Copies a run and assigns it to the given segment. */
   async add(run: RunSummary, slices: readonly Uint8Array[], segmentId: number): Promise<void> {
     if (this.#bytes + run.length > extentBytesMax) await this.#write()
     this.#runs.push({ run, segmentId })
@@ -79,7 +80,9 @@ export class Copies {
     this.#bytes += run.length
   }
 
-  /** Puts the copies in the place of `from`; false when rows of the log have changed since, and all stays as it was. */
+  /**
+   * Replaces the extents in `from` with the copies. Returns false, and changes nothing, if the log's rows have changed.
+   */
   async replace(
     from: readonly Extent[],
     more: Pick<Rewrite, 'joined' | 'cleanedTo'> = {},
@@ -110,7 +113,7 @@ export class Copies {
     })
   }
 
-  /** Nothing is replaced, unless that is done already: the copies are dead. */
+  /** Marks the copies as dead. Does nothing after `replace`. */
   async giveUp(): Promise<void> {
     if (this.#handles.size === 0 || !this.#parts.guard.isWritable()) return
     await this.#finish({ version: -1, from: [], to: this.#to, rows: [], isTaken: false })

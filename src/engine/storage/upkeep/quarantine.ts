@@ -1,7 +1,7 @@
 /**
- * Takes a damaged range of a log out of service, for those who find it: readers and the scrubber. A synced row
- * says so before the finder goes on, so that no restart serves the range again; then memory says so. The bytes
- * stay where they are, and the offsets stay in the log.
+ * Takes a corrupt range of a log out of service when a reader or the scrubber finds it. A quarantine row is synced
+ * before the caller continues, so that no restart serves the range again, and only then is memory updated. The bytes
+ * stay on disk, and the offsets remain part of the log.
  */
 import { type DamagedRange, type LogState, nameOf } from '../log/log-state.ts'
 import { extentRow, type Extent } from '../table/extent.ts'
@@ -9,7 +9,9 @@ import { extentKey } from '../table/keys.ts'
 import { put } from '../table/log-table.ts'
 import { type TableParts } from '../table/segment-table.ts'
 
-/** Without `extent` the row of the range is missing in the table; the quarantine row is empty then. */
+/**
+ * Quarantines a range. Omit `extent` if the range's extent row is missing, in which case the quarantine row is empty.
+ */
 export async function quarantine(
   { table, telemetry, guard }: TableParts,
   log: LogState,
@@ -23,7 +25,7 @@ export async function quarantine(
     table.enqueue({ rows: [put({ key: extentKey('quarantine', logId, next - 1), value })] })
     if (extent === undefined) log.lostRow()
     const written = extent === undefined ? table.change([log], {}) : table.flush()
-    await written.catch(() => undefined) // a failed write is the directory's failure, told there
+    await written.catch(() => undefined) // A failed write fails the directory and is reported there.
   }
   if (layout === log.layout) log.foundDamage(range)
 }

@@ -1,10 +1,10 @@
 /**
- * Reads and checks everything that the table names once in `log.scrub.interval.ms`: damage is found while
- * another replica still has the records, not when somebody asks for them. It makes one small read at a time,
- * spread evenly over the interval, and keeps its place in a row of the table, where a restart goes on. The
- * reader quarantines what it finds; the broker sees to the rest.
+ * Verifies all data that the table references once per `log.scrub.interval.ms`, so that bit rot is found while another
+ * replica still has the records. The scrubber issues one small read at a time, paced evenly over the interval, and
+ * saves its cursor in the table so that a restart resumes the pass. `LogReader` quarantines corrupt ranges, and the
+ * broker repairs the replica.
  *
- * Invariant: a pass ends when all that lay on disk at its beginning, and still does, was read.
+ * Invariant: a pass ends only after it has read all data that was on disk when it began and is still there.
  */
 import { offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -23,7 +23,7 @@ interface ScrubberParts extends TableParts {
 }
 
 const readBytes = 256 * 1024
-/** 16 MiB a second, however late the scrubber is: more would slow readers down. */
+/** At most 16 MiB/s, however far behind the scrubber is. A higher rate would slow down readers. */
 const bytesPerMsMax = (16 * 1024 * 1024) / 1000
 const sleepMsMax = 60 * 60 * 1000
 const saveMs = 60_000
@@ -32,7 +32,7 @@ const triesMax = 3
 export class Scrubber {
   readonly #parts: ScrubberParts
   #cursor: ScrubCursor | undefined
-  /** When the pass is to end, by the monotonic clock. */
+  /** When the current pass should end, by the monotonic clock. */
   #endsAtMs = 0
   #savedAtMs = 0
   #isSaved = true
@@ -41,12 +41,12 @@ export class Scrubber {
     this.#parts = parts
   }
 
-  /** How far it is; undefined while it never began. */
+  /** Returns the cursor, or undefined if the scrubber has not started. */
   progress(): ScrubCursor | undefined {
     return this.#cursor
   }
 
-  /** Scrubs, pass after pass, until `signal` aborts. */
+  /** Runs one pass after another until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { table, clock, settings } = this.#parts
     if (settings.scrubIntervalMs <= 0) return
@@ -59,7 +59,7 @@ export class Scrubber {
     while (await this.#pass(this.#cursor, signal)) this.#cursor = this.#finished(this.#cursor)
   }
 
-  /** Remembers how far it came, with the next table batch. */
+  /** Queues the cursor for the next table batch. */
   save(): void {
     if (this.#cursor === undefined || this.#isSaved) return
     this.#isSaved = true
@@ -67,7 +67,9 @@ export class Scrubber {
     this.#parts.table.enqueue({ rows: [put(scrubRow(this.#cursor))] })
   }
 
-  /** True when everything from the cursor on was read and the period is over. */
+  /**
+   * Returns true once everything from the cursor on has been read and the interval has elapsed, or false if stopped.
+   */
   async #pass(from: ScrubCursor, signal: AbortSignal): Promise<boolean> {
     const logs = [...this.#parts.logs]
       .filter(({ logId }) => logId >= from.logId)
@@ -92,7 +94,7 @@ export class Scrubber {
     return this.#pause({ left: 0, step: 1, bytes: 0 }, signal)
   }
 
-  /** Sleeps for the next step's share of the interval; false when the scrubber has to stop. */
+  /** Sleeps for the next step's share of the interval. Returns false if the scrubber must stop. */
   async #pause(
     { left, step, bytes }: { readonly left: number; readonly step: number; readonly bytes: number },
     signal: AbortSignal,

@@ -1,7 +1,7 @@
 /**
- * Settling: what the journal holds of logs is written to a file that they share, synced, and then
- * named by the table, so that the journal file can go. Many logs at once: a write and a sync for
- * each would cost more than its bytes. A log waits in the queue at most once.
+ * Checkpoints the journal, so that its files can be reused. The batches that only the journal holds are written to a
+ * shared segment file, synced, and then indexed in the table. Each round covers many logs, because a write and an fsync
+ * per log would cost more than the data itself. A log is queued at most once.
  */
 import { present } from '../../../base/assert.ts'
 import { Bell } from '../../runtime/bell.ts'
@@ -15,19 +15,18 @@ import { type Extent } from '../table/extent.ts'
 import { type TableParts } from '../table/segment-table.ts'
 
 /**
- * Largest round. The journal's next write waits behind its sync: with 4 MiB one append in eight took over 8
- * ms, with 1 MiB one in thirty.
+ * The size limit of a round. The journal's next write waits behind the round's fsync: with 4 MiB rounds one append in
+ * eight took over 8 ms, and with 1 MiB one in thirty.
  */
 const roundBytesMax = 1024 * 1024
 /**
- * A round starts when the waiting logs together hold 16 × `settleBytes`. Started for each log alone, a few
- * busy logs cost 75 syncs a second, and 20 000 records a second on three brokers were answered in 80 to 110
- * ms instead of 50 to 80.
+ * A round starts when the queued logs together hold 16 × `settleBytes`. With a round per log, a few busy logs cost 75
+ * fsyncs per second, and the latency at 20,000 records/s on three brokers was 80 to 110 ms instead of 50 to 80 ms.
  */
 const roundWorth = 16
-/** Longest wait for a full round. */
+/** The maximum time to wait for a full round. */
 const patienceMs = 100
-/** More logs in a round would hold up the event loop. */
+/** More logs in one round would block the event loop. */
 const roundLogsMax = 256
 
 interface SettlerParts extends TableParts {
@@ -37,7 +36,7 @@ interface SettlerParts extends TableParts {
   readonly interval: IntervalFlush
 }
 
-/** The part of one log in a round. */
+/** One log's contribution to a round. */
 interface LogInRound {
   readonly log: LogState
   readonly held: readonly HeldEntry[]
@@ -51,9 +50,9 @@ export class Settler {
   readonly #queue = new Set<LogState>()
   readonly #settling = new Set<LogState>()
   readonly #arrival = new Bell()
-  /** Rings when there is enough for a round. */
+  /** Notified when there is enough data for a round. */
   readonly #due = new Bell()
-  /** The logs that wait are to be settled at once, however little they hold. */
+  /** True if the queued logs must be checkpointed immediately, however little data they have. */
   #isUrgent = false
   #unsettledBytes = 0
 
@@ -61,34 +60,40 @@ export class Settler {
     this.#parts = parts
   }
 
-  /** Bytes that the journal holds and the table has no place for yet. */
+  /** The bytes that are in the journal but not yet in a segment file. */
   get unsettledBytes(): number {
     return this.#unsettledBytes
   }
 
-  /** The journal has taken in so many more bytes. */
+  /** Counts bytes that were added to the journal. */
   holdsMore(bytes: number): void {
     this.#unsettledBytes += bytes
   }
 
-  /** Whether logs wait that are to be settled soon. */
+  /** True while urgent checkpoints are queued. */
   get isBehind(): boolean {
     return this.#isUrgent
   }
 
-  /** True while what the journal held of a log is being written to a file. */
+  /** True while a log's held entries are being written to a segment file. */
   isSettling(log: LogState): boolean {
     return this.#settling.has(log)
   }
 
-  /** Settles a log soon, unless an operation has it for itself, which asks again at its end. */
+  /**
+   * Queues an urgent checkpoint. Does nothing during an exclusive operation on the log, which calls this again when it
+   * ends.
+   */
   settleSoon(log: LogState): void {
     this.#enqueue(log)
     this.#isUrgent ||= this.#queue.has(log)
     this.#wake()
   }
 
-  /** Settles soon all logs of which the journal holds anything; with `lives`, of those alone. */
+  /**
+   * Queues an urgent checkpoint of every log that has held entries. With `generations`, only of the logs whose oldest
+   * entry is in one of them.
+   */
   settleAllSoon(lives?: readonly JournalLife[]): void {
     for (const log of this.#parts.logs) {
       const [oldest] = log.held
@@ -98,13 +103,13 @@ export class Settler {
     this.#wake()
   }
 
-  /** Settles a log when there is enough for a round, of it and of others, or after a while. */
+  /** Queues a checkpoint, which runs once there is enough data for a round or the linger time has passed. */
   settleInTime(log: LogState): void {
     this.#enqueue(log)
     this.#wake()
   }
 
-  /** Settles what waits until `signal` aborts: when there is enough for a round, or after a while. */
+  /** Runs rounds until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, guard } = this.#parts
     while (!signal.aborted && guard.failure() === undefined)
@@ -129,7 +134,7 @@ export class Settler {
     if (this.#hasRound()) this.#due.ring()
   }
 
-  /** Whether there is enough for a round, or for a good part of a segment. */
+  /** True if a checkpoint is urgent, there is enough data for a round, or one log holds a quarter of a segment. */
   #hasRound(): boolean {
     if (this.#isUrgent) return true
     let bytes = 0
@@ -140,7 +145,7 @@ export class Settler {
     return bytes >= roundWorth * this.#parts.settings.settleBytes
   }
 
-  /** Settles all that the journal holds of logs now; their rows are queued when this resolves. */
+  /** Checkpoints all held entries of the given logs now. Their rows are queued when this resolves. */
   async settle(logs: readonly LogState[]): Promise<void> {
     for (;;) {
       this.#parts.guard.assertSound()
@@ -152,13 +157,13 @@ export class Settler {
     }
   }
 
-  /** Resolves when the rows of everything that is placed can be read. */
+  /** Resolves when the rows of all of the log's placed extents are readable. */
   async publish(log: LogState): Promise<void> {
     await this.#parts.interval.syncWaiting(log)
     await this.#parts.table.flush()
   }
 
-  /** The table reflects a cut: what the journal held of the log is of no use any more. */
+  /** Stops counting held entries that a truncation or a direct write has made obsolete. */
   forget(held: readonly HeldEntry[]): void {
     this.#holdsLess(held.reduce((sum, { bytes }) => sum + bytes, 0))
   }
@@ -179,7 +184,7 @@ export class Settler {
     )
   }
 
-  /** `isDurable`: what is written is synced at once; else `IntervalFlush` syncs it later. */
+  /** With `isDurable`, the data is synced immediately. Otherwise `IntervalFlush` syncs it later. */
   async #settleRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
     const shares = logs.map(shareOf)
     for (const log of logs) this.#settling.add(log)
@@ -224,7 +229,7 @@ export class Settler {
   }
 }
 
-/** The first of these logs, as many as one write is good for. */
+/** Returns as many of the first logs as fit into one round. */
 function roundOf(logs: Iterable<LogState>): readonly LogState[] {
   const round: LogState[] = []
   let bytes = 0
@@ -237,9 +242,9 @@ function roundOf(logs: Iterable<LogState>): readonly LogState[] {
 }
 
 /**
- * Takes out of a log what the journal holds of it. Records that came further apart than a segment may be old go into
- * segments of their own: else the old ones of a small log would never be in a closed segment, where they are compacted
- * and deleted.
+ * Takes a log's held entries for a round. Entries that arrived more than `segmentMs` apart go into separate rounds, and
+ * so into separate segments. Otherwise the old records of a low-volume log would never reach a sealed segment, where
+ * they can be compacted and deleted.
  */
 function shareOf(log: LogState): LogInRound {
   log.begin()
