@@ -57,7 +57,7 @@ export interface SdkClientOptions extends ClientOptions {
         readonly token: string | (() => string | Promise<string>)
       }
   /**
-   * Triggers a young-generation garbage collection after every 8 MiB received, which avoids full collections while a
+   * Triggers a young-generation garbage collection after every 8 MiB fetched, which avoids full collections while a
    * consumer reads a backlog. With `false`, this client never triggers a collection or sets a V8 flag. Default: `true`.
    */
   readonly forceGarbageCollection?: boolean

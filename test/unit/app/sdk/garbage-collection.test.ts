@@ -2,20 +2,27 @@
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
-import { serve } from '../../edge/grpc/fixture.ts'
+import { offset, partitionIndex } from '../../../../src/base/id.ts'
+import { serve, topic } from '../../edge/grpc/fixture.ts'
 
 test.each([
   [{}, true],
   [{ forceGarbageCollection: false }, false],
 ])('with %o, 9 MB of responses force a collection: %s', async (options, isForced) => {
-  let responseCount = 0
+  const place = { topicId: topic, partition: partitionIndex(0) }
+  const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
+  const bytesMax = 900_000
+  const partitions = [{ ...place, ...ends, records: [new Uint8Array(bytesMax)] }]
   const listener = await serve({
-    metadata: async () => {
-      responseCount += 1
-      return Promise.resolve(refuse('INVALID_REQUEST', 'x'.repeat(900_000)))
-    },
+    fetch: async () => Promise.resolve({ ok: true, value: { partitions } }),
   })
+  const request = {
+    waitMsMax: 0,
+    bytesMin: 1,
+    bytesMax,
+    isolation: 'uncommitted',
+    partitions: [{ ...place, fetchOffset: offset(0), bytesMax }],
+  } as const
   const entries: unknown[] = []
   const observer = new PerformanceObserver((list) => entries.push(...list.getEntries()))
   observer.observe({ entryTypes: ['gc'] })
@@ -24,7 +31,12 @@ test.each([
       bootstrap: `127.0.0.1:${listener.endpoint.port}`,
       ...options,
     })
-    while (responseCount < 11) await expect(client.admin.listTopics()).rejects.toThrow('xxx')
+    for (let count = 0; count < 10; count++) {
+      const fetching = client
+        .connection()
+        .requestAt(listener.endpoint, 'fetch', request, { timeoutMs: 20_000 })
+      expect((await fetching).ok).toBe(true)
+    }
     await new Promise((resolve) => setImmediate(resolve))
     entries.push(...observer.takeRecords())
   } finally {
