@@ -77,6 +77,8 @@ export function decodeShare(bytes: Uint8Array): SavedShare {
     const [waitMs, workerId] = [number(), workers[number()]]
     if (phase === undefined || workerId === undefined || last >= endOffset)
       throw new MalformedBytesError('impossible offsets in the state of a share group')
+    if (workerId !== '' && (phase !== 'held' || deliveryCount === 0))
+      throw new MalformedBytesError('an impossible lock in the state of a share group')
     next = last + 1
     return { first, last, deliveryCount, phase, waitMs, workerId }
   })

@@ -234,6 +234,14 @@ export class SharePartition {
         next <= stretch.first && stretch.first <= stretch.last,
         'open offsets overlap or are out of order',
       )
+      assert(
+        (stretch.phase === 'held') === (stretch.holder !== undefined),
+        'an offset has a holder without being held, or the reverse',
+      )
+      assert(
+        stretch.phase !== 'held' || stretch.deliveryCount > 0,
+        'a held offset has no delivery counted',
+      )
       next = stretch.last + 1
       count += sizeOf(stretch)
     }
