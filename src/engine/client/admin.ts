@@ -3,10 +3,9 @@
  * broker, which forwards it to the active controller. What was refused for a passing reason is tried
  * again until the call's time is over. So is a change whose answer was lost, but for deletions (`outcome`).
  */
-import { partitionIndex, type Offset } from '../../base/id.ts'
+import { directoryId as directoryIdOf, isUuid, type Offset } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type ConfigEntry, type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { type Outcome, outcomeOf } from '../../core/api/error-code.ts'
 import { type ExplainRequest, type PastEvent } from '../../core/api/explain.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type OffsetQuestion } from '../../core/api/list-offsets.ts'
@@ -14,7 +13,11 @@ import { type FeatureDescription } from '../../core/api/features.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse, type PartitionDescription } from '../../core/api/metadata.ts'
 import { type AnyBrokerApi } from '../../core/api/operations.ts'
-import { type DescribeQuorumResponse, type ReplicaKey } from '../../core/api/quorum.ts'
+import {
+  type AddVoterRequest,
+  type DescribeQuorumResponse,
+  type ReplicaKey,
+} from '../../core/api/quorum.ts'
 import {
   configChanges,
   configTexts,
@@ -37,7 +40,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { errorOfRefusal, SluiceError } from './errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
-import { askDeletions, checkDeletions, type Deletion } from './delete-records.ts'
+import { checkDeletions, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminParts } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
@@ -51,13 +54,10 @@ import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type NamedPlace, type NamedTopic, nameOf, placeOf } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
-import { voterRequest } from './voter-request.ts'
 import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
 import { SchemaAdmin } from './schemas/schema-admin.ts'
 
 const attemptMs = 10_000
-/** A leader may wait for its replicas in this share of the time-out; the rest is for its answer to come back. */
-const deletionWaitShare = 0.8
 
 /**
  * The admin API, available as `client.admin`. Every call accepts `signal` and `timeoutMs` (default: the client's
@@ -377,14 +377,7 @@ export class Admin {
         throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
       }
       await this.#checkEnds(name, deletions, options)
-      const wanted = deletions.map((deletion) => ({ topic: name, ...deletion }))
-      const low = await untilAnswered(this.#cluster, wanted, deadline, async (open) =>
-        this.#askDeletions(open, deadline),
-      )
-      return Array.from(low, ([{ partition }, lowWatermark]) => ({
-        partition: partitionIndex(partition),
-        lowWatermark,
-      }))
+      return deleteRecords(this.#cluster, name, deletions, deadline)
     })
   }
 
@@ -431,20 +424,6 @@ export class Admin {
       deadline,
       ...(to !== undefined && { to }),
     })
-  }
-
-  /** A deletion that may have happened is not tried again: `end` would by then delete records that came later. */
-  async #askDeletions(
-    deletions: readonly Deletion[],
-    deadline: Deadline,
-  ): Promise<readonly Outcome<Offset>[]> {
-    const timeoutMs = leftMs(this.#cluster.ports.clock, deadline, 1)
-    const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
-    const waitMsMax = Math.max(1, Math.floor(timeoutMs * deletionWaitShare))
-    const asked = await askDeletions(this.#cluster, deletions, { timeoutMs, waitMsMax, ...signal })
-    const unknown = asked.find((outcome) => !outcome.ok && outcomeOf(outcome.code) === 'unknown')
-    if (unknown?.ok === false) throw new SluiceError(unknown.code, unknown.message)
-    return asked
   }
 
   async #tryOffsets(
@@ -495,4 +474,12 @@ export class Admin {
 function noneWithoutRight(cause: unknown): readonly ConfigEntry[] {
   if (cause instanceof SluiceError && cause.code === 'TOPIC_AUTHORIZATION_FAILED') return []
   throw cause
+}
+
+/** Throws `INVALID_ARGUMENT` for a malformed node ID or directory ID. */
+function voterRequest(id: number, { directoryId }: VoterOptions): AddVoterRequest {
+  if (directoryId === undefined) return { nodeId: checkedNodeId(id) }
+  if (isUuid(directoryId))
+    return { nodeId: checkedNodeId(id), directoryId: directoryIdOf(directoryId) }
+  throw new SluiceError('INVALID_ARGUMENT', `not a directory ID: ${directoryId}`)
 }

@@ -1,15 +1,19 @@
-/** Asks partition leaders to delete records: one try; callers decide about the next. */
-import { offset, type Offset } from '../../base/id.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
+/** Validates the arguments of `admin.deleteRecords`, and sends its requests to the partition leaders (KIP-107). */
+import { offset, type Offset, partitionIndex } from '../../base/id.ts'
+import { type Outcome, outcomeOf } from '../../core/api/error-code.ts'
 import { type DeletedRecords } from '../../core/api/delete-records.ts'
-import { type RequestOptions } from '../ports/transport.ts'
-import { askLeaders, type Inquiry } from './ask-leaders.ts'
+import { type DeletedPartition, type RecordDeletion } from './admin-shapes.ts'
+import { askLeaders, type Inquiry, untilAnswered } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
+import { type Deadline, leftMs } from './waiting.ts'
+
+/** The share of the timeout in which a leader may wait for its replicas. The rest is left for its response. */
+const replicaWaitShare = 0.8
 
 /** The records to delete of one partition: those below an offset, or all that readers can see now. */
-export interface Deletion extends Inquiry {
+interface Deletion extends Inquiry {
   readonly before: number | 'end'
 }
 
@@ -31,13 +35,33 @@ export function checkDeletions(
   }
 }
 
-/** The low watermark after each deletion, in order. Rejects only when cancelled. */
-export async function askDeletions(
+/** Retries rejected deletions until the deadline, and resolves with the new low watermarks. */
+export async function deleteRecords(
+  cluster: ClusterView,
+  topic: string,
+  deletions: readonly RecordDeletion[],
+  deadline: Deadline,
+): Promise<readonly DeletedPartition[]> {
+  const wanted = deletions.map((deletion) => ({ topic, ...deletion }))
+  const low = await untilAnswered(cluster, wanted, deadline, async (open) =>
+    requestDeletions(cluster, open, deadline),
+  )
+  return Array.from(low, ([{ partition }, lowWatermark]) => ({
+    partition: partitionIndex(partition),
+    lowWatermark,
+  }))
+}
+
+/** One attempt. Throws if a deletion may have happened: a retry of `end` would also delete newer records. */
+async function requestDeletions(
   cluster: ClusterView,
   deletions: readonly Deletion[],
-  options: RequestOptions & { readonly waitMsMax: number },
+  deadline: Deadline,
 ): Promise<readonly Outcome<Offset>[]> {
-  return askLeaders(cluster, deletions, {
+  const timeoutMs = leftMs(cluster.ports.clock, deadline, 1)
+  const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+  const waitMsMax = Math.max(1, Math.floor(timeoutMs * replicaWaitShare))
+  const outcomes = await askLeaders<Deletion, Offset>(cluster, deletions, {
     // Nobody knows whether the leader did it.
     onFault: 'UNKNOWN_OUTCOME',
     ask: async (leader, those) => {
@@ -45,11 +69,14 @@ export async function askDeletions(
         ...place,
         before: before === 'end' ? ('high-watermark' as const) : offset(before),
       }))
-      const request = { partitions, waitMsMax: options.waitMsMax }
+      const request = { partitions, waitMsMax }
       const outcome = await cluster.request(leader, 'delete-records', request, options)
       return outcome.ok ? { ok: true, value: outcome.value.partitions.map(findingOf) } : outcome
     },
   })
+  const unknown = outcomes.find((outcome) => !outcome.ok && outcomeOf(outcome.code) === 'unknown')
+  if (unknown?.ok === false) throw new SluiceError(unknown.code, unknown.message)
+  return outcomes
 }
 
 function findingOf({ error, lowWatermark }: DeletedRecords): Outcome<Offset> {

@@ -7,6 +7,7 @@ import {
   type TaskSets,
   type TopologySpec,
 } from '../../core/api/streams-groups.ts'
+import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
 import { type Asking, type CoordinatorCalls } from '../client/coordinator-calls.ts'
 import {
   type MemberAnswer,
@@ -15,6 +16,7 @@ import {
 } from '../client/group/membership.ts'
 import { type ToldOffsets } from './store-positions.ts'
 import { type PlannedTask } from './planned-tasks.ts'
+import { betweenTasksConfig, changelogConfig } from './task-plan.ts'
 
 /** The tasks of one process, by their place in the plan. */
 export interface TaskShare {
@@ -132,4 +134,31 @@ export class StreamsTalk implements MemberTalk {
     }))
     return { active: lists, ...this.#copies }
   }
+}
+
+/** Describes a topology to the group coordinator. Internal topics get their full names. */
+export function topologySpec(topology: Topology, applicationId: string): TopologySpec {
+  const own = new Map(topology.internalTopics.map((topic) => [topic.name, topic]))
+  const fullNameOf = (name: string): string => (own.has(name) ? `${applicationId}-${name}` : name)
+  const subtopologies = topology.subtopologies.map((part) => ({
+    id: String(part.id),
+    sourceTopics: part.sourceTopics.filter((name) => !own.has(name)),
+    sourcePatterns: [],
+    repartitionSinkTopics: part.sinkTopics.filter((name) => own.has(name)).map(fullNameOf),
+    repartitionSourceTopics: part.sourceTopics.flatMap((name) => {
+      const partitionCount = own.get(name)?.partitionCount
+      const topic = { name: fullNameOf(name), configs: betweenTasksConfig }
+      return own.has(name)
+        ? [{ ...topic, ...(partitionCount !== undefined && { partitionCount }) }]
+        : []
+    }),
+    changelogTopics: part.stores.map((store) => ({
+      name: changelogTopic(applicationId, store),
+      configs: changelogConfig(store),
+    })),
+    copartitionGroups: topology.coPartitions
+      .filter(({ topics }) => topics.every((name) => part.sourceTopics.includes(name)))
+      .map(({ topics }) => ({ topics: topics.map(fullNameOf), patterns: [] })),
+  }))
+  return { epoch: 0, subtopologies }
 }

@@ -18,7 +18,6 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Turns } from '../runtime/turns.ts'
 import { checkChangelogs } from './changelog-checks.ts'
-import { forgetRecords } from './forget-records.ts'
 import { GlobalTables } from './global-tables.ts'
 import { Outputs } from './outputs.ts'
 import { PlainWriter } from './plain-writer.ts'
@@ -30,9 +29,8 @@ import { answerQuery, type StoreHolder } from './store-rows.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { StorePositions } from './store-positions.ts'
 import { TaskGroup, type TaskMove } from './task-group.ts'
-import { topologySpec } from './topology-spec.ts'
+import { topologySpec } from './streams-talk.ts'
 import { type TaskHost, taskHostOf, type TaskMetrics } from './task-host.ts'
-import { metricsOf } from './task-metrics.ts'
 import { TaskMail } from './task-mail.ts'
 import { type TaskPlan } from './planned-tasks.ts'
 import { abortOthers, TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
@@ -186,12 +184,17 @@ export class StreamsWorker {
 
   /** How each task is doing here, standbys included. */
   metrics(): readonly TaskMetrics[] {
-    const others = {
-      restoring: this.#starting.keys(),
-      copies: this.#standbys.progress(),
-      nameOf: (task: number) => this.#nameOf(task),
-    }
-    return metricsOf(this.tasks(), others)
+    const idle = { recordCount: 0, droppedCount: 0, failedCount: 0 }
+    return [
+      ...this.tasks().map((task) => task.metrics()),
+      ...Array.from(this.#starting.keys(), (task) => {
+        return { task: this.#nameOf(task), state: 'restoring', ...idle, lag: 0 } as const
+      }),
+      ...Array.from(this.#standbys.progress(), ([task, at]) => {
+        const lag = at === undefined ? 0 : at.end - at.offset
+        return { task: this.#nameOf(task), state: 'standby', ...idle, lag } as const
+      }),
+    ].sort((one, other) => (one.task < other.task ? -1 : 1))
   }
 
   /** True when every task that the group gave to this process runs. */
@@ -429,8 +432,19 @@ export class StreamsWorker {
     this.#committedAtMs = nowMs
     if (nowMs < this.#forgetAtMs) return
     this.#forgetAtMs = nowMs + forgetIntervalMs
-    const by = { admin: this.#parts.client.admin, telemetry: this.#cluster.ports.telemetry }
-    this.#lifecycle.spawn('forget-records', async () => forgetRecords(this.tasks(), by, signal))
+    this.#lifecycle.spawn('forget-records', async () => this.#purgeRepartitionTopics(signal))
+  }
+
+  /** Deletes the processed records of repartition topics. A failure in one partition does not stop the others. */
+  async #purgeRepartitionTopics(signal: AbortSignal): Promise<void> {
+    for (const { topic, partition, before } of this.tasks().flatMap((task) => task.finished())) {
+      try {
+        await this.#parts.client.admin.deleteRecords(topic, [{ partition, before }], { signal })
+      } catch (cause) {
+        if (signal.aborted) return
+        this.#cluster.ports.telemetry.log('warn', 'streams-records-kept', { topic, cause })
+      }
+    }
   }
 
   #isLost(): boolean {

@@ -5,7 +5,7 @@
  * Invariants: a partition is let go of only when nobody works on its records any more and what was done is
  * committed, or when the time for that is over; everything assigned counts as owned until then.
  */
-import { partitionIndex } from '../../../base/id.ts'
+import { partitionIndex, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Refusal } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
@@ -22,7 +22,6 @@ import { type StartQuestion } from '../fetcher.ts'
 import { Reading } from '../reading.ts'
 import { awaitTopic } from '../topic-lookup.ts'
 import { eitherOf } from '../waiting.ts'
-import { type AssignedPartition, keyOf, listsOf } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
@@ -38,6 +37,11 @@ const stopGraceMs = 1000
 
 /** Longest pause between two looks whether the group gets on. */
 const stallLookMsMax = 10_000
+
+interface AssignedPartition {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+}
 
 /** The partitions of one member, and its membership. */
 export class GroupSession implements MemberHost {
@@ -495,4 +499,17 @@ export class GroupSession implements MemberHost {
     } else telemetry.log('info', `group-partitions-${type}`, { group, why: cause, places })
     this.#options.onEvent({ type, partitions: places.map((place) => ({ ...place })), cause })
   }
+}
+
+function keyOf({ topicId, partition }: AssignedPartition): string {
+  return `${topicId}/${partition}`
+}
+
+/** Groups partitions by topic, deduplicated and sorted, so that equal reports serialize identically. */
+function listsOf(partitions: readonly AssignedPartition[]): readonly TopicPartitionList[] {
+  const byKey = new Map(partitions.map((one) => [keyOf(one), one]))
+  const byTopic = new Map<TopicId, PartitionIndex[]>()
+  for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
+    byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])
+  return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
 }
