@@ -3,7 +3,7 @@
  * stays open until its letter is safe, so after a crash a letter may be written twice, and none is dropped without a warning.
  * Workers of the SDK write their own.
  */
-import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
+import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
   epoch,
   type NodeId,
@@ -18,6 +18,7 @@ import { type GroupConfig, whyNoDeadLetters } from '../../../core/config/group-s
 import { baseOffset, lastOffset } from '../../../core/record/batch-header.ts'
 import { headerCountMax, type RecordView } from '../../../core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
+import { brokerDeadLetterHeaders } from '../../../core/record/dead-letter-headers.ts'
 import { type SetAside } from '../../../core/replica/share/share-partition.ts'
 import { openBatch } from '../../ports/compressor.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -142,17 +143,9 @@ function headersOf(
   { deliveryCount, phase }: SetAside,
   at: number,
 ): NonNullable<Content['headers']> {
-  const facts = {
-    topic: hosted.topicName,
-    partition: hosted.partition,
-    offset: at,
-    group: groupId,
-    'delivery.count': deliveryCount,
-    message: reasons[phase],
-  }
-  return Object.entries(facts).map(([name, fact]) => {
-    return { name: `__dlq.errors.${name}`, value: utf8(String(fact)) }
-  })
+  const { topicName: topic, partition } = hosted
+  const facts = { reason: reasons[phase], topic, partition, offset: at, group: groupId }
+  return brokerDeadLetterHeaders(facts, deliveryCount)
 }
 
 /** The partition of the dead-letter topic that receives the records of `share`. Undefined if the topic does not exist. */

@@ -255,7 +255,10 @@ export class QueueRun<K, V> {
       hasLock() && !this.#parts.ending.signal.aborted,
       'a handler started without its lock or after the end',
     )
-    assert(this.#running.size < this.#parts.concurrency, 'more handlers run than concurrency allows')
+    assert(
+      this.#running.size < this.#parts.concurrency,
+      'more handlers run than concurrency allows',
+    )
     assert(
       this.#alone === undefined || (job === this.#alone && this.#running.size === 0),
       'another record is in progress beside the one that must be tried alone',
