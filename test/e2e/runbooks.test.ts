@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { Client } from '../../src/app/sdk/index.ts'
 import { Operator } from '../processes/runbook.ts'
@@ -47,18 +47,37 @@ async function countRecords(running: TemporaryCluster, topic: string): Promise<r
 describe('on three nodes', () => {
   let running: TemporaryCluster
   let operator: Operator
+  let isStarted = false
 
-  beforeAll(async () => {
+  beforeEach(async () => {
+    if (isStarted) return
     running = await startTemporaryCluster({
       set: [patientQuorum, 'offsets.topic.num.partitions=3', 'broker.session.timeout.ms=6000'],
     })
     operator = new Operator(running)
+    isStarted = true
   }, 200_000)
 
-  afterAll(async () => {
+  async function stop(): Promise<void> {
+    if (!isStarted) return
+    isStarted = false
     await operator.close()
     await running[Symbol.asyncDispose]()
-  })
+  }
+
+  // The tests share a cluster, unless one leaves it in the middle of a runbook.
+  afterEach(async ({ task }) => {
+    if (task.result?.state === 'fail') await stop()
+  }, patience.timeout)
+
+  afterAll(stop, patience.timeout)
+
+  /** Waits until `sluice topic describe` gives this advice. A node that is ready may not be known to all brokers yet. */
+  async function untilAdvised(topic: string, advice: string): Promise<void> {
+    await expect
+      .poll(async () => (await operator.run(['topic', 'describe', topic])).stderr, patience)
+      .toContain(advice)
+  }
 
   /** Creates and fills a topic with three replicas, and one with a single replica on each node. */
   async function prepare(replicated: string, single: string): Promise<void> {
@@ -86,9 +105,8 @@ describe('on three nodes', () => {
   test('replacing a failed disk keeps every record that has another replica', async () => {
     await prepare('orders', 'metrics')
     await loseDisk(3)
-    await expect
-      .poll(async () => (await operator.run(['topic', 'describe', 'metrics'])).stderr, patience)
-      .toContain('metrics-2 has no leader. Start broker 3.')
+    await untilAdvised('metrics', 'metrics-2 has no leader. Start broker 3.')
+    expect((await operator.run(['why', 'topic', 'metrics'])).stderr).toContain('Start broker 3.')
     const early = await operator.run(['elect', 'unclean', '--yes'])
     expect([early.status, early.stdout]).toEqual([1, expect.stringContaining('Broker 3 is down')])
 
@@ -97,10 +115,9 @@ describe('on three nodes', () => {
     await operator.step(2)
     await operator.step(3)
     expect(await operator.step(4)).toContain('The voters are 1, 2, 3.')
+    await untilAdvised('metrics', 'sluice elect unclean --topic metrics\n')
     expect((await operator.run(['elect', 'unclean'])).stderr).toContain('Nothing was changed')
-    expect(await operator.step(5)).toMatch(
-      /sluice elect unclean --topic metrics\n[^]*1 of 1 partitions/,
-    )
+    expect(await operator.step(5)).toMatch(/metrics-2 has no leader[^]*1 of 1 partitions/)
     await operator.finish(6)
 
     expect(await countRecords(running, 'orders')).toEqual([10, 10, 10])
@@ -148,6 +165,7 @@ describe('on three nodes', () => {
       .toEqual([])
     await operator.step(5)
     expect(await operator.step(6)).toContain('The voters are 1, 2, 3.')
+    await untilAdvised('traces', 'sluice elect unclean --topic traces\n')
     await operator.step(7)
     await operator.finish(8)
 

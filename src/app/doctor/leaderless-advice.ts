@@ -1,7 +1,9 @@
 /**
  * The next step for partitions without a leader, for `sluice doctor` and `sluice topic describe`. An unclean election is
- * advised only when every replica is online, so that no replica that could still return has more records.
+ * advised only when every replica is online, so that no replica that could still return has more records. After a quorum
+ * recovery it is also named as the way to end the wait.
  */
+import { isRecovering } from '../../core/controller/cluster/recovery.ts'
 import { commandLine } from '../../core/web/command-line.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 
@@ -9,6 +11,7 @@ import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 interface LeaderlessPartition {
   readonly replicas: readonly number[]
   readonly elr: readonly number[]
+  readonly leaderEpoch: number
 }
 
 /** What is known about the brokers. */
@@ -29,6 +32,8 @@ export function adviseLeaderless(
   { fencedIds, faultyIds }: BrokerFacts,
   topic?: string,
 ): string {
+  const wait = describeRecoveryWait(partitions, { fencedIds, faultyIds }, topic)
+  if (wait !== undefined) return wait
   // An ELR member has every acknowledged record, so the other replicas of its partition do not matter.
   const awaited = new Set(
     partitions.flatMap(({ elr, replicas }) => (elr.length > 0 ? elr : replicas)),
@@ -43,4 +48,21 @@ export function adviseLeaderless(
     return 'A replica with all acknowledged records is starting. If no leader follows, see: sluice logdirs list'
   const command = commandLine('elect unclean', [], { topic })
   return `All replicas are online, but none is known to have all acknowledged records. To continue with the most complete one: ${command}`
+}
+
+/** After a quorum recovery the ELR may be stale, so the first election waits for replicas outside it too. */
+function describeRecoveryWait(
+  partitions: readonly LeaderlessPartition[],
+  { fencedIds, faultyIds }: BrokerFacts,
+  topic: string | undefined,
+): string | undefined {
+  const offline = [...fencedIds, ...faultyIds]
+  const waiting = partitions.filter(
+    ({ leaderEpoch, replicas }) =>
+      isRecovering({ leaderEpoch }) && replicas.some((id) => !offline.includes(id)),
+  )
+  const awaited = offline.filter((id) => waiting.some(({ replicas }) => replicas.includes(id)))
+  if (awaited.length === 0) return undefined
+  const command = commandLine('elect unclean', [], { topic })
+  return `After the quorum recovery, the election waits for broker ${awaited.join(', ')}, which may have more records. Start it with all of its log directories, and replace lost disks with empty ones. To discard its extra records instead: ${command} --force`
 }

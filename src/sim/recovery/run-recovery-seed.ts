@@ -19,8 +19,9 @@ import { partitionCount, RecordLedger } from './record-ledger.ts'
 
 const eventCountMax = 1_000_000
 const waitMsMax = 60_000
-/** All nodes start within the grace period of the first election after a recovery. */
+/** Nodes start within the grace period of the first election after a recovery, except for one that is late. */
 const startPauseMsMax = 1200
+const lateStartMs = 18_000
 
 export const runRecoverySeed: RunSeed = async ({ seed, host }) => {
   const scheduler = new SimScheduler({ seed: `recovery/${seed}`, host })
@@ -49,6 +50,8 @@ class RecoveryRun {
   readonly #violate: (violation: Violation) => void
   readonly #controllers: readonly ClusterNode[]
   #recoveryCount = 0
+  /** The brokers that a quorum recovery treated as lost. Absent without a recovery. */
+  #declaredLost: readonly number[] | undefined
 
   constructor(scheduler: SimScheduler, violate: (violation: Violation) => void) {
     this.#shape = diskLossShape(scheduler.random.fork('shape'))
@@ -137,6 +140,7 @@ class RecoveryRun {
       .map(({ planned }) => planned.id)
     const isTold = this.#random.chance(0.6)
     const copy = await recoverOnBest(voters, isTold ? lostBrokers : undefined)
+    this.#declaredLost = copy.lostBrokers
     this.cluster.telemetry.note(
       'simulation',
       `recovered on ${copy.nodeId}, lost ${copy.lostBrokers.join()}`,
@@ -154,7 +158,11 @@ class RecoveryRun {
     const { cluster } = this
     for (const node of cluster.nodes) await formatLost(cluster, node)
     const elections: Promise<void>[] = []
-    for (const node of this.#shuffled(cluster.nodes)) {
+    const order = this.#shuffled(cluster.nodes)
+    for (const node of order) {
+      const mayBeLate =
+        node === order.at(-1) && this.#declaredLost?.includes(node.planned.id) === false
+      if (mayBeLate) await sleep(cluster.clock, lateStartMs)
       cluster.start(node)
       await sleep(cluster.clock, this.#random.below(startPauseMsMax))
       const uncontested = this.#partitions().filter(

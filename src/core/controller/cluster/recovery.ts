@@ -18,7 +18,11 @@ const producerIdStep = 1_000_000_000
  * Whether a partition has had no leader since a recovery. Its leader epoch says so, which needs no metadata record that
  * older releases cannot read.
  */
-export function isRecovering({ leader, leaderEpoch }: PartitionRegistration): boolean {
+export function isRecovering(partition: {
+  readonly leader?: number | undefined
+  readonly leaderEpoch: number
+}): boolean {
+  const { leader, leaderEpoch } = partition
   return leader === undefined && leaderEpoch > 0 && leaderEpoch % epochStep === 0
 }
 

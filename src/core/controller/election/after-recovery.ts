@@ -7,26 +7,25 @@ import { type NodeId } from '../../../base/id.ts'
 import { type Ballot } from './ballot.ts'
 import { candidatesOf } from './unclean.ts'
 
-/** How long a live replica waits for others that probably have nothing more than it has. */
+/** How long an out-of-sync replica waits for brokers that were declared lost, in case one of them starts after all. */
 const recoveryGraceMs = 15_000
 
 /**
  * The winner, and whether it may lack committed records. What the election waits for:
  *
- *     offline replicas        an ELR member is live    no ELR member is live
- *     none                    nothing                  nothing
- *     only on lost disks      nothing                  the grace period
- *     some on other disks     the grace period         their return or replacement
+ *     offline replicas           an ELR member is live    no ELR member is live
+ *     none                       nothing                  nothing
+ *     only on lost brokers       nothing                  the grace period
+ *     some on other brokers      their return or replacement, or an administrator's unclean election
  */
 export function electAfterRecovery(
   ballot: Ballot,
 ): { readonly leader: NodeId; readonly isUnclean: boolean } | undefined {
   const { live, offline, pending, best, isBestWiped } = candidatesOf(ballot)
   if (best === undefined || pending.length > 0 || isBestWiped) return undefined
+  if (!offline.every(ballot.isDeclaredLost)) return undefined
   const hasElrMember = live.some((replica) => ballot.elr.includes(replica))
   const isGraceOver = live.some((replica) => ballot.isActiveFor(replica, recoveryGraceMs))
-  const isDue = offline.every(ballot.isOnLostDisk)
-    ? hasElrMember || isGraceOver || offline.length === 0
-    : hasElrMember && isGraceOver
+  const isDue = hasElrMember || isGraceOver || offline.length === 0
   return isDue ? { leader: best, isUnclean: !hasElrMember } : undefined
 }

@@ -4,7 +4,7 @@ import { topicConfig } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
-import { hasDirectory, isEligible, type PartitionPlace } from '../replication/eligibility.ts'
+import { isEligible, type PartitionPlace } from '../replication/eligibility.ts'
 import { type LogEnd } from './log-reports.ts'
 
 /** The state of one partition that is to get a leader. */
@@ -27,10 +27,10 @@ export interface Ballot {
   readonly uncleanLogOf: (replica: NodeId) => UncleanReplica | undefined
   /** Where the log of a live replica ends in this leader epoch; see `LogReports`. */
   readonly reportOf: (replica: NodeId) => LogEnd | 'offline' | 'pending' | 'unsupported'
-  /** Whether the replica's broker is registered without the replica's directory. */
-  readonly isOnLostDisk: (replica: NodeId) => boolean
   /** Whether a reassignment adds the replica, and it is not known to have every committed record. */
   readonly isBeingAdded: (replica: NodeId) => boolean
+  /** Whether the replica's broker has no directory at all, as `recoveredImage` leaves a lost one. An offline directory may return. */
+  readonly isDeclaredLost: (replica: NodeId) => boolean
   readonly isActiveFor: (replica: NodeId, ms: number) => boolean
 }
 
@@ -75,9 +75,9 @@ export function ballotOf(
       if (report.leaderEpoch !== partition.leaderEpoch) return 'pending'
       return report.isOffline === true ? 'offline' : report
     },
-    isOnLostDisk: (id) => !hasDirectory(image, partition, id),
     isBeingAdded: (id) =>
       partition.addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id),
+    isDeclaredLost: (id) => (image.brokers.get(id)?.directoryIds.length ?? 0) === 0,
     isActiveFor: (id, ms) => logReports?.isActiveFor(id, ms) === true,
   }
 }

@@ -23,7 +23,7 @@ export function isEligible(
 }
 
 /** True when the replica's directory was online when its broker was last heard of. */
-export function hasDirectory(
+function hasDirectory(
   image: MetadataImage,
   partition: PartitionRegistration,
   replica: NodeId,

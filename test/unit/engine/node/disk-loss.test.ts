@@ -82,7 +82,10 @@ class Outage {
   }
 }
 
-async function inOutage(work: (outage: Outage) => Promise<void>): Promise<void> {
+async function inOutage(
+  work: (outage: Outage) => Promise<void>,
+  directories = ['/data'],
+): Promise<void> {
   await onCluster(
     3,
     async (stage) => {
@@ -90,7 +93,7 @@ async function inOutage(work: (outage: Outage) => Promise<void>): Promise<void> 
       await work(outage)
       await outage.client.close()
     },
-    { isSplit: true, settings: { 'auto.leader.rebalance.enable': 'false' } },
+    { isSplit: true, directories, settings: { 'auto.leader.rebalance.enable': 'false' } },
   )
 }
 
@@ -178,17 +181,49 @@ test('after a recovery the election waits for an in-sync survivor that starts la
   })
 })
 
-test('after a recovery an in-sync survivor leads although nobody said that the other brokers are lost', async () => {
+test('after a recovery an in-sync survivor leads once the other brokers are declared lost', async () => {
   await inOutage(async (outage) => {
     await outage.stopInOrder(3, 2, 1)
-    await outage.recover()
+    await outage.recover([2, 3])
     await outage.start(1)
     expect(await outage.leader()).toBe(1)
     expect(outage.partition()?.uncleanElectionCount).toBe(0)
   })
 })
 
-test('a recovery from stale metadata elects the longest log, and reuses no leader epoch or producer ID', async () => {
+test('after a recovery an unclean election ends the wait for brokers that were not declared lost', async () => {
+  await inOutage(async (outage) => {
+    await outage.stopInOrder(3, 2, 1)
+    await outage.recover()
+    await outage.start(1)
+    await outage.expectNoLeader()
+    await ways.request(outage)
+    expect(await outage.leader()).toBe(1)
+    expect(await outage.recordCount()).toBe(3)
+  })
+})
+
+test('after a recovery the election waits for a log directory that its broker cannot open', async () => {
+  const play = async (outage: Outage) => {
+    await outage.stopInOrder(3, 2, 1)
+    await outage.start(1)
+    const [hosted] = outage.stage.cluster.partsOf(outage.node(1))?.hosted() ?? []
+    const { path } = present(hosted, 'the replica').log.home()
+    await outage.recover([3])
+    const { faults } = outage.node(1).machine.disk
+    faults.inject({ on: 'write', code: 'io', afterCount: 0, isLasting: true, pathPrefix: path })
+    await outage.start(1, 2)
+    await outage.expectNoLeader()
+    outage.stage.cluster.stop(outage.node(1), 'kill')
+    faults.clear()
+    await outage.start(1)
+    expect(await outage.leader()).toBe(1)
+    expect(await outage.recordCount()).toBe(3)
+  }
+  await inOutage(play, ['/data', '/more'])
+})
+
+test('a recovery from stale metadata waits for the longest log, and reuses no leader epoch or producer ID', async () => {
   await inOutage(async (outage) => {
     const { client, stage } = outage
     await client.admin.createTopic('t', {
@@ -204,6 +239,7 @@ test('a recovery from stale metadata elects the longest log, and reuses no leade
     }
     await outage.recover()
     await outage.start(3, 2)
+    await outage.expectNoLeader()
     await outage.start(1)
     expect(await outage.leader()).toBe(1)
     const later = stage.newClient()

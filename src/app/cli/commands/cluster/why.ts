@@ -4,7 +4,9 @@
  */
 import { type Command } from 'commander'
 import { type ExplainRequest } from '../../../../core/api/explain.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { gatherBrokerFacts, withState } from '../../unavailable-nodes.ts'
 import { Shell } from '../../shell.ts'
 import { wholeNumber } from '../../../operations/integers.ts'
 
@@ -51,7 +53,10 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
   const count = wholeNumber(last ?? shownCount, { what: '--last', min: 1 })
   if (subject.type === 'broker')
     wholeNumber(subject.name, { what: 'The broker ID', max: 0x7fffffff })
-  const events = await withState(shell, async ({ admin }) => admin.explain(subject))
+  const { events, advice } = await withState(shell, async (client) => ({
+    events: await client.admin.explain(subject),
+    advice: subject.type === 'topic' ? await describeLeaderless(client, subject.name) : undefined,
+  }))
   const shown = events.slice(-count)
   const lines = shown.flatMap(({ atMs, what, why }) => {
     const time = new Date(atMs).toISOString().replace('T', ' ')
@@ -73,4 +78,15 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
       `${hiddenCount} older events are not shown. To see all, use --last ${events.length}.`,
     )
   if (events.length === 0) shell.note('No events since its coordinator took over.')
+  if (advice !== undefined) shell.note(advice)
+}
+
+/** What the leaderless partitions of a topic wait for. The wait for an election leaves no event in the metadata log. */
+async function describeLeaderless(client: Client, topic: string): Promise<string | undefined> {
+  const { topics } = await client.admin.describeCluster({ topics: 'all' })
+  const partitions = topics.find(({ name }) => name === topic)?.partitions ?? []
+  const leaderless = partitions.filter(({ leader }) => leader === undefined)
+  if (leaderless.length === 0) return undefined
+  const names = `${topic}-${leaderless.map(({ partition }) => partition).join(',')}`
+  return `${names} has no leader. ${adviseLeaderless(leaderless, await gatherBrokerFacts(client), topic)}`
 }
