@@ -31,11 +31,18 @@ export function systemSecrets(
       const { path: file, key } = reference
       const text = await readAllowedFile(file, allowed[pathsKey])
       const value =
-        key === undefined ? text.replace(/\r?\n$/, '') : ownEntry(readProperties(text), key)
+        key === undefined ? withoutFinalLineBreaks(text) : ownEntry(readProperties(text), key)
       if (value !== undefined && value !== '') return value
       throw fault(`the file ${file} ${key === undefined ? 'is empty' : `has no value for ${key}`}`)
     },
   }
+}
+
+/** Editors append line breaks and blank lines. Spaces at the end of the last line stay, because they can be part of a password. */
+function withoutFinalLineBreaks(text: string): string {
+  const content = text.trimEnd()
+  const [spaces = ''] = text.slice(content.length).split(/[\r\n]/, 1)
+  return content + spaces
 }
 
 function readVariable(name: string, pattern: string, environment: Environment): string {

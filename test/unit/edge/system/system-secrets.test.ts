@@ -12,6 +12,7 @@ const allowed = join(dir, 'allowed')
 mkdirSync(allowed)
 writeFileSync(join(allowed, 'plain'), 'value\n')
 writeFileSync(join(allowed, 'client.properties'), 'password=value\n')
+writeFileSync(join(allowed, 'edited'), 'value\r\n\n  \n')
 writeFileSync(`${allowed}-not`, 'MARKED')
 symlinkSync('plain', join(allowed, 'inside'))
 symlinkSync(`${allowed}-not`, join(allowed, 'outside'))
@@ -34,6 +35,7 @@ async function read(reference: string, paths: readonly string[] = [allowed]): Pr
 test.each([
   'env:MIRROR_SECRET_A',
   'file:DIR/plain',
+  'file:DIR/edited',
   'file:DIR/inside',
   'file:DIR/client.properties:password',
   'directory:DIR:plain',
