@@ -1,5 +1,5 @@
 /** JSON behind the id of its schema, and the check of a value against a JSON Schema by the library `ajv`. */
-import { type Ajv, type ErrorObject } from 'ajv'
+import type { Ajv, ErrorObject } from 'ajv'
 import { type SchemaImport } from '../../core/api/schemas.ts'
 import { headBytes } from '../../core/schema/framing.ts'
 import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'

@@ -1,5 +1,5 @@
 /** Writes and reads one message of Protobuf: a type that `protoc-gen-es` has generated, or one of the text of a .proto file. */
-import { type DescFile, type DescMessage } from '@bufbuild/protobuf'
+import type { DescFile, DescMessage } from '@bufbuild/protobuf'
 import { setInt32 } from '../../base/fields.ts'
 import { type SchemaImport } from '../../core/api/schemas.ts'
 import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'

@@ -2,7 +2,7 @@
  * Finds the part of a value that `@bufbuild/protobuf` would change or leave out without a word. That library trusts the types
  * of TypeScript, and a serde that is made from the text of a .proto file has none.
  */
-import { type DescField, type DescMessage, type DescOneof } from '@bufbuild/protobuf'
+import type { DescField, DescMessage, DescOneof } from '@bufbuild/protobuf'
 import { below, holdsFields, type Misfit, misfitAmong, misfitOf, textMisfit } from './misfit.ts'
 
 /** The names of scalar types, by their numbers in `descriptor.proto`. */
