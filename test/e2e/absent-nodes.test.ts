@@ -1,10 +1,10 @@
 /**
  * Commands say who is missing. A step that concerns a broker which is old, not in sync or down is refused or names it, and while a
- * coordinator or the active controller is away no command shows the past, or a part, as the whole present. The tests run in their
- * order on one cluster, which gets worse from each to the next.
+ * coordinator or the active controller is away no command shows the past, or a part, as the whole present. Each test names the
+ * cluster state that it needs. In file order they share one cluster.
  */
 import { Command } from 'commander'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, expect, test } from 'vitest'
 import { commands } from '../../src/app/cli/command-table.ts'
 import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
@@ -127,18 +127,40 @@ const patience = { timeout: 60_000 }
 let cluster: TestCluster
 let client: Client
 
-beforeAll(async () => {
+/** Each state of the cluster, and how it is reached from the previous one. */
+const transitions = [
+  ['healthy', startCluster],
+  ['broker 3 out of sync', throttleBroker3],
+  ['broker 3 down', stopBroker3WithCoordinators],
+  ['no controller', stopController],
+] as const
+let stateIndex = -1
+
+/** Brings the cluster into a state. A cluster that is already past that state is replaced. */
+async function reach(state: (typeof transitions)[number][0]): Promise<void> {
+  const target = transitions.findIndex(([name]) => name === state)
+  if (stateIndex > target) await closeCluster()
+  for (const [, transition] of transitions.slice(stateIndex + 1, target + 1)) {
+    await transition()
+    stateIndex += 1
+  }
+}
+
+async function startCluster(): Promise<void> {
   const single = ['offsets.topic', 'transaction.state.log', 'scheduled.topic']
   const settings = Object.fromEntries(single.map((name) => [`${name}.replication.factor`, 1]))
   cluster = await TestCluster.start({ brokers: 4, ports: 'auto', settings })
   client = cluster.client()
   await client.admin.createTopic('all', { assignments: [[3, 2, 1]] })
   await cluster.waitForIsr('all', 3)
-})
+}
 
-afterAll(async () => {
-  await cluster.close()
-})
+async function closeCluster(): Promise<void> {
+  if (stateIndex >= 0) await cluster.close()
+  stateIndex = -1
+}
+
+afterAll(closeCluster)
 
 /** A plan that gives up broker 2 and keeps broker 3. */
 const move = JSON.stringify({ partitions: [{ topic: 'all', partition: 0, replicas: [3, 4, 1] }] })
@@ -197,12 +219,13 @@ test('each command has a row here, or a reason to have none', async () => {
 })
 
 test('while nodes may be old, each step that they would not understand is refused', async () => {
+  await reach('healthy')
   await client.admin.updateFeatures({ 'metadata.version': 1 }, { mayLower: true })
   await expectSteps(1)
   await expectSaid('features upgrade', /^status 0/)
 })
 
-test('with broker 3 not in sync, each step that depends on it names it', async () => {
+async function throttleBroker3(): Promise<void> {
   await killBroker3()
   // At this rate the broker needs most of an hour for the records that it has missed.
   await expectSaid('reassign throttle 1kB', /^status 0/)
@@ -214,13 +237,21 @@ test('with broker 3 not in sync, each step that depends on it names it', async (
   for (let count = 0; count < 6; count++)
     await producer.send('all', { value: new Uint8Array(600_000) })
   await cluster.start(3)
+}
+
+test('with broker 3 not in sync, each step that depends on it names it', async () => {
+  await reach('broker 3 out of sync')
   await expectSteps(2)
 })
 
-test('with broker 3 down, each step that depends on it names it', async () => {
+async function stopBroker3WithCoordinators(): Promise<void> {
   await expectSaid('reassign throttle none', /^status 0/)
   await giveCoordinatorsTo3()
   await killBroker3()
+}
+
+test('with broker 3 down, each step that depends on it names it', async () => {
+  await reach('broker 3 down')
   await expectSteps(3)
 })
 
@@ -252,10 +283,12 @@ async function giveCoordinatorsTo3(): Promise<void> {
 }
 
 test('a topic that has nothing on that broker is made without a word of it', async () => {
+  await reach('broker 3 down')
   expect(await run('topic create own --replication-factor 1')).toMatchObject({ stderr: '' })
 })
 
 test('while a coordinator is away, each command that shows what it keeps fails, and names its topic', async () => {
+  await reach('broker 3 down')
   await mapBounded(5, ofCoordinators, async ({ line, topic }) =>
     expectSaid(
       `${line} --timeout 400ms`,
@@ -265,10 +298,15 @@ test('while a coordinator is away, each command that shows what it keeps fails, 
   await expectSaid('doctor --timeout 1s', /^BAD +Could not list open transactions/m)
 })
 
-test('without an active controller, each command that shows state says so', async () => {
+const saysSo = /no (active controller|controller is active)/i
+
+async function stopController(): Promise<void> {
   await cluster.kill(2)
-  const saysSo = /no (active controller|controller is active)/i
   await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
+}
+
+test('without an active controller, each command that shows state says so', async () => {
+  await reach('no controller')
   const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
   await mapBounded(5, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
   // Programs find stdout as always, and one JSON value on stderr, also when the command fails.
@@ -285,6 +323,7 @@ test('without an active controller, each command that shows state says so', asyn
 })
 
 test('without an active controller, a call says so although the refusal of its broker comes too late', async () => {
+  await reach('no controller')
   await using behind = clientBehind(
     cluster,
     async (api, ask) => {
