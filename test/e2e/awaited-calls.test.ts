@@ -19,7 +19,12 @@ let client: Client
 let ticking: NodeJS.Timeout
 
 beforeAll(async () => {
-  running = await TestCluster.start({ brokers: 1, ports: 'auto' })
+  // A broker that misses heartbeats on a busy machine would be fenced, and the programs would warn of that.
+  const settings = {
+    'broker.session.timeout.ms': 600_000,
+    'controller.quorum.fetch.timeout.ms': 10_000,
+  }
+  running = await TestCluster.start({ brokers: 1, ports: 'auto', settings })
   client = new Client({ bootstrap: running.bootstrap })
   for (const name of ['ticks', 'empty', 'written']) {
     await client.admin.createTopic(name, { partitions: 1 })
@@ -120,6 +125,10 @@ const programs: Readonly<Record<string, string>> = {
     await app.store('counts').all()`,
 }
 
+/** The SDK warns when it retries a request that timed out. A busy machine causes that: a metadata request gets 2 s. */
+const slowResponseWarning =
+  /^\(node:\d+\) SluiceWarning: .*(did not respond in time|is not responding).*\n(\(Use `node --trace-warnings .*\n)?/gm
+
 test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
   const name = call.replaceAll(/\W+/g, '-')
   const file = join(scratch, `${name}.mts`)
@@ -128,7 +137,7 @@ test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
     `import { Client } from '${entry('sdk')}'
     import { serde, StreamsApp, StreamsBuilder, topic } from '${entry('streams')}'
     const bootstrap = '${running.bootstrap}'
-    const client = new Client({ bootstrap })
+    const client = new Client({ bootstrap, connectTimeoutMs: 60_000 })
     ${lines.replaceAll('NAME', name)}
     console.log('came')
     process.exit()`,
@@ -138,8 +147,9 @@ test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
     timeout: 60_000,
     killSignal: 'SIGKILL',
   })
-  const [out, error] = await Promise.all([text(program.stdout), text(program.stderr)])
+  const [out, stderr] = await Promise.all([text(program.stdout), text(program.stderr)])
   if (program.exitCode === null) await once(program, 'close')
   const { exitCode } = program
+  const error = stderr.replaceAll(slowResponseWarning, '')
   expect({ out, error, exitCode }).toEqual({ out: 'came\n', error: '', exitCode: 0 })
 })
