@@ -91,6 +91,9 @@ export async function buildOf(release: Release): Promise<Build> {
     // Another process may have been quicker.
     if (!existsSync(root)) throw cause
   }
+  // Node writes its compile cache at exit. Without this, each node of the first cluster would compile all sources.
+  const warmCache = join(root, 'scripts/entry/compile.js')
+  if (existsSync(warmCache)) await run(process.execPath, [warmCache])
   return { ...release, root }
 }
 

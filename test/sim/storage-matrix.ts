@@ -1,6 +1,6 @@
 /** Tools for the tests of the crash matrix: worlds, writers that remember their batches, comparisons. */
 import { expect } from 'vitest'
-import { concatBytes, equalBytes } from '../../src/base/bytes.ts'
+import { concatBytes } from '../../src/base/bytes.ts'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { type LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
@@ -52,7 +52,7 @@ export class Writer {
 export async function prefixOf(log: PartitionLog, batches: readonly Uint8Array[]): Promise<number> {
   const found = concatBytes(await readAll(log))
   const count: number = log.endOffset()
-  expect(equalBytes(found, concatBytes(batches.slice(0, count)))).toBe(true)
+  expect(Buffer.concat(batches.slice(0, count)).equals(found)).toBe(true)
   expect(log.durableOffset()).toBe(count)
   return count
 }

@@ -5,6 +5,7 @@
  *   compacted or deleted there. Unless its partition has stopped, that is the present history, and all of it.
  * - M2 after a promotion no replica knows a producer of the source, or has an open transaction of one.
  */
+import { equalBytes } from '../../base/bytes.ts'
 import {
   baseOffset,
   forEachBatch,
@@ -99,10 +100,7 @@ function differenceOf(
 }
 
 function isSame(copy: Uint8Array, original: Uint8Array): boolean {
-  return (
-    copy.length === original.length &&
-    copy.every((byte, at) => at < sameFrom || byte === original[at])
-  )
+  return equalBytes(copy.subarray(sameFrom), original.subarray(sameFrom))
 }
 
 /**
