@@ -1,7 +1,7 @@
 /**
- * Runs the static checks and the fast tests. `--all` adds the tests of real processes, containers and browsers; `--static` runs no tests.
- * Those slow tests mostly wait, so everything else runs beside them at the lowest priority. The last line is `N passed, N failed`,
- * with each static check counted as one. Failures are repeated just above it.
+ * Runs the static checks and the fast tests. `--all` adds the tests of real processes, containers and browsers, and those that
+ * inject bugs; `--static` runs no tests. Tests that depend on real time run in the foreground, and everything else runs beside them at the
+ * lowest priority. The last line is `N passed, N failed`, with each static check counted as one. Failures are repeated just above it.
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -29,8 +29,12 @@ process.env['GOGC'] ??= '400'
 
 const steps: readonly Step[] = [
   {
-    name: 'lint and types',
-    command: [tool('oxlint/bin/oxlint'), '-c', `${lint}/oxlint.json`, 'src', 'test', 'scripts'],
+    name: 'lint and types of the source',
+    command: [tool('oxlint/bin/oxlint'), '-c', `${lint}/oxlint.json`, 'src', 'scripts'],
+  },
+  {
+    name: 'lint of the tests',
+    command: [tool('oxlint/bin/oxlint'), '-c', `${lint}/oxlint-tests.json`, 'test'],
   },
   {
     name: 'types of base, core, engine and sim without a host',
@@ -57,16 +61,20 @@ async function main(): Promise<void> {
   process.exitCode = total.failures.length === 0 ? 0 : 1
 }
 
-/** The vitest projects of the fast tier besides `computing`. */
-const fastProjects = ['quick', 'alone']
+/** The vitest projects of each tier. A new project must be listed here, or it never runs. */
+const tiers = {
+  fast: { foreground: ['quick', 'alone'], background: ['computing'] },
+  all: {
+    foreground: ['chaos', 'processes', 'browser', 'crash', 'quick', 'alone'],
+    background: ['checks', 'computing'],
+  },
+}
 
 async function runWithTests(): Promise<Outcome> {
-  const waiting = runTests(
-    process.argv.includes('--all') ? ['!computing'] : fastProjects,
-    'foreground',
-  )
+  const tier = process.argv.includes('--all') ? tiers.all : tiers.fast
+  const waiting = runTests(tier.foreground, 'foreground')
   const checked = await runAll(steps)
-  const computed = await runTests(['computing'], 'background')
+  const computed = await runTests(tier.background, 'background')
   const waited = await waiting
   process.stdout.write(computed.output)
   return [waited, computed].reduce(add, checked)

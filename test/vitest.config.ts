@@ -17,15 +17,25 @@ process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), 'node-compile-cache')
 const root = new URL('..', import.meta.url).pathname
 
 const computing = [
-  'test/{golden,property,sim,gate}/**/*.test.ts',
+  'test/{golden,property,sim}/**/*.test.ts',
   'test/unit/{base,core,engine,sim}/**/*.test.ts',
 ]
+
+/** Tests of the checks themselves: injected bugs must be caught. They only compute, but are not part of the fast tier. */
+const checks = ['test/gate/**/*.test.ts', 'test/sim/mutants.test.ts']
 
 /** Chromium ends all its requests when a network comes or goes, so these never run beside containers. */
 const withBrowser = 'test/e2e/{access,console}.test.ts'
 
 /** It fills the machine by itself. */
 const alone = 'test/e2e/main-job.test.ts'
+
+const computingOptions = {
+  maxWorkers: 2,
+  hookTimeout: 480_000,
+  // Clients warn of records that are too old for their topic: such tests have many.
+  execArgv: ['--disable-warning=SluiceWarning', '--min-semi-space-size=32'],
+}
 
 const bundled = 'test/processes/bundled.ts'
 
@@ -57,13 +67,8 @@ export default defineConfig({
   root,
   test: {
     projects: [
-      project('computing', 1, {
-        include: computing,
-        maxWorkers: 2,
-        hookTimeout: 480_000,
-        // Clients warn of records that are too old for their topic: such tests have many.
-        execArgv: ['--disable-warning=SluiceWarning', '--min-semi-space-size=32'],
-      }),
+      project('checks', 1, { include: checks, ...computingOptions }),
+      project('computing', 1, { include: computing, exclude: checks, ...computingOptions }),
       project('chaos', 2, { include: ['test/chaos/**/*.test.ts'] }),
       project('processes', 2, {
         globalSetup: bundled,

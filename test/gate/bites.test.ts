@@ -37,7 +37,12 @@ const breaches: Readonly<Record<string, string>> = {
   'src/engine/broker/planted-type.ts': wrongType,
   'src/console/planted-type.ts': wrongType,
   'scripts/planted-type.ts': wrongType,
-  'test/unit/planted-type.ts': wrongType,
+}
+
+/** Tests have their own lint configuration. The file has a type error and a floating promise. */
+const testBreach = {
+  path: 'test/unit/planted-test.ts',
+  text: `${wrongType}Promise.resolve()\n`,
 }
 
 /** Added to the end of a file that others use: nobody uses this part of it. */
@@ -57,6 +62,7 @@ beforeAll(async () => {
     mkdirSync(dirname(join(copy, path)), { recursive: true })
     writeFileSync(join(copy, path), text)
   }
+  writeFileSync(join(copy, testBreach.path), testBreach.text)
   appendFileSync(join(copy, deadExport.path), deadExport.text)
   // The compiler's options are those of the gate; it has checked all other files there.
   const pure = { extends: './tsconfig.pure.json', include: ['../../src/core/replica/planted-*'] }
@@ -67,6 +73,7 @@ beforeAll(async () => {
     run('lint', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint.json`, '-f', 'unix', ...planted]).then(
       async () => run('knip', ['knip/bin/knip.js', '--config', `${lint}/knip.json`]),
     ),
+    run('tests', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint-tests.json`, testBreach.path]),
     run('layers', [
       'dependency-cruiser/bin/dependency-cruiser.mjs',
       ...['--config', `${lint}/layers.cjs`, ...planted],
@@ -93,12 +100,14 @@ test('the broker cannot import the client', () => {
   expect(outputs.get('layers')).toMatch(/error engine\/broker imports only: .*planted-layer\.ts/)
 })
 
-test.each(['src/engine/broker', 'src/console', 'scripts', 'test/unit'])(
-  'types are checked in %s',
-  (folder) => {
-    expect(linted(`${folder}/planted-type.ts`)).toContain('TS2322')
-  },
-)
+test.each(['src/engine/broker', 'src/console', 'scripts'])('types are checked in %s', (folder) => {
+  expect(linted(`${folder}/planted-type.ts`)).toContain('TS2322')
+})
+
+test('tests are linted, but not type-checked', () => {
+  expect(outputs.get('tests')).toContain('no-floating-promises')
+  expect(outputs.get('tests')).not.toContain('TS2322')
+})
 
 test('a promise cannot float', () => {
   expect(linted('planted-promise.ts')).toContain('no-floating-promises')

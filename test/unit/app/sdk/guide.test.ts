@@ -78,14 +78,21 @@ describe.each(programPages)('%s', (page) => {
   })
 })
 
-test('the TypeScript examples of the manual type-check', async () => {
+/** Tests are not type-checked, so their `expectTypeOf` assertions about the SDK only run here. */
+const typeAssertionFiles = [
+  'test/unit/app/sdk/schema-serdes.test.ts',
+  'test/unit/core/topology/test-driver.test.ts',
+]
+
+test('the TypeScript examples of the manual and the assertions about SDK types compile', async () => {
   const programs = [
     ...programPages.flatMap(programsOf),
     ...[...vitestPages, ...typeCheckedPages].flatMap(snippetsOf),
   ]
   await asFiles(programs, async ([path = '']) => {
     const folder = dirname(path)
-    const config = { extends: '../../tsconfig.json', include: ['*.ts'], exclude: [] }
+    const files = typeAssertionFiles.map((file) => join(root, file))
+    const config = { extends: '../../tsconfig.json', files, include: ['*.ts'], exclude: [] }
     const compilerOptions = {
       noEmit: true,
       noUnusedLocals: false,
