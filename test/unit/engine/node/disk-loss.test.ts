@@ -38,6 +38,16 @@ class Outage {
     }
   }
 
+  /** Stops broker 3, which has the only replica, and reassigns the partition to broker 1. */
+  async reassignWhileDown() {
+    await this.client.admin.createTopic('t', { assignments: [[3]] })
+    await this.client.producer().send('t', { value: 'only on broker 3' })
+    this.stage.cluster.stop(this.node(3), 'kill')
+    await this.stage.until(() => this.partition()?.leader === undefined)
+    await this.client.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [1] }])
+    await this.stage.sleep(2000)
+  }
+
   async replace(...ids: readonly number[]) {
     for (const id of ids) {
       this.stage.cluster.stop(this.node(id), 'kill')
@@ -137,6 +147,17 @@ for (const [way, elect] of Object.entries(ways)) {
       expect(await outage.recordCount()).toBe(3)
     })
   })
+
+  test(`an unclean election by ${way} does not pick the empty target of a reassignment while the survivor is down`, async () => {
+    await inOutage(async (outage) => {
+      await outage.reassignWhileDown()
+      await elect(outage)
+      await outage.expectNoLeader()
+      await outage.start(3)
+      await outage.stage.until(() => outage.partition()?.leader === 1)
+      expect(await outage.recordCount()).toBe(1)
+    })
+  })
 }
 
 test('a forced election gives up the log of an offline replica', async () => {
@@ -149,6 +170,28 @@ test('a forced election gives up the log of an offline replica', async () => {
     expect(rejected?.error?.message).toContain('would erase the log on broker 2, 1')
     await admin.electLeaders(undefined, { unclean: true, force: true })
     expect(await outage.leader()).toBe(3)
+  })
+})
+
+test('a forced election completes a reassignment away from a broker that is gone', async () => {
+  await inOutage(async (outage) => {
+    await outage.reassignWhileDown()
+    await outage.client.admin.electLeaders(undefined, { unclean: true, force: true })
+    expect(await outage.leader()).toBe(1)
+    expect(outage.partition()?.replicas).toEqual([1])
+  })
+})
+
+test('a reassignment does not remove the only surviving replica of a partition without a leader', async () => {
+  await inOutage(async (outage) => {
+    await outage.stopInOrder(3, 2, 1)
+    await outage.replace(2, 3)
+    await outage.start(2, 3)
+    await outage.client.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2, 3] }])
+    await ways.setting(outage)
+    await outage.expectNoLeader()
+    await outage.start(1)
+    expect(await outage.recordCount()).toBe(3)
   })
 })
 
