@@ -145,10 +145,12 @@ const shareProgress = shape({
 export type ShareProgress = Value<typeof shareProgress>
 
 export const describeShareOffsets = {
-  request: shape({ groupId: text }),
+  /** With `isTokenOnly` the response has a token for `alter-share-offsets`, and no partitions. */
+  request: shape({ groupId: text, isTokenOnly: optional(mark) }),
   /** Every partition that the group has read. */
-  response: shape({ partitions: list(shareProgress) }),
+  response: shape({ partitions: list(shareProgress), token: optional(text) }),
 }
+export type DescribeShareOffsetsRequest = Value<typeof describeShareOffsets.request>
 export type DescribeShareOffsetsResponse = Value<typeof describeShareOffsets.response>
 
 /** Without `startOffset` the group forgets the partition. */
@@ -159,7 +161,12 @@ const partitionOutcome = shape({ topicId, partition, error: optional(error) })
 
 export const alterShareOffsets = {
   /** Sets where a group without members goes on, and forgets what it has delivered there. */
-  request: shape({ groupId: text, partitions: list(shareStart) }),
+  request: shape({
+    groupId: text,
+    partitions: list(shareStart),
+    /** From `describe-share-offsets`. STALE_MEMBER_EPOCH if the group's state was written since, or the token has expired. */
+    token: optional(text),
+  }),
   /** In the request's order. */
   response: shape({ partitions: list(partitionOutcome) }),
 }

@@ -116,8 +116,7 @@ export class GroupCoordinator {
         async (desk) =>
           this.#shares.refuseBusy(request.groupId) ?? desk.shareGroupHeartbeat(request, context),
       ),
-    'describe-share-offsets': async ({ groupId }, context) =>
-      this.#shares.describe(groupId, context),
+    'describe-share-offsets': async (request, context) => this.#shares.describe(request, context),
     'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
     'join-group': async (request, context) =>
       this.#at(request, async (desk) => desk.join(request, context)),

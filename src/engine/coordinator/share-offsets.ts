@@ -10,6 +10,7 @@ import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   type AlterShareOffsetsRequest,
   type AlterShareOffsetsResponse,
+  type DescribeShareOffsetsRequest,
   type DescribeShareOffsetsResponse,
   type ResetShareStateRequest,
   type ResetShareStateResponse,
@@ -81,7 +82,7 @@ export class ShareOffsets {
 
   /** How far a group is. A name that is no share group's has no partitions. */
   async describe(
-    groupId: string,
+    { groupId, isTokenOnly }: DescribeShareOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<DescribeShareOffsetsResponse>> {
     const { storage, topics } = this.#parts
@@ -90,6 +91,9 @@ export class ShareOffsets {
     if (!isShare.value) return { ok: true, value: { partitions: [] } }
     const read = await storage.reset({ groupId, partitions: [] }, context)
     if (!read.ok) return read
+    const { token } = read.value
+    if (isTokenOnly === true)
+      return { ok: true, value: { partitions: [], ...(token !== undefined && { token }) } }
     const states = read.value.partitions.filter(({ topicId }) => topics().byId(topicId))
     const [starts, ends] = await Promise.all([
       storage.endsOf(states, 'earliest'),
@@ -103,7 +107,7 @@ export class ShareOffsets {
   }
 
   async alter(
-    { groupId, partitions: asked }: AlterShareOffsetsRequest,
+    { groupId, partitions: asked, token }: AlterShareOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<AlterShareOffsetsResponse>> {
     const { storage, history } = this.#parts
@@ -116,7 +120,8 @@ export class ShareOffsets {
     const refusal = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
     if (refusal !== undefined) return refusal
     return this.#whileBusy([groupId], async () => {
-      const reset = await this.#reset({ groupId, partitions: changes }, { makesIt }, context)
+      const request = { groupId, partitions: changes, ...(token !== undefined && { token }) }
+      const reset = await this.#reset(request, { makesIt }, context)
       if (!reset.ok) return reset
       history.note(groupId, `offsets were ${makesIt ? 'set' : 'deleted'} by ${context.clientId}`)
       return { ok: true, value: { partitions } }
@@ -162,7 +167,10 @@ export class ShareOffsets {
     return outcome.ok ? undefined : outcome
   }
 
-  /** The token is read before the group is found empty, so a late request cannot undo what happened after that. */
+  /**
+   * The token is read before the group is found empty, so a late request cannot undo what happened after that. A client's
+   * token takes precedence: it is older, and also covers a delay between the client and this coordinator.
+   */
   async #reset(
     request: ResetShareStateRequest,
     how: { readonly makesIt: boolean },
@@ -177,12 +185,16 @@ export class ShareOffsets {
         decideShareGroupIsEmpty(view, groupId, how),
       )
       if (!empty.ok) return empty
-      const { token } = read.value // absent from an older broker
+      const token = request.token ?? read.value.token // absent from an older broker
       const outcome = await storage.reset(
         { ...request, ...(token !== undefined && { token }) },
         context,
       )
       if (!outcome.ok || outcome.value.isStale !== true) return outcome
+      if (request.token !== undefined) {
+        const message = `The token for group ${groupId} has expired, or its offsets have changed. Request a new token.`
+        return refuse('STALE_MEMBER_EPOCH', message)
+      }
     }
     return refuse(
       'COORDINATOR_LOAD_IN_PROGRESS',

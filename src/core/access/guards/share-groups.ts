@@ -35,6 +35,7 @@ export const describeShareOffsets: Guard<'describe-share-offsets'> = (access, re
   needsGroup('describe')(access, request) ?? {
     request,
     complete: (response) => ({
+      ...response,
       partitions: (response?.partitions ?? []).filter(
         ({ topicId }) => access.refusalAt('describe', topicId) === undefined,
       ),

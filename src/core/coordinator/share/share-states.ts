@@ -77,7 +77,10 @@ export class ShareStates implements Machine<ShareStateRecord> {
     else this.#groups.set(key.groupId, states)
     this.#replayedCount += 1
     if (states.size > 0) this.#revisions.set(key.groupId, this.#replayedCount)
-    else if (this.#revisions.delete(key.groupId)) this.#emptyRevision = this.#replayedCount
+    else {
+      this.#revisions.delete(key.groupId)
+      this.#emptyRevision = this.#replayedCount
+    }
   }
 
   decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {

@@ -22,6 +22,7 @@ import { checkSelector } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
+import { alterShareOffsets } from './alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
@@ -260,9 +261,13 @@ export class GroupAdmin {
       topicId: found.id,
       partition: partitionIndex(index),
     }))
-    const api = (await this.#isShare(group, deadline)) ? 'alter-share-offsets' : 'delete-offsets'
-    const answer = await this.#ask(group, api, { groupId: group, partitions }, deadline)
-    for (const { error } of answer.partitions) throwItem(error)
+    const request = { groupId: group, partitions }
+    const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+    const outcome = (await this.#isShare(group, deadline))
+      ? await alterShareOffsets(calls, request, deadline)
+      : await calls.ask('delete-offsets', request, deadline)
+    if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
+    for (const { error } of outcome.value.partitions) throwItem(error)
   }
 
   #deadline(options: CallOptions): Deadline {
@@ -420,7 +425,7 @@ export class GroupAdmin {
     })
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
     const outcome = isShare
-      ? await calls.ask('alter-share-offsets', { groupId: group, partitions: starts }, deadline)
+      ? await alterShareOffsets(calls, { groupId: group, partitions: starts }, deadline)
       : await calls.ask('commit-offsets', request, deadline)
     if (outcome.ok) {
       for (const { error } of outcome.value.partitions) throwItem(error)

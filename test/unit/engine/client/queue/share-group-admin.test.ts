@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { startCluster } from '../start-cluster.ts'
+import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
+import { type Between, clientBehind, startCluster } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
 test('the offsets of a share group are set and forgotten only while it is empty, and count at once', async () => {
@@ -87,4 +88,57 @@ test('share groups and their settings wait for metadata.version 4, which stays o
   await cluster.advance(100)
   await queue.run(async () => queue.close())
   await expect(setLevel(3)).rejects.toThrow('do not support share groups')
+})
+
+test('an attempt to set or delete offsets that arrives after a later change has no effect', async () => {
+  await using cluster = await startCluster(1)
+  const delayed: Parameters<Between>[1][] = []
+  let failure: 'transient' | 'permanent' | undefined
+  await using client = clientBehind(cluster, async (api, ask) => {
+    if (api !== 'alter-share-offsets' || failure === undefined) return ask()
+    const isPermanent = failure === 'permanent'
+    failure = undefined
+    delayed.push(ask)
+    if (isPermanent) throw new Error('the request is lost')
+    throw new TransportFault('disconnected', 'the connection is reset')
+  })
+  await fill(client, numbers(3))
+  const queue = client.queue(jobs, group)
+  await queue.run(async () => queue.close())
+  const { groups } = client.admin
+  failure = 'transient'
+  await groups.resetOffsets('g', 'latest', { topic: 'jobs' })
+  failure = 'transient'
+  await groups.deleteOffsets('g', 'jobs')
+  await groups.resetOffsets('g', 'earliest', { topic: 'jobs' })
+  expect(delayed).toHaveLength(2)
+  for (const arrive of delayed) {
+    await arrive()
+    expect(await groups.describe('g')).toMatchObject({ partitions: [{ committed: 0 }] })
+  }
+
+  // A deletion counts as a later change even if there is nothing to delete.
+  await groups.deleteOffsets('g', 'jobs')
+  failure = 'permanent'
+  await expect(groups.resetOffsets('g', 'latest', { topic: 'jobs' })).rejects.toThrow('lost')
+  await groups.deleteOffsets('g', 'jobs')
+  await delayed[2]?.()
+  expect(await groups.describe('g')).toMatchObject({ partitions: [] })
+})
+
+test('a reset is repeated when another change gets in between its read and its write', async () => {
+  await using cluster = await startCluster(1)
+  await using other = cluster.client()
+  let attemptCount = 0
+  await using client = clientBehind(cluster, async (api, ask) => {
+    if (api === 'alter-share-offsets' && ++attemptCount === 1)
+      await other.admin.groups.resetOffsets('g', 'earliest', { topic: 'jobs' })
+    return ask()
+  })
+  await fill(other, numbers(3))
+  const queue = other.queue(jobs, group)
+  await queue.run(async () => queue.close())
+  await client.admin.groups.resetOffsets('g', 'latest', { topic: 'jobs' })
+  expect(attemptCount).toBe(2)
+  expect(await other.admin.groups.describe('g')).toMatchObject({ partitions: [{ committed: 3 }] })
 })
