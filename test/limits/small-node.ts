@@ -32,8 +32,13 @@ export async function startSmallNode(): Promise<SmallNode> {
   )
   const port = Number(running.bootstrap.split(':')[1])
   const node = { ...running, port, http: `http://${running.status.nodes[0]?.http ?? ''}` }
-  await sendHttp(node, 'POST /api/v1/topics', '{"name":"t","partitions":1}')
+  await createTopic(node)
   return node
+}
+
+/** Does nothing if `t` exists. */
+export async function createTopic(node: SmallNode): Promise<void> {
+  await sendHttp(node, 'POST /api/v1/topics', '{"name":"t","partitions":1}')
 }
 
 /** Returns `ok`, or the error code and message. Each call has its own connection. */

@@ -1,4 +1,5 @@
 /** Fills each list of each request up to the item limit, sends it to a node with a 256 MB heap, and checks that the node survives. */
+import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../src/app/sdk/index.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
@@ -10,8 +11,9 @@ import { codecOf } from '../../src/core/wire/codecs.ts'
 import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
 import { mappings } from '../../src/edge/grpc/mapping/table.ts'
-import { kafkaFrame, kafkaLists, kafkaRequest, shapePaths, shapeValue } from './large-requests.ts'
+import { kafkaFrame, type KafkaList, kafkaLists, kafkaRequest, shapePaths, shapeValue } from './large-requests.ts'
 import {
+  createTopic,
   itemCountMax,
   sendGrpc,
   sendHttp,
@@ -23,8 +25,10 @@ import {
 /** Items left for the rest of the request. */
 const marginCount = 100
 
-/** Without these, a heartbeat or a join is rejected before its lists are read. Other requests have no such fields. */
-const joining = { rebalanceTimeoutMs: 100, sessionTimeoutMs: 6000 }
+/** Without these, a heartbeat or a join is rejected before its lists are read. Requests ignore the fields that they lack. */
+function joining(): object {
+  return { groupId: randomUUID(), rebalanceTimeoutMs: 100, sessionTimeoutMs: 6000 }
+}
 
 export interface SweepCase {
   readonly name: string
@@ -46,7 +50,7 @@ export function grpcCase(api: ApiName, path: readonly string[]): SweepCase {
         kind.is === 'list'
           ? listOf(count, (index) => shapeValue(kind.of, undefined, index))
           : Object.fromEntries(listOf(count, (index) => [`k${index}`, 'v']))
-      const request = { ...(shapeValue(apis[api].request, { path, leaf }) as object), ...joining }
+      const request = { ...(shapeValue(apis[api].request, { path, leaf }) as object), ...joining() }
       return async (node) => sendGrpc(node, api, request)
     },
   }
@@ -71,8 +75,7 @@ const subscriptionCase: SweepCase = {
     codecOf(consumerSubscription, consumerSubscription.fields, 0).write(to, { topics } as never)
     const request = {
       ...(shapeValue(apis['join-group'].request, undefined) as object),
-      ...joining,
-      groupId: 'classic',
+      ...joining(),
       memberId: '',
       protocolType: 'consumer',
       protocols: [{ name: 'range', metadata: concatBytes(to.finish()) }],
@@ -81,19 +84,34 @@ const subscriptionCase: SweepCase = {
   },
 }
 
-/** Each list in the last version that has it. */
-function kafkaCases(): readonly SweepCase[] {
-  const lists = new Map(kafkaLists().map((one) => [`${one.api.name} ${one.path.join('.')}`, one]))
-  return [...lists].map(([name, list]) => ({
-    name: `kafka ${name}`,
+function kafkaCase(list: KafkaList, isRepeated: boolean): SweepCase {
+  return {
+    name: `kafka ${list.api.name} ${list.path.join('.')}${isRepeated ? ' repeated' : ''}`,
     countMax: itemCountMaxOf(list.api.name, itemCountMax) - marginCount,
     build: (count) => {
-      const request = kafkaRequest(list, (element) => listOf(count, element))
+      const request = kafkaRequest(list, (element) =>
+        listOf(count, (index) => element(isRepeated ? 0 : index)),
+      )
       // A Produce request with the default, acks=0, gets no response.
-      const frame = kafkaFrame(list, { ...request, ...joining, acks: 1 })
+      const frame = kafkaFrame(list, { ...request, ...joining(), acks: 1 })
       return async (node) => sendKafka(node, frame)
     },
-  }))
+  }
+}
+
+/**
+ * Each list in its last version, where nearly all elements name something that does not exist. Each list of partitions also repeats
+ * the partition that exists, in its first version, which names topics instead of their IDs.
+ */
+function kafkaCases(): readonly SweepCase[] {
+  const onePerPath = (lists: readonly KafkaList[]): readonly KafkaList[] => [
+    ...new Map(lists.map((one) => [`${one.api.name} ${one.path.join('.')}`, one])).values(),
+  ]
+  const ofPartitions = kafkaLists().filter(({ path }) => path.at(-1)?.startsWith('partition'))
+  return [
+    ...onePerPath(kafkaLists()).map((list) => kafkaCase(list, false)),
+    ...onePerPath(ofPartitions.toReversed()).map((list) => kafkaCase(list, true)),
+  ]
 }
 
 const records = 'POST /api/v1/topics/t/records'
@@ -170,6 +188,7 @@ export async function sweep(
   let node = await startLoadedNode()
   try {
     for (const one of cases.filter(({ name }) => filter.test(name))) {
+      await createTopic(node) // an earlier case may have deleted it
       const startMs = performance.now()
       const outcomes = await sendLargest(node, one, connectionCount)
       const isLive = (await sendHttp(node, 'GET /livez')).startsWith('200')
