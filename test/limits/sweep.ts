@@ -1,5 +1,7 @@
 /** Fills each list of each request up to the item limit, sends it to a node with a 256 MB heap, and checks that the node survives. */
 import { randomUUID } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../src/app/sdk/index.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
@@ -21,6 +23,9 @@ import {
   type SmallNode,
   startSmallNode,
 } from './small-node.ts'
+
+/** Characters of the node's log that are reported for a failed case. */
+const logTailLength = 4000
 
 /** Items left for the rest of the request. */
 const marginCount = 100
@@ -198,6 +203,7 @@ export async function sweep(
       report(`${isPassed ? 'ok' : 'FAILED'} ${one.name} (${ms} ms): ${outcome.slice(0, 80)}`)
       if (isPassed) continue
       failed.push(one.name)
+      report((await readFile(join(node.dir, 'node-1', 'node.log'), 'utf8')).slice(-logTailLength))
       await node[Symbol.asyncDispose]()
       node = await startLoadedNode()
     }
