@@ -13,7 +13,14 @@ import { codecOf } from '../../src/core/wire/codecs.ts'
 import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
 import { mappings } from '../../src/edge/grpc/mapping/table.ts'
-import { kafkaFrame, type KafkaList, kafkaLists, kafkaRequest, shapePaths, shapeValue } from './large-requests.ts'
+import {
+  kafkaFrame,
+  type KafkaList,
+  kafkaLists,
+  kafkaRequest,
+  shapePaths,
+  shapeValue,
+} from './large-requests.ts'
 import {
   createTopic,
   itemCountMax,

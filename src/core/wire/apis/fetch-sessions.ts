@@ -47,11 +47,14 @@ export class FetchSessions {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch > 0) return this.#goOn(request)
     if (sessionId === onlySessionId || sessionEpoch === 0) this.#session = undefined
-    const wanted = request.topics.flatMap(wantedOf)
+    // As in Kafka, the last entry of a partition counts. Otherwise the response would repeat its records for each entry.
+    const partitions = new Map(
+      request.topics.flatMap(wantedOf).map((entry) => [keyOf(entry, entry.asked.partition), entry]),
+    )
+    const wanted = [...partitions.values()]
     if (sessionEpoch < 0 || wanted.length === 0 || wanted.length > partitionCountMax) {
       return { sessionId: 0, isIncremental: false, wanted }
     }
-    const partitions = new Map(wanted.map((entry) => [keyOf(entry, entry.asked.partition), entry]))
     this.#session = { epoch: 1, partitions }
     return { sessionId: onlySessionId, isIncremental: false, wanted }
   }
@@ -81,6 +84,10 @@ export class FetchSessions {
     }
     for (const wanted of topics.flatMap(wantedOf)) {
       session.partitions.set(keyOf(wanted, wanted.asked.partition), wanted)
+    }
+    if (session.partitions.size > partitionCountMax) {
+      this.#session = undefined
+      return notFound
     }
     return { sessionId, isIncremental: true, wanted: [...session.partitions.values()] }
   }

@@ -74,3 +74,17 @@ test('a client that wants no session names its partitions each time', () => {
   expect(opened).toMatchObject({ sessionId: 0, isIncremental: false })
   expect(sessions.open(requestOf(1, 1))).toBe(70)
 })
+
+test.each([0, -1])('with epoch %d, a partition that is named repeatedly is read once', (epoch) => {
+  const opened = new FetchSessions().open(requestOf(0, epoch, { named: [0, 1, 0, 0] }))
+  expect(partitionsOf(opened)).toEqual([0, 1])
+})
+
+test('a session that grows beyond its partition limit ends', () => {
+  const sessions = new FetchSessions()
+  const named = Array.from({ length: 10_000 }, (_, partition) => partition)
+  expect(sessions.open(requestOf(0, 0, { named }))).toMatchObject({ sessionId: 1 })
+  const sessionNotFound = 70
+  expect(sessions.open(requestOf(1, 1, { named: [10_000] }))).toBe(sessionNotFound)
+  expect(sessions.open(requestOf(1, 2, { forgotten: [10_000] }))).toBe(sessionNotFound)
+})
