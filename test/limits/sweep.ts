@@ -98,7 +98,7 @@ const subscriptionCase: SweepCase = {
 
 function kafkaCase(list: KafkaList, isRepeated: boolean): SweepCase {
   return {
-    name: `kafka ${list.api.name} ${list.path.join('.')}${isRepeated ? ' repeated' : ''}`,
+    name: `kafka ${list.api.name} v${list.version} ${list.path.join('.')}${isRepeated ? ' repeated' : ''}`,
     countMax: itemCountMaxOf(list.api.name, itemCountMax) - marginCount,
     build: (count) => {
       const request = kafkaRequest(list, (element) =>
@@ -112,18 +112,24 @@ function kafkaCase(list: KafkaList, isRepeated: boolean): SweepCase {
 }
 
 /**
- * Each list in its last version, where nearly all elements name something that does not exist. Each list of partitions also repeats
- * the partition that exists, in its first version, which names topics instead of their IDs.
+ * Each list in its last version, where nearly all elements name something that does not exist. Each list of partitions also in its
+ * first version, which names topics instead of their IDs: with distinct partitions, and repeating the one that exists.
  */
 function kafkaCases(): readonly SweepCase[] {
   const onePerPath = (lists: readonly KafkaList[]): readonly KafkaList[] => [
     ...new Map(lists.map((one) => [`${one.api.name} ${one.path.join('.')}`, one])).values(),
   ]
-  const ofPartitions = kafkaLists().filter(({ path }) => path.at(-1)?.startsWith('partition'))
-  return [
+  const ofPartitions = kafkaLists().filter(({ path }) =>
+    (path.at(-1) ?? '').startsWith('partition'),
+  )
+  const cases = [
     ...onePerPath(kafkaLists()).map((list) => kafkaCase(list, false)),
-    ...onePerPath(ofPartitions.toReversed()).map((list) => kafkaCase(list, true)),
+    ...onePerPath(ofPartitions.toReversed()).flatMap((list) => [
+      kafkaCase(list, false),
+      kafkaCase(list, true),
+    ]),
   ]
+  return [...new Map(cases.map((one) => [one.name, one])).values()]
 }
 
 const records = 'POST /api/v1/topics/t/records'
