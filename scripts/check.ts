@@ -61,11 +61,11 @@ async function main(): Promise<void> {
   process.exitCode = total.failures.length === 0 ? 0 : 1
 }
 
-/** The vitest projects of each tier. A new project must be listed here, or it never runs. */
+/** The vitest projects of each tier. `--all` selects by exclusion, so that it runs every new project. */
 const tiers = {
   fast: { foreground: ['quick', 'alone'], background: ['computing'] },
   all: {
-    foreground: ['chaos', 'processes', 'browser', 'crash', 'quick', 'alone'],
+    foreground: ['!checks', '!computing'],
     background: ['checks', 'computing'],
   },
 }
