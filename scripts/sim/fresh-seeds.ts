@@ -32,6 +32,9 @@ interface Share {
 /** A seed takes seconds. One that takes this long hangs in a loop without an end. */
 const seedMsMax = 300_000
 
+/** A progress line is printed after this many seeds. */
+const progressSeedCount = 500
+
 /** Most objects of a seed die young, and the code of rare faults rests for many seeds: a larger heap and kept code save time. */
 const execArgv = [
   '--min-semi-space-size=32',
@@ -54,6 +57,8 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
     const open = shares.filter(({ begunCount }) => begunCount < seedCount)
     return open.toSorted((one, other) => one.ms - other.ms)[0]
   }
+  const sum = (of: (share: Share) => number): number =>
+    shares.reduce((total, share) => total + of(share), 0)
   const replays: string[] = []
   const lane = async (): Promise<void> => {
     let worker: ChildProcess | undefined
@@ -68,6 +73,8 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       share.ms += performance.now() - beganAtMs
       share.endedCount += 1
       share.eventCount += answer.eventCount
+      const doneCount = sum(({ endedCount }) => endedCount)
+      if (doneCount % progressSeedCount === 0) print(`sim: ${doneCount} seeds so far`)
       if (worker.exitCode !== null || worker.signalCode !== null) worker = undefined
       if (answer.broken.length === 0) continue
       share.brokenCount += 1
@@ -81,8 +88,6 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   for (const replay of replays) print(replay)
   for (const { scenario, endedCount, eventCount, brokenCount } of shares)
     print(`sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${told(brokenCount)}`)
-  const sum = (of: (share: Share) => number): number =>
-    shares.reduce((total, share) => total + of(share), 0)
   const brokenCount = sum((share) => share.brokenCount)
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
   const endedCount = sum((share) => share.endedCount)
