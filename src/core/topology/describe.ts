@@ -1,8 +1,11 @@
-/** Shows a topology to people: as the text that users of Kafka Streams know, and as a picture in Mermaid. */
+/**
+ * Renders a topology for `describe()`: as text, similar to `Topology#describe` in Kafka Streams, or as a Mermaid
+ * diagram.
+ */
 import { type GraphNode } from './graph.ts'
 
 interface DescribedPart {
-  /** Below 0 for the global tables. */
+  /** Negative for the subtopology of the global tables. */
   readonly id: number
   readonly nodes: readonly GraphNode[]
 }
@@ -32,7 +35,7 @@ function topicOf({ role }: GraphNode): string {
   return ''
 }
 
-/** The picture. Topics are rounded, stores are cylinders, and operators are boxes. */
+/** Renders a Mermaid flowchart with topics as rounded nodes, stores as cylinders and operators as boxes. */
 export function drawParts(parts: readonly DescribedPart[]): string {
   const ids = new Map<string, string>()
   const idOf = (kind: string, name: string): string => {

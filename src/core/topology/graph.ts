@@ -1,6 +1,7 @@
 /**
- * The graph under construction. Nodes are in the order in which they were made, in which a record also visits
- * the children of a node. Streams and tables are typed interfaces to these nodes.
+ * The processor graph while it is being built, like `InternalTopologyBuilder` in Kafka Streams. Nodes are kept in
+ * creation order, which is also the order in which a record visits a node's children. `KStream` and `KTable` are typed
+ * wrappers around these nodes.
  */
 import { type Operator } from './operator.ts'
 import { type BytesRecord } from './record.ts'
@@ -9,18 +10,18 @@ import { checkFunctions, TopologyError } from './topology-error.ts'
 
 export type AnyOperator = Operator<unknown, unknown, unknown, unknown>
 
-/** Whether a node reads a topic, writes one, or does neither. */
+/** Whether a node is a source, a sink or an intermediate operator. */
 export type TopicUse =
   | {
       readonly type: 'source'
       readonly topic: string
       readonly isGlobal: boolean
       readonly serdes: SerdePair
-      /** Absent where the time of an event is that of its record. */
+      /** The timestamp extractor. Absent if the event time is the record timestamp. */
       readonly timeOf?: ((record: BytesRecord) => number) | undefined
     }
   | { readonly type: 'operator' }
-  /** Without a topic, one is chosen for each record. */
+  /** `topic` is undefined if the topic is chosen per record. */
   | {
       readonly type: 'sink'
       readonly topic: string | undefined
@@ -32,21 +33,18 @@ export interface GraphNode {
   readonly role: TopicUse
   readonly operator: AnyOperator
   readonly children: GraphNode[]
-  /** The stores that the node opens. To be called once the topology is complete. */
+  /** Returns the stores that the node opens. Call it only after the topology is complete. */
   readonly stores: () => readonly StoreSpec[]
 }
 
-/** A topic between two parts of the topology. Its full name begins with the application's id. */
+/** A repartition topic between two subtopologies. Its name in the cluster is prefixed with the application ID. */
 export interface InternalTopic {
   readonly name: string
-  /**
-   * Absent: as many partitions as the topics whose records it must meet, or as the largest one that its
-   * records come from.
-   */
+  /** If undefined, the count is that of its co-partitioned topics, or else that of its largest upstream topic. */
   readonly partitionCount: number | undefined
 }
 
-/** Topics whose records of one key must meet: they need the same number of partitions. */
+/** Topics that must be co-partitioned, and so need the same partition count. */
 export interface CoPartition {
   readonly operator: string
   readonly topics: readonly string[]
@@ -57,7 +55,7 @@ export interface NodeOptions {
   readonly role?: TopicUse
   readonly parents?: readonly GraphNode[]
   readonly stores?: () => readonly StoreSpec[]
-  /** The user's functions, to be checked. */
+  /** The user's functions, which `add` validates. */
   readonly functions?: readonly unknown[]
 }
 
@@ -65,7 +63,7 @@ export class Graph {
   readonly nodes: GraphNode[] = []
   readonly internalTopics = new Map<string, InternalTopic>()
   readonly coPartitions: CoPartition[] = []
-  /** Called once, in this order, when the topology is complete. */
+  /** Callbacks that `build` runs once, in this order, after all nodes have been added. */
   readonly completions: (() => void)[] = []
   readonly #names = new Set<string>()
   readonly #counts = new Map<string, number>()
@@ -79,7 +77,7 @@ export class Graph {
     }
     this.#names.add(name)
     checkFunctions(name, options.functions ?? [])
-    // Streams and tables check the types of records; the graph knows none.
+    // The DSL interfaces check record types. The graph itself is untyped.
     const erased = operator as unknown as AnyOperator
     const node: GraphNode = { name, role, operator: erased, children: [], stores }
     for (const parent of options.parents ?? []) parent.children.push(node)
@@ -87,7 +85,7 @@ export class Graph {
     return node
   }
 
-  /** The given name, or one made of the kind of operator and a number. Nothing that is stored has this name. */
+  /** Returns the given name, or generates one such as `filter-2`. Generated names are never persisted. */
   nameFor(kind: string, given?: string): string {
     if (given !== undefined) return checkName(given, kind)
     const count = (this.#counts.get(kind) ?? 0) + 1
@@ -106,8 +104,8 @@ export class Graph {
 }
 
 /**
- * The name that a stateful operator gives its store. Nothing is made up when it is missing: a name with a
- * number would move the state as soon as another operator is added.
+ * Returns the store name of a stateful operator. Unlike in Kafka Streams, a missing name is an error: a generated name
+ * would change when another operator is added, and the state would be orphaned.
  */
 export function storeNameOf(
   graph: Graph,
@@ -121,8 +119,8 @@ export function storeNameOf(
 }
 
 /**
- * Checks a name that becomes part of topics and folders: it may have letters, digits, dots, dashes and
- * underlines.
+ * Validates a name that becomes part of topic and directory names. It may contain letters, digits, dots, hyphens and
+ * underscores.
  */
 export function checkName(name: unknown, what: string): string {
   if (typeof name === 'string' && /^[a-zA-Z0-9._-]{1,180}$/.test(name)) return name

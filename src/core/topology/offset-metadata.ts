@@ -12,7 +12,7 @@ import { crc32c } from '../../base/crc32c.ts'
 const formatTag = 'streams1'
 /** Below the default of `offset.metadata.max.bytes`. Changelogs that do not fit are not checked. */
 const metadataBytesMax = 4000
-/** What Streams applications committed before this format. A consumer's metadata never has the count 0. */
+/** The metadata that Streams applications committed before this format. A plain consumer never commits a count of 0. */
 const legacyMetadata = 'first 0'
 
 /** The offsets of a changelog partition that a task's state depends on. `end` is a lower bound of the log end offset. */
@@ -38,7 +38,7 @@ export interface InputOffset {
 /** What one committed offset records about one changelog. */
 interface Reference {
   readonly idHash: string
-  /** The input topic has another ID than at the commit, as after a migration. Topic IDs cannot be compared then. */
+  /** True if the input topic's ID has changed since the commit, as after a migration. IDs cannot be compared then. */
   readonly isMigrated: boolean
   readonly range: ChangelogRange | undefined
 }
@@ -58,7 +58,7 @@ export function encodeOffsetMetadata(
   return metadata
 }
 
-/** True if an older version made progress on these offsets. Its commits do not name their changelogs. */
+/** True if an older version committed progress on these offsets. Its commits do not identify their changelogs. */
 export function hasLegacyProgress(offsets: readonly InputOffset[]): boolean {
   return offsets.some(({ offset, metadata }) => offset > 0 && metadata === legacyMetadata)
 }
@@ -79,8 +79,8 @@ export function isRecreated(
 }
 
 /**
- * The range that the offsets of one task depend on, or undefined if they record none. `start` is absent if the
- * changelog is a copy, whose log may start after records that compaction had removed.
+ * Returns the range that the offsets of one task depend on, or undefined if they record none. `start` is undefined if
+ * the changelog has another topic ID, as a mirrored one does: its log may start after records that compaction removed.
  */
 export function requiredRange(
   offsets: readonly InputOffset[],
@@ -98,7 +98,7 @@ function neededReferences(offsets: readonly InputOffset[], name: string): readon
   const all = referencesTo(offsets, name)
   const own = all.filter(({ range }) => range !== undefined)
   if (own.length > 0) return own.filter(({ range }) => (range?.end ?? 0) > 0)
-  // The store's own offsets are gone with their repartition topic, so only the progress upstream is left to judge by.
+  // The store's own offsets were deleted with its repartition topic, so only upstream progress is left as evidence.
   return offsets.some(({ offset }) => offset > 0) ? all : []
 }
 

@@ -1,7 +1,7 @@
 /**
- * The type of operators. A task calls an operator once with its context, and gets the function that processes
- * records. An operator knows its children only by `forward`, and time only by the context: it never waits,
- * reads a clock or draws a random number.
+ * The interface between a task and its operators (processor nodes in Kafka Streams). A task calls each operator once
+ * with a context, and the operator returns its record handler. Operators reach their children and the time only through
+ * that context: they never wait, read a clock or use randomness.
  */
 import { type OutputRecord, type StreamRecord } from './record.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
@@ -18,6 +18,7 @@ export interface TaskTime {
 
 /** The schedule of a processor's periodic callback. */
 export interface Punctuation {
+  /** The interval in ms, an integer of at least 1. */
   readonly everyMs: number
   /**
    * `stream` follows record timestamps, starting with the first record. `wall-clock` follows the
@@ -29,33 +30,36 @@ export interface Punctuation {
 }
 
 /**
- * The functions that a task gives an operator. A record belongs to the operator that gets it, and what a user's
- * function gets belongs to the function: whoever still needs an object hands over a copy. K and V are the types of the records that the operator sends. */
+ * The services that a task provides to an operator. `K` and `V` are the operator's output types.
+ *
+ * An operator owns the records that it receives, and a user function owns its arguments. Code that still needs an
+ * object must pass on a copy.
+ */
 export interface OperatorContext<K, V> {
-  /** Sends a record to all children, in the order in which they were attached. */
+  /** Forwards a record to all children, in the order in which they were attached. */
   readonly forward: Process<K, V>
-  /** Sends a record only to the child of that name. */
+  /** Forwards a record to the named child only. */
   readonly forwardTo: (child: string, record: StreamRecord<K, V>) => void
   /** Writes a record to a topic. */
   readonly emit: (record: OutputRecord) => void
   readonly open: <S extends Store>(spec: StoreSpec<S>) => S
   readonly time: TaskTime
-  /** Whether an event cannot have this time: one such record would close all windows for good. */
+  /** True if the timestamp is implausibly far in the future. One such record would permanently close all windows. */
   readonly isTooFarAhead: (timestampMs: number) => boolean
-  /** Moves the task's stream time on; only sources call it. */
+  /** Advances the task's stream time. Only source nodes call this. */
   readonly advance: (timestampMs: number) => void
   readonly schedule: (punctuation: Punctuation, call: (nowMs: number) => void) => { cancel(): void }
-  /** Counts a record that is left out, and tells why; without a reason nothing is missing from the result. */
+  /** Counts a dropped record and reports the reason. Omit the reason if the drop does not affect the result. */
   readonly drop: (reason?: DropReason) => void
-  /** The partition that the task works on. */
+  /** The partition that the task processes. */
   readonly partition: number
-  /** Whether records that the operator sends go anywhere. */
+  /** False if no operator consumes the records that this one forwards. */
   readonly hasChildren: boolean
-  /** Whether the task goes on after a record that failed: then its rows must be as they were before. */
+  /** True if the task continues after a failed record. A failed update must then leave its row unchanged. */
   readonly isForgiving: boolean
-  /** Whether tables hold changes back until the commit and send only the last one of each row. */
+  /** True if record caching is on: tables buffer their changes and emit the last one per key at the commit. */
   readonly isCaching: boolean
-  /** Called at each commit, before the stores are written; parents come before their children. */
+  /** Registers a callback that runs on each commit, before the stores are flushed. Parents run before children. */
   readonly onCommit: (call: () => void) => void
 }
 

@@ -1,6 +1,6 @@
 /**
- * Finds out how many partitions the topics between operators need, and refuses topics that must have the same
- * number and do not.
+ * Derives the partition counts of repartition topics and enforces co-partitioning, like `RepartitionTopics` and
+ * `CopartitionedTopicsEnforcer` in Kafka Streams.
  */
 import { type CoPartition, type InternalTopic } from './graph.ts'
 import { TopologyError } from './topology-error.ts'
@@ -15,9 +15,9 @@ interface TopologyTopics {
 }
 
 /**
- * The number of partitions of each internal topic, from those of the topics that exist: as many as the topics
- * whose records it must meet, else as the largest topic from which its records come. Throws `TopologyError`
- * if topics whose records must meet have different numbers.
+ * Returns the partition count of each internal topic, given those of the existing topics. A topic takes the count of
+ * its co-partitioned topics, or else that of its largest upstream topic. Throws `TopologyError` if co-partitioned
+ * topics have different counts.
  */
 export function planPartitions(
   topology: TopologyTopics,
@@ -42,7 +42,7 @@ export function planPartitions(
   )
 }
 
-/** The numbers of partitions that the topology itself gives. */
+/** Returns the partition counts that the topology sets explicitly. */
 export function explicitCounts(topics: readonly InternalTopic[]): ReadonlyMap<string, number> {
   return new Map(
     topics.flatMap(({ name, partitionCount }) =>
@@ -51,7 +51,7 @@ export function explicitCounts(topics: readonly InternalTopic[]): ReadonlyMap<st
   )
 }
 
-/** Throws if topics whose records must meet are known to have different numbers of partitions. */
+/** Throws if co-partitioned topics are known to have different partition counts. */
 export function refuseMismatch(
   coPartitions: readonly CoPartition[],
   counts: ReadonlyMap<string, number>,
@@ -87,8 +87,8 @@ function matchOthers(
 }
 
 /**
- * Finds the number of one topic, so that the topics that must match it come next. It is that of the largest
- * topic from which records come to it or to those that it must match.
+ * Resolves a single topic, so that its co-partitioned topics can be matched to it next. Its count is the largest among
+ * the topics upstream of it or of its co-partitioned topics.
  */
 function followSources(
   { coPartitions, subtopologies }: TopologyTopics,

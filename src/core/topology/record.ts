@@ -1,40 +1,46 @@
 /**
- * The types of records and changes between operators. They are immutable: an operator that changes something
- * makes a new one.
+ * The records and table changes that flow between operators. They are immutable: an operator creates a new record
+ * instead of modifying its input.
  */
 import { type Serde } from '../../base/serde.ts'
 
 /** A record header with an optional value. Names may repeat, and order is preserved. */
 export interface RecordHeader {
+  /** The header name. */
   readonly name: string
+  /** The header value, or `undefined` for null. */
   readonly value: Uint8Array | undefined
 }
 
 /** A record in a topology. A null key or value is represented as `undefined`. */
 export interface StreamRecord<K, V> {
+  /** The deserialized key. */
   readonly key: K
+  /** The deserialized value. */
   readonly value: V
+  /** The event time, in ms since the Unix epoch. */
   readonly timestampMs: number
+  /** The record headers. */
   readonly headers: readonly RecordHeader[]
 }
 
-/** A change of one row of a table. It has the old value for operators that have to undo it. */
+/** An update of one table row, like `Change` in Kafka Streams. The old value lets downstream operators retract it. */
 export interface Change<V> {
-  /** The new value; absent: the row was deleted. */
+  /** The new value, or undefined if the row was deleted. */
   readonly value: V | undefined
-  /** The value that was sent before this one; absent also when no operator asks for it. */
+  /** The previously emitted value. Also undefined if no downstream operator needs old values. */
   readonly old: V | undefined
-  /** False for a late record that only went into the history of a versioned table. */
+  /** False for an out-of-order record that only updated the history of a versioned table. */
   readonly isLatest: boolean
 }
 
-/** A row of a table, with the time since when it has this value. */
+/** A table row's value, with the timestamp of its last update. */
 export interface Stamped<V> {
   readonly value: V
   readonly timestampMs: number
 }
 
-/** A record as bytes, as a task reads it from a topic or writes it. */
+/** A serialized record, as a task reads it from a topic or writes it. */
 export interface BytesRecord {
   readonly key: Uint8Array | undefined
   readonly value: Uint8Array | undefined
@@ -45,20 +51,20 @@ export interface BytesRecord {
 /** A record that a task writes to a topic. */
 export interface OutputRecord extends BytesRecord {
   readonly topic: string
-  /** The topic with the serdes that made the bytes: the test driver reads them back with it. */
+  /** The serdes that serialized the record. The test driver uses them to deserialize it. */
   readonly serdes: object
-  /** The partition to which an answer has to go back; absent: the key decides. */
+  /** An explicit partition, used by foreign-key join responses. If undefined, the key determines the partition. */
   readonly partition: number | undefined
 }
 
 export const noHeaders: readonly RecordHeader[] = []
 
-/** Part of a type without `undefined`. */
+/** `T` without `undefined`. */
 export type Present<T> = Exclude<T, undefined>
 
 /**
- * The key that a user's function has chosen. JSON writes a missing field as `null`, which is no key unless the
- * serde can write it.
+ * Normalizes a key that a user function returned. JSON represents a missing field as `null`, so `null` counts as no key
+ * unless the serde can serialize it.
  */
 export function keyOrNone<K>(
   serde: Pick<Serde<K>, 'serialize'>,

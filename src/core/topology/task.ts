@@ -1,8 +1,10 @@
 /**
- * A task runs one subtopology for one partition. It is a synchronous machine: records go in, records for
- * other topics come out by `emit`, and changed rows of its stores are written to `Rows` when it commits. Time
- * is an argument. A thrown `OperatorError` names the operator that failed; changes that the record made
- * before that stay, so a runtime that promises exactly once aborts and starts the task anew.
+ * A task runs one subtopology for one partition, like `StreamTask` in Kafka Streams. It is a synchronous state machine:
+ * input records go in, output records leave through `emit`, and changed store rows are written to `Rows` on commit.
+ * Time is an argument.
+ *
+ * A thrown `OperatorError` names the operator that failed. The record's earlier changes are not rolled back, so an
+ * exactly-once runtime must abort and recreate the task.
  */
 import { textOf } from '../../base/bytes.ts'
 import { copyOf } from '../../base/copy-of.ts'
@@ -20,27 +22,27 @@ import { blame, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
 
 const keyLengthShown = 100
-/** How far the time of an event may lie ahead of the clock: as far as topics let the times of their records. */
+/** How far an event time may be ahead of the wall clock. Equal to the default limit that topics put on timestamps. */
 const aheadMsMax = 3_600_000
 
 export interface TaskOptions {
-  /** One subtopology. The test driver puts all of them into one task. */
+  /** The subtopology to run. The test driver passes the nodes of all subtopologies to a single task. */
   readonly part: Pick<Subtopology, 'nodes'>
   readonly partition: number
   readonly emit: (record: OutputRecord) => void
-  /** Opens the rows of a store of this task. */
+  /** Opens the byte-level rows that back one of the task's stores. */
   readonly rows: (store: StoreSpec) => Rows
-  /** How many decoded rows each store may hold in memory. */
+  /** The maximum number of deserialized rows that each store caches. */
   readonly rowsMax: number
-  /** Whether tables send only the last change of each row, when the task commits. */
+  /** True if tables emit only the last change per key, when the task commits. */
   readonly isCaching: boolean
-  /** Told of each record that is left out for a reason. */
+  /** Called for each record that is dropped with a reason. */
   readonly dropped?: (operator: string, reason: DropReason) => void
-  /** The present, where `nowMs` may be long ago. */
+  /** The time to check future timestamps against, if `nowMs` may be far in the past, as in the test driver. */
   readonly presentMs?: number
-  /** Whether `process` is called again after it threw. */
+  /** True if the caller keeps calling `process` after it has thrown. */
   readonly isForgiving: boolean
-  /** The task of the global tables, if there are any. */
+  /** The task that maintains the global tables, if there are any. */
   readonly globals?: Task | undefined
 }
 
@@ -62,32 +64,32 @@ export class Task {
   readonly #time = { nowMs: 0, streamTimeMs: -1 }
   #droppedCount = 0
 
-  /** Opens the stores and starts the processors. */
+  /** Opens the stores and initializes the processors. */
   constructor(options: TaskOptions, nowMs: number) {
     this.#options = options
     this.#time.nowMs = nowMs
-    // Children are made before their parents but must commit after them.
+    // Children are initialized before their parents, but must commit after them.
     for (const node of options.part.nodes) this.#processOf(node)
     this.#commits.reverse()
   }
 
-  /** How many records were skipped so far, because they had no key where one is needed or came too late. */
+  /** The number of records dropped so far, for example because they were late or lacked a required key. */
   get droppedCount(): number {
     return this.#droppedCount
   }
 
-  /** The largest timestamp read, -1 before the first record. */
+  /** The highest timestamp read so far, or -1 before the first record. */
   get streamTimeMs(): number {
     return this.#time.streamTimeMs
   }
 
-  /** Whether `punctuate` is to be called now, for an operator that waits for the wall clock. */
+  /** True if a wall-clock punctuation is due, so that the caller should call `punctuate`. */
   isPunctuationDue(nowMs: number): boolean {
     this.#see(nowMs)
     return this.#schedules.some(({ time, nextMs }) => time === 'wall-clock' && nextMs <= nowMs)
   }
 
-  /** The time of the event in a record, by which the oldest of several topics comes first. */
+  /** Returns a record's event time, which the runtime uses to process the oldest of several inputs first. */
   timeOf(topic: string, record: BytesRecord, nowMs: number): number {
     this.#time.nowMs = nowMs
     const timestampMs = this.#times.get(topic)?.(record) ?? record.timestampMs
@@ -98,7 +100,7 @@ export class Task {
     return timestampMs > Math.max(this.#time.nowMs, this.#options.presentMs ?? 0) + aheadMsMax
   }
 
-  /** Processes one record of a topic, and then makes the calls that are due by its time. */
+  /** Processes one record, then runs the stream-time punctuations that are due. */
   process(topic: string, record: BytesRecord, nowMs: number): void {
     this.#see(nowMs)
     const sources = this.#sources.get(topic)
@@ -107,15 +109,15 @@ export class Task {
     if (this.#schedules.length > 0) this.#punctuate('stream', this.#time.streamTimeMs)
   }
 
-  /** Makes the calls that are due by the wall clock. */
+  /** Runs the wall-clock punctuations that are due. */
   punctuate(nowMs: number): void {
     this.#see(nowMs)
     this.#punctuate('wall-clock', nowMs)
   }
 
   /**
-   * Sends the changes that tables hold back, then writes the changed rows of the stores. Throws an `OperatorError`
-   * for a row that is too large, or that its serde refuses; the other rows are written by the next call.
+   * Emits the cached table changes, then flushes the stores. Throws an `OperatorError` if a row is too large or fails
+   * to serialize. The next call writes the remaining rows.
    */
   commit(): void {
     for (const commit of this.#commits) commit()
@@ -139,7 +141,7 @@ export class Task {
     return blame(owner?.name ?? spec.name, 'write', cause)
   }
 
-  /** The store of this task or of the global tables with this name; undefined when there is none. */
+  /** Returns the task's store or global store with this name, or undefined if there is none. */
   store(name: string): Store | undefined {
     for (const [spec, store] of this.#stores) if (spec.name === name) return store
     return this.#options.globals?.store(name)
@@ -154,7 +156,7 @@ export class Task {
     return store
   }
 
-  /** The opened store of a declaration, if this task has opened it. */
+  /** Returns the store for `spec`, if this task has opened it. */
   opened(spec: StoreSpec): Store | undefined {
     return this.#stores.get(spec)
   }
@@ -175,7 +177,7 @@ export class Task {
     const { role } = node
     if (role.type === 'source') {
       const sources = this.#sources.get(role.topic) ?? []
-      // Children first: sources are met in the order in which they were made all the same.
+      // Although children are initialized first, sources are still reached in creation order.
       this.#sources.set(role.topic, [...sources, process])
       if (role.timeOf !== undefined) this.#times.set(role.topic, role.timeOf)
     }
@@ -195,7 +197,7 @@ export class Task {
         child(record)
       },
       emit: this.#options.emit,
-      open: (spec) => this.#open(spec) as ReturnType<typeof spec.open>, // opened by this very spec
+      open: (spec) => this.#open(spec) as ReturnType<typeof spec.open>, // this same spec opened the store
       time: this.#time,
       advance: (timestampMs) => {
         if (timestampMs > this.#time.streamTimeMs) this.#time.streamTimeMs = timestampMs
@@ -243,8 +245,8 @@ export class Task {
   }
 
   /**
-   * Takes the time of day. When the clock was set back, calls come after the same wait as without that; those that
-   * began at a given time keep to the times that follow from it.
+   * Updates the wall-clock time. If the clock stepped backward, each punctuation keeps its remaining delay. A
+   * punctuation with a `startMs` instead stays aligned to that start time.
    */
   #see(nowMs: number): void {
     const backMs = this.#time.nowMs - nowMs
@@ -258,7 +260,7 @@ export class Task {
     }
   }
 
-  /** Makes the calls that are due. When several were missed, one is made. */
+  /** Runs the punctuations that are due. Several missed intervals result in one call. */
   #punctuate(time: Punctuation['time'], nowMs: number): void {
     for (const schedule of this.#schedules) {
       if (schedule.time !== time || schedule.nextMs > nowMs) continue
@@ -269,7 +271,7 @@ export class Task {
   }
 }
 
-/** Starts an operator. What a user gave for a processor may be none, such as a class: then it fails here. */
+/** Initializes an operator. An invalid user processor, such as a class instead of a function, fails here. */
 function started(node: GraphNode, context: OperatorContext<unknown, unknown>): AnyProcess {
   try {
     return node.operator(context)
@@ -279,7 +281,7 @@ function started(node: GraphNode, context: OperatorContext<unknown, unknown>): A
   }
 }
 
-/** Sends a record to each child in turn, and to each its own; most operators have only one. */
+/** Returns a handler that gives each child its own copy of a record. Most operators have one child and need no copy. */
 function toAll(children: readonly AnyProcess[]): AnyProcess {
   const [first, second] = children
   if (first === undefined) return () => undefined

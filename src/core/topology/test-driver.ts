@@ -1,7 +1,7 @@
 /**
- * Runs a topology in a test, without a broker, a promise or a clock of its own: one partition of each topic,
- * all subtopologies in one task. `pipe` returns when the record is processed to its end, through the topics
- * between operators too.
+ * The test driver, which runs a topology without a broker, promises or a real clock. Each topic has one partition, and
+ * a single task runs all subtopologies. `pipe` returns once the record has been fully processed, including through
+ * repartition topics.
  */
 import { Heap } from '../../base/heap.ts'
 import { rehearse, type Serde } from '../../base/serde.ts'
@@ -14,23 +14,32 @@ import { Task, type TaskOptions } from './task.ts'
 import { TopologyError } from './topology-error.ts'
 import { type Topology } from './topology.ts'
 
-/** The year 2100: a test may have events of any time, while its clock begins at 0. */
+/** The year 2100, so that a test can use any event time although its wall clock starts at 0. */
 const presentMs = 4_102_444_800_000
 
 /** An input record for `pipe`. The timestamp defaults to the driver's wall-clock time. */
 export interface PipedRecord<K, V> {
+  /** The key. Default: null. */
   readonly key?: K | undefined
+  /** The value. Default: null, which is a tombstone for a table. */
   readonly value?: V | undefined
+  /** The record timestamp, in ms since the Unix epoch. */
   readonly timestampMs?: number
+  /** The record headers. Default: none. */
   readonly headers?: readonly RecordHeader[]
 }
 
 /** A record that the topology wrote. */
 export interface ReadRecord<K = unknown, V = unknown> {
+  /** The topic that the record was written to. */
   readonly topic: string
+  /** The deserialized key, or `undefined` for null. */
   readonly key: K | undefined
+  /** The deserialized value, or `undefined` for null. */
   readonly value: V | undefined
+  /** The record timestamp, in ms since the Unix epoch. */
   readonly timestampMs: number
+  /** The record headers. */
   readonly headers: readonly RecordHeader[]
 }
 
@@ -50,7 +59,7 @@ export interface DriverOptions {
   readonly loopedCountMax?: number
 }
 
-/** The topics through which a record came, the latest first. */
+/** The topics that a record has passed through, most recent first. */
 interface Path {
   readonly topic: string
   readonly before: Path | undefined
@@ -78,12 +87,12 @@ export class TopologyTestDriver {
   readonly #internal: ReadonlySet<string>
   readonly #sources: ReadonlySet<string>
   readonly #queues = new Map<string, Queue>()
-  /** Topics with records that wait. The one whose first record is the oldest comes first. */
+  /** The topics with queued records, ordered by the timestamp of their first record. */
   readonly #waiting = new Heap<Queue>((one, other) => headMs(one) < headMs(other))
-  /** Records that were written to topics that the topology reads, until the current record is done. */
+  /** Output for topics that the topology also reads. It is queued after the current record has been processed. */
   #again: OutputRecord[] = []
   #unread: OutputRecord[] = []
-  /** Path of the record that is being processed; undefined for what the wall clock brings about. */
+  /** The path of the record being processed. Undefined during a wall-clock punctuation. */
   #path: Path | undefined
   #loopedCount = 0
   readonly #loopedCountMax: number
@@ -101,7 +110,7 @@ export class TopologyTestDriver {
         this.#keep(record)
       },
       rows: (store) => this.#rowsOf(store),
-      rowsMax: 0, // each row is read back from its bytes, as after a restart
+      rowsMax: 0, // no caching: each row is deserialized again, as after a restart
       isForgiving: true,
       presentMs,
       isCaching: options.isCaching ?? false,
@@ -218,14 +227,14 @@ export class TopologyTestDriver {
       this.#queues.set(topic, queue)
     }
     const path = { topic, before: this.#path, length: (this.#path?.length ?? 0) + 1 }
-    // A longer path than there are topics went through one of them twice.
+    // A path that is longer than the number of topics has visited one of them twice.
     if (path.length > this.#sources.size && ++this.#loopedCount > this.#loopedCountMax)
       throw endless(path, this.#loopedCountMax)
     queue.records.push({ record, path })
     if (queue.records.length === 1) this.#waiting.push(queue)
   }
 
-  /** Processes the records that wait, one at a time; the topic whose first record is the oldest comes first. */
+  /** Processes the queued records one at a time, always from the topic whose first record is the oldest. */
   #finish(): void {
     for (let queue = this.#waiting.pop(); queue !== undefined; queue = this.#waiting.pop()) {
       const next = queue.records.shift()
@@ -265,7 +274,7 @@ function headMs(queue: Queue): number {
   return queue.records[0]?.record.timestampMs ?? Infinity
 }
 
-/** The error that names the topics of the loop: the end of the path, up to where it meets a topic again. */
+/** Creates the error for an infinite loop. It lists the end of the path, back to the first repeated topic. */
 function endless(path: Path, countMax: number): TopologyError {
   const topics: string[] = []
   for (let at: Path | undefined = path; at !== undefined; at = at.before) {
@@ -286,7 +295,7 @@ function decoded(
   given: Pick<Topic<unknown, unknown>, 'key' | 'value'> | undefined,
 ): ReadRecord {
   const { topic, key, value, timestampMs, headers } = record
-  const serdes = given ?? (record.serdes as Partial<Topic<unknown, unknown>>) // a sink may lack the reading half
+  const serdes = given ?? (record.serdes as Partial<Topic<unknown, unknown>>) // a sink's serdes may have no deserializer
   rehearse(serdes)
   const read = (serde: Partial<Serde<unknown>> | undefined, bytes: Uint8Array | undefined) =>
     bytes === undefined ? undefined : (serde?.deserialize?.(bytes) ?? bytes)
@@ -302,6 +311,6 @@ function decoded(
 function isRowOf(row: unknown, key: unknown, windowStartMs: number | undefined): boolean {
   const text = JSON.stringify
   if (windowStartMs === undefined) return text(row) === text(key)
-  const window = row as { readonly key?: unknown; readonly startMs?: unknown } // a store of windows
+  const window = row as { readonly key?: unknown; readonly startMs?: unknown } // a window store
   return window.startMs === windowStartMs && text(window.key) === text(key)
 }

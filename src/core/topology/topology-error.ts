@@ -1,22 +1,27 @@
 /**
- * The errors that writers of topologies get. `TopologyError` says what is wrong with the graph before
- * anything runs; `OperatorError` names the operator whose function failed on a record.
+ * The errors that topology authors see, and the checks on user functions that throw them. `TopologyError` reports an
+ * invalid topology. `OperatorError` names the operator that failed on a record.
  */
 
 /** The topology is invalid. The message names the operator and says how to fix it. */
 export class TopologyError extends Error {
   override readonly name = 'TopologyError'
+  /** Always `INVALID_TOPOLOGY`. */
   readonly code = 'INVALID_TOPOLOGY'
+  /** Always false. */
   readonly isRetriable = false
 }
 
 /** An operator failed to read, process or write a record. */
 export class OperatorError extends Error {
   override readonly name = 'OperatorError'
+  /** Always `OPERATOR_FAILED`. */
   readonly code = 'OPERATOR_FAILED'
+  /** Always false. */
   readonly isRetriable = false
   /** Name of the operator, as in `describe()`. */
   readonly operator: string
+  /** The step that failed: deserializing the input, running the operator, or writing its result. */
   readonly phase: 'read' | 'process' | 'write'
 
   constructor(operator: string, phase: 'read' | 'process' | 'write', cause: unknown) {
@@ -27,7 +32,10 @@ export class OperatorError extends Error {
   }
 }
 
-/** The error as an `OperatorError`, or the error itself if it is one already: the innermost operator is to blame. */
+/**
+ * Wraps an error in an `OperatorError`. An `OperatorError` or `TopologyError` is returned unchanged, so the error names
+ * the innermost operator.
+ */
 export function blame(
   operator: string,
   phase: 'read' | 'process' | 'write',
@@ -38,10 +46,10 @@ export function blame(
     : new OperatorError(operator, phase, error)
 }
 
-/** The result of an operator's function. Throws if it is a promise, since no code would wait for it. */
+/** Returns the result of a user function. Throws if it is a promise, because operators never await. */
 export function atOnce<T>(result: T): T {
   if (result instanceof Promise) {
-    result.catch(() => undefined) // nobody handles its failure
+    result.catch(() => undefined) // avoids an unhandled rejection
     throw new TypeError(
       'its function returned a promise, but operators are synchronous: do asynchronous lookups in a consumer, then stream the result',
     )
@@ -49,16 +57,19 @@ export function atOnce<T>(result: T): T {
   return result
 }
 
-/** The `[key, value]` of an operator's function. An object would be read as a deletion without a key, a text as two letters. */
+/**
+ * Returns the `[key, value]` result of a user function. Without this check, an object would be read as a tombstone with
+ * no key, and a string as its first two characters.
+ */
 export function pairOf<T extends readonly [unknown, unknown]>(result: T): T {
-  const given: unknown = atOnce(result) // plain JavaScript may return anything
+  const given: unknown = atOnce(result) // untyped JavaScript may return anything
   if (Array.isArray(given)) return result
   throw new TypeError(
     `its function must return [key, value], but returned a value of type ${typeof given}`,
   )
 }
 
-/** Refuses what is no function, and `async` ones, when the topology is built. */
+/** Rejects non-functions and `async` functions when the topology is built. */
 export function checkFunctions(operator: string, functions: readonly unknown[]): void {
   for (const given of functions) {
     if (typeof given !== 'function') {

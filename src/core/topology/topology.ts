@@ -1,6 +1,6 @@
 /**
- * A finished topology. It is checked, and cut at the topics between its operators into subtopologies, each of
- * which runs as one task for every partition. It has no state, so many tasks may use it.
+ * A built topology: the validated graph, split into subtopologies at its repartition topics. Each subtopology runs as
+ * one task per partition. A topology holds no state, so any number of tasks can share it.
  */
 import { describeParts, drawParts } from './describe.ts'
 import { type CoPartition, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
@@ -8,29 +8,32 @@ import { explicitCounts, refuseMismatch } from './partitions.ts'
 import { type SerdePair, type StoreSpec } from './stores/store.ts'
 import { TopologyError } from './topology-error.ts'
 
-/** Operators that are connected without a topic between them. */
+/** A set of operators that are connected without an intermediate topic. */
 export interface Subtopology {
   readonly id: number
   readonly nodes: readonly GraphNode[]
-  /** The topics that it reads, including those between subtopologies. */
+  /** The topics that the subtopology reads, including repartition topics. */
   readonly sourceTopics: readonly string[]
-  /** The topics that it writes, except those that are chosen for each record. */
+  /** The topics that the subtopology writes, except those chosen per record. */
   readonly sinkTopics: readonly string[]
-  /** Its stores. Each has a changelog: `changelogTopic`. */
+  /** The subtopology's state stores. Each has a changelog, named by `changelogTopic`. */
   readonly stores: readonly StoreSpec[]
 }
 
 /** A validated graph of operators, returned by `StreamsBuilder.build`. It holds no state. */
 export class Topology {
+  /** All processor nodes, in the order in which they were added. */
   readonly nodes: readonly GraphNode[]
+  /** The subtopologies. Each runs as one task per partition. */
   readonly subtopologies: readonly Subtopology[]
   /** The global tables. Every process reads all of their partitions in a dedicated task. */
   readonly globals: Subtopology | undefined
   /** The application's internal topics. In the cluster, their names are prefixed with the application ID. */
   readonly internalTopics: readonly InternalTopic[]
+  /** The groups of topics that must have the same partition count. */
   readonly coPartitions: readonly CoPartition[]
 
-  /** Called by `StreamsBuilder.build`. Throws `TopologyError` if the parts do not fit together. */
+  /** Called by `StreamsBuilder.build`. Throws `TopologyError` if the graph is invalid. */
   constructor(graph: Graph) {
     refuseCycles(graph.nodes)
     refuseSharedNames(graph.nodes)
@@ -53,7 +56,7 @@ export class Topology {
     )
   }
 
-  /** @internal The serdes of all its topics and stores. */
+  /** @internal Returns the serdes of all topics and stores. */
   serdes(): readonly SerdePair[] {
     return this.nodes.flatMap(({ role, stores }) => [
       ...(role.type === 'operator' || role.serdes === undefined ? [] : [role.serdes]),
@@ -68,7 +71,7 @@ export class Topology {
   }
 }
 
-/** The name of the changelog, the topic to which a store's rows are copied. */
+/** Returns the name of a store's changelog topic. */
 export function changelogTopic(applicationId: string, store: Pick<StoreSpec, 'name'>): string {
   return `${applicationId}-${store.name}-changelog`
 }
@@ -94,7 +97,7 @@ function subtopologyOf(
   }
 }
 
-/** Groups of nodes that are connected by records or stores, in the order of their first nodes. */
+/** Groups the nodes that are connected by an edge or a shared store. Groups are ordered by their first node. */
 function connectedParts(
   nodes: readonly GraphNode[],
   globals: ReadonlySet<StoreSpec>,

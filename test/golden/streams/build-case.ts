@@ -1,4 +1,4 @@
-/** Puts the topology of a case together with the library's own operators. */
+/** Builds the topology of a golden case by translating its JSON operators to calls of the Streams DSL. */
 import {
   type CogroupedKStream,
   type GlobalKTable,
@@ -21,15 +21,15 @@ import { lists, named, ofRecord, tests, textOf, twoIntoOne, type Item } from './
 import { itemSerde } from './item-serde.ts'
 import { processorOf, type ProcessorFields } from './processors.ts'
 
-/** An operator of a case: `op` says which fields it has. */
+/** An operator in a case. `op` determines its other fields. */
 export type CaseOperator = Readonly<Record<string, unknown>> & { readonly op: string }
 
-/** Gets the records that pass `peek` and `foreach`. */
+/** Receives the records that reach `peek` and `foreach`. */
 export type Seen = (id: string, value: Item, key: Item) => void
 
 type Stream = KStream<Item, Item>
 type Table = KTable<Item, Exclude<Item, undefined>>
-/** Any object that an id stands for: the case says which methods it has. */
+/** Any DSL object that an ID can refer to. The case determines which of these methods are valid. */
 type Anything = Stream &
   Table &
   KGroupedStream<Item, Item> &
@@ -76,9 +76,9 @@ interface Making {
 }
 
 const both = { key: itemSerde, value: itemSerde }
-const present = itemSerde as never // rows have values
+const present = itemSerde as never // table values are never undefined
 
-/** The store of an operator; those that must have one are called after the operator if the case gives none. */
+/** Returns the options of a stateful operator. If the case names no store, the store is named after the operator. */
 function stored({ id, operator }: Making): Stored & { readonly value: never } {
   return { name: id, store: storeName(operator['store'] ?? `${id}-store`), value: present }
 }
@@ -120,7 +120,7 @@ function joinWith(kind: 'join' | 'leftJoin' | 'outerJoin') {
 const windowOf = (given: Readonly<Record<string, unknown>>): never => {
   const { type, graceMs = 0, ...lengths } = given
   const make = (windows as unknown as Record<string, (window: object) => unknown>)[String(type)]
-  return make?.({ ...lengths, graceMs }) as never // the case says which
+  return make?.({ ...lengths, graceMs }) as never // the case determines the window type
 }
 
 const makers: Readonly<Record<string, (making: Making) => unknown>> = {

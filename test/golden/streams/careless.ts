@@ -1,25 +1,26 @@
 /**
- * Builds topologies whose functions spoil all that they were given, once they have used it: values, keys, headers,
- * bytes, rows of stores. Texts and numbers cannot be spoilt, so each item of a case travels in a box.
+ * A `StreamsBuilder` whose user functions and serdes corrupt their arguments after using them: values, keys, headers,
+ * bytes and store rows. Running the cases with it shows that the library never shares an object that it still needs.
+ * Strings and numbers are immutable, so each key and value is wrapped in a box.
  */
 import { type Serde } from '../../../src/base/serde.ts'
 import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
 
 interface Box {
   is: unknown
-  /** A second look at the item, at some depth. */
+  /** A nested copy of the item, which detects shallow copies. */
   inside: { is: unknown }[]
 }
 
 type AnyFunction = (...args: readonly unknown[]) => unknown
 type Fields = Record<string, unknown>
 
-/** A builder like any other, for functions that know nothing of boxes. */
+/** Returns a builder that boxes and unboxes items, so that a case's functions need no changes. */
 export function carelessBuilder(): StreamsBuilder {
   return careless(new StreamsBuilder()) as StreamsBuilder
 }
 
-/** The item as the case knows it; a spoilt one is the text `spoilt`. */
+/** Returns the item in a box, or the string `spoilt` if the box was corrupted. */
 export function unboxed(value: unknown): unknown {
   if (!isObject(value) || ArrayBuffer.isView(value)) return value
   if (Array.isArray(value)) return value.map(unboxed)
@@ -63,7 +64,7 @@ function spoil(value: unknown): void {
 
 const targets = new WeakMap<object, object>()
 
-/** Wraps what the library gives, so that all functions and serdes that it gets from now on are careless. */
+/** Wraps a DSL object, so that every function and serde that is passed to it corrupts its arguments. */
 function careless(target: object): object {
   const face = new Proxy(target, {
     get: (_, name) => {
@@ -137,7 +138,7 @@ interface AnyStore {
 }
 
 function processor(make: AnyFunction): AnyFunction {
-  /** Calls the library with boxes, and spoils them and what came back. */
+  /** Calls the library with boxed arguments, then corrupts both the arguments and the result. */
   const call = (fn: AnyFunction, ...args: readonly unknown[]): unknown => {
     const given = args.map(boxed)
     const result = fn(...given)

@@ -1,10 +1,7 @@
-/**
- * The functions that cases name, in groups: functions of a value and its key, lists, tests, and functions
- * that make one value of two.
- */
+/** The user functions that golden cases refer to by name: mappers, flat-mappers, predicates and combiners. */
 import { type Windowed } from '../../../src/base/serde.ts'
 
-/** Keys and values of cases: texts, integers, keys in windows; undefined stands for null. */
+/** A key or value in a case: a string, an integer or a windowed key. `undefined` represents null. */
 export type Item = string | number | Windowed<Item> | undefined
 
 type OfRecord = (value: Item, key: Item) => Item
@@ -16,7 +13,7 @@ const ofValue =
 
 const field = (index: number): OfRecord => ofValue((value) => String(value).split(',')[index])
 
-const window = (key: Item): Windowed<Item> => key as Windowed<Item> // cases ask for it only where there is one
+const window = (key: Item): Windowed<Item> => key as Windowed<Item> // cases use this only on windowed keys
 
 export const ofRecord: Readonly<Record<string, OfRecord>> = {
   key: (_, key) => key,
@@ -77,7 +74,7 @@ export function textOf(item: Item): string {
   return typeof item === 'object' ? JSON.stringify(item) : String(item)
 }
 
-/** A function by name; a case that names an unknown one is broken. */
+/** Looks up a function by name. Throws if the case names an unknown one. */
 export function named<F>(group: Readonly<Record<string, F>>, name: unknown): F {
   const fn = group[String(name)]
   if (fn === undefined)

@@ -1,10 +1,13 @@
-/** One serde for everything that cases carry. Its bytes sort as Kafka's do: texts by UTF-8, integers by size. */
+/**
+ * One serde for all keys and values in the golden cases. Its bytes sort like Kafka's: strings by UTF-8 and integers by
+ * value.
+ */
 import { concatBytes, textOf as decodeText, utf8 } from '../../../src/base/bytes.ts'
 import { int64Serde, windowedSerde, type Serde } from '../../../src/base/serde.ts'
 import { textOf, type Item } from './functions.ts'
 
 const windowed: Serde<Item> = {
-  serialize: (item) => windowedSerde(itemSerde).serialize(item as never), // its kind is checked below
+  serialize: (item) => windowedSerde(itemSerde).serialize(item as never), // `itemSerde` checks the type
   deserialize: (bytes) => windowedSerde(itemSerde).deserialize(bytes),
 }
 const text: Serde<Item> = {

@@ -1,9 +1,9 @@
-/** The processors that cases name. */
+/** The Processor API processors that golden cases refer to by name. */
 import { type Processor, type StoreHandle } from '../../../src/core/topology/operators/processor.ts'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { textOf, type Item } from './functions.ts'
 
-/** The fields of its own that a processor of a case has. */
+/** The parameters that a case can give to a processor. */
 export interface ProcessorFields {
   readonly quietMs?: number
   readonly n?: number
@@ -15,7 +15,7 @@ export interface ProcessorFields {
 type Store = StoreHandle<Item, Item>
 type CaseProcessor = Processor<Item, Item, Item, Item>
 
-/** The processor of a case, with its store and its own fields. */
+/** Creates the named processor with its store and parameters. */
 export function processorOf(
   name: string,
   store: Store | undefined,
@@ -23,7 +23,7 @@ export function processorOf(
 ): CaseProcessor {
   const make = processors[name]
   if (make === undefined) throw new Error(`the case names a processor ${name}, which is unknown`)
-  return make(store as Store, fields) // those that use it were given one
+  return make(store as Store, fields) // cases give a store to every processor that uses one
 }
 
 const processors: Readonly<

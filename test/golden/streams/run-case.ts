@@ -1,4 +1,4 @@
-/** Runs a case through the test driver and says where its results differ. */
+/** Runs a golden case through the test driver and compares the results with the expected ones. */
 import { textOf as decodeText, utf8 } from '../../../src/base/bytes.ts'
 import { type RecordHeader } from '../../../src/core/topology/record.ts'
 import { TopologyTestDriver } from '../../../src/core/topology/test-driver.ts'
@@ -28,12 +28,12 @@ interface Step {
 }
 
 export interface CaseResult {
-  /** The records that each step sent. */
+  /** The records that each step emitted. */
   readonly outputs: readonly (readonly unknown[])[]
   readonly stores: Readonly<Record<string, readonly unknown[]>>
 }
 
-/** Runs the steps; everything is in the words of the case, with null for nothing. */
+/** Runs the steps and returns the results in the case's JSON format, with null for `undefined`. */
 export function runCase(given: StreamsCase, builder?: StreamsBuilder): CaseResult {
   let out: unknown[] = []
   const drain = (): void => {
@@ -85,26 +85,26 @@ export function runCase(given: StreamsCase, builder?: StreamsBuilder): CaseResul
   return { outputs, stores: Object.fromEntries(stores) }
 }
 
-/** The first difference, in a few lines; undefined if there is none. */
+/** Describes the first difference in a few lines. Returns undefined if there is none. */
 export function differenceOf(given: StreamsCase, result: CaseResult): string | undefined {
   for (const [index, step] of given.steps.entries()) {
     const wanted = step.out.map(textOf)
     const got = (result.outputs[index] ?? []).map(textOf)
     if (wanted.join() === got.join()) continue
     const what = { ...step, out: undefined }
-    return `step ${index + 1} ${textOf(what)}\n  wanted ${wanted.join('\n         ')}\n  got    ${got.join('\n         ')}`
+    return `step ${index + 1} ${textOf(what)}\n  expected ${wanted.join('\n           ')}\n  actual   ${got.join('\n           ')}`
   }
   for (const [name, rows] of Object.entries(given.stores ?? {})) {
     const wanted = rows.map(textOf).sort()
     const got = (result.stores[name] ?? []).map(textOf).sort()
     if (wanted.join() !== got.join()) {
-      return `store ${name}\n  wanted ${wanted.join('\n         ')}\n  got    ${got.join('\n         ')}`
+      return `store ${name}\n  expected ${wanted.join('\n           ')}\n  actual   ${got.join('\n           ')}`
     }
   }
   return undefined
 }
 
-/** JSON with sorted keys: the order of fields means nothing. */
+/** Serializes to JSON with sorted keys, because field order is irrelevant. */
 function textOf(value: unknown): string {
   return JSON.stringify(value, (_, part: unknown) =>
     typeof part === 'object' && part !== null && !Array.isArray(part)

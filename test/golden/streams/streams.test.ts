@@ -1,6 +1,6 @@
 /**
- * Holds the library against Kafka Streams: each case is a small program, its input, and what Kafka
- * Streams answered. `STREAMS_CASES=DIR` reads `*.json` from a folder instead of the project's own copy.
+ * Compares the library with Kafka Streams. Each case is a small topology, its input, and the output that Kafka Streams
+ * produced. `STREAMS_CASES=DIR` reads the `*.json` files in a directory instead of `cases.jsonl`.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { afterAll, expect, test } from 'vitest'
 import { carelessBuilder } from './careless.ts'
 import { differenceOf, runCase, type StreamsCase } from './run-case.ts'
 
-/** Oddities of Kafka that are not copied, by the name that cases give them; the README says what happens instead. */
+/** The Kafka Streams quirks that Sluice does not reproduce. `src/core/topology/README.md` explains each one. */
 const otherwise = ['emit-interval', 'stream-join', 'lost-on-close', 'sliding-twice', 'zero-group']
 
 const folder = process.env['STREAMS_CASES']
@@ -24,7 +24,7 @@ for (const { file, text } of casesOf(folder)) {
     expect(difference, `${file} differs from Kafka Streams`).toBeUndefined()
   })
 
-  test(`${file}: the same with functions that spoil what they were given`, () => {
+  test(`${file}: results are unchanged when user functions mutate their arguments`, () => {
     expect(runCase(given, carelessBuilder())).toEqual(runCase(given))
   })
 }
@@ -32,7 +32,7 @@ for (const { file, text } of casesOf(folder)) {
 afterAll(() => {
   const names = different.length === 0 ? '' : `: ${different.join(', ')}`
   process.stdout.write(
-    `Cases that rest on an oddity of Kafka: ${same.length} the same, ${different.length} different on purpose${names}\n`,
+    `Cases with a Kafka Streams quirk: ${same.length} identical, ${different.length} intentionally different${names}\n`,
   )
 })
 

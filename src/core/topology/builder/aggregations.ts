@@ -1,6 +1,6 @@
 /**
- * Adds aggregations to the graph: the operator, its store and, where the keys are new, the topic that brings
- * records of one key together.
+ * Adds a stream aggregation to the graph: the operator, its state store and, if an upstream operator changed the key, a
+ * repartition topic.
  */
 import { copyWith } from '../../../base/copy-of.ts'
 import { windowedSerde, type Serde, type Windowed } from '../../../base/serde.ts'
@@ -23,7 +23,7 @@ import { type SessionWindow, type TimeWindow } from './windows.ts'
 
 const dayMs = 86_400_000
 
-/** A grouped stream, and how its records change the state. */
+/** A grouped stream and the aggregator that applies its records. */
 export interface Input<K, A> {
   readonly plan: StreamPlan<K, unknown>
   readonly aggregation: Aggregation<K, unknown, A>
@@ -39,7 +39,9 @@ interface AggregateOptions<A> extends Partial<WindowStored>, Emit {
 
 type KeyOf<K, O> = O extends { readonly window: unknown } ? Windowed<K> : K
 
-/** Adds one operator for each input. Several inputs share one store, and their results meet in one table. */
+/**
+ * Adds one operator per input. The inputs of a cogroup share one store, and their results are merged into one table.
+ */
 export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   faces: Faces,
   inputs: readonly Input<K, A>[],
@@ -61,13 +63,13 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   const isShared = inputs.length > 1
   const streams = inputs.map(({ plan }, at) => {
     const topic = `${store}${isShared ? `-${at + 1}` : ''}-repartition`
-    // A count only has to know whether there is a value.
+    // A count only needs to know whether a value is present.
     const spread = kind === 'count' ? { ...plan, value: presence } : plan
     return plan.isRekeyed
       ? throughTopic(spread, { name: topic, operator: name, needsKey: true })
       : plan
   })
-  const key = needSerde(streams.find((stream) => stream.key)?.key, name, 'keys') as Serde<K> // rows have keys
+  const key = needSerde(streams.find((stream) => stream.key)?.key, name, 'keys') as Serde<K> // table keys are never undefined
   const made =
     window === undefined
       ? byKey(store, key, value)
@@ -75,14 +77,14 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   const nodes = inputs.map(({ aggregation, functions }, at) =>
     graph.add(made.operator(aggregation, isShared ? at : undefined), {
       name: isShared ? `${name}-${at + 1}` : name,
-      parents: [(streams[at] as StreamPlan<K, unknown>).node], // one for each input
+      parents: [(streams[at] as StreamPlan<K, unknown>).node], // there is one stream per input
       stores: () => [made.store],
       functions,
     }),
   )
   const meet: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>
     changeOutput(context, made.rows, made.key).send
-  const node = isShared ? graph.add(meet, { name, parents: nodes }) : (nodes[0] as GraphNode) // there is one
+  const node = isShared ? graph.add(meet, { name, parents: nodes }) : (nodes[0] as GraphNode) // there is at least one input
   const topics = [...new Set(streams.flatMap((stream) => stream.topics))]
   if (isShared) graph.coPartitions.push({ operator: name, topics })
   return faces.table({
@@ -98,7 +100,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   })
 }
 
-/** An aggregating operator with its store; the keys of its table are K or windows of K. */
+/** An aggregation operator and its store. The result table is keyed by `K` or by `Windowed<K>`. */
 interface MadeAggregation<K, A> {
   readonly store: StoreSpec
   readonly windows?: WindowSource
@@ -164,13 +166,16 @@ function inWindows<K, A>(
   }
 }
 
-/** Two programs with equal texts make the same windows: an offset of one whole advance moves none. */
+/**
+ * Describes the window alignment for the store's format. Equal strings mean equal windows, so the offset is taken
+ * modulo the advance.
+ */
 function startsOf(window: TimeWindow | SessionWindow): string | undefined {
   if (window.type === 'session' || window.type === 'sliding') return undefined
   return `every ${window.advanceMs} ms from ${window.offsetMs % window.advanceMs}`
 }
 
-/** The span of time in which one record may change windows: a row of the store holds as much. */
+/** Returns the time span in which one record can affect windows. One store row covers a span of this length. */
 function readMs(window: TimeWindow | SessionWindow): number {
   switch (window.type) {
     case 'tumbling':
@@ -184,8 +189,8 @@ function readMs(window: TimeWindow | SessionWindow): number {
 }
 
 /**
- * The plan of a table of windows, which always keeps its rows. A window is looked up by its start, a session
- * by its end.
+ * Returns the plan of a windowed table, which is always materialized. Windows are looked up by start time, and sessions
+ * by end time.
  */
 function windowPlan<K, A>(
   spec: StoreSpec<WindowStore<K, A>>,

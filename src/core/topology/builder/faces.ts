@@ -1,9 +1,10 @@
 /**
- * The interfaces that users call. Functions take the value first: `(value, key)`, `(state, value, key)`, and
- * must not be async. Names and semantics are those of Kafka Streams; `undefined` is its null.
+ * The public DSL interfaces: `KStream`, `KTable` and their options. Names and semantics follow Kafka Streams, with
+ * `undefined` for null. User functions take the value first, as in `(value, key)` or `(state, value, key)`, and must be
+ * synchronous.
  *
- * A stateful operator names its store, and its topics are named after the store: so state stays where it is
- * when another operator is added. `name` names an operator in `describe()` and in errors.
+ * A stateful operator requires a store name, and its internal topics are named after the store. Adding another operator
+ * therefore never orphans state. The `name` option identifies an operator in `describe()` and in errors.
  */
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Processor, type StoreHandle } from '../operators/processor.ts'
@@ -20,6 +21,7 @@ export interface Named {
 
 /** Serdes for the keys and values that an operator produces. */
 export interface NewSerdes<K, V> extends MadeValue<V> {
+  /** The serde for the new keys. Required if they are written to a state store or a repartition topic. */
   readonly key?: Serde<K>
 }
 
@@ -51,6 +53,7 @@ export interface TableLookup extends Named {
    * timestamp. Requires `store`.
    */
   readonly graceMs?: number
+  /** Name of the state store that buffers records during the grace period. */
   readonly store?: string
 }
 
@@ -59,6 +62,7 @@ export interface TableLookup extends Named {
  * or a repartition topic.
  */
 export interface MadeValue<V> extends Named {
+  /** The serde for the new values. */
   readonly value?: Serde<V>
 }
 
@@ -70,6 +74,7 @@ export interface ChosenKey<K, V, KG> {
 
 /** A record stream. Each record is an independent event, not an update of an earlier one. */
 export interface KStream<K, V> {
+  /** Used by the library to connect operators. Applications do not need it. */
   readonly plan: StreamPlan<unknown, unknown>
 
   /** Keeps the records for which `test` returns true. */
@@ -196,12 +201,15 @@ export interface KStream<K, V> {
 
 /** Options of a table operator. The result is materialized if `store` is set. */
 export interface MaybeStored<V> extends Named {
+  /** Name of the state store in which to materialize the result. */
   readonly store?: string
+  /** The serde for the resulting values. Required if they are stored, except that a filter inherits it. */
   readonly value?: Serde<V>
 }
 
 /** A table with one row per key. Each update replaces the row's value. */
 export interface KTable<K, V> {
+  /** Used by the library to connect operators. Applications do not need it. */
   readonly plan: TableFace<unknown, unknown>
 
   /** Keeps the rows for which `test` returns true. Other rows are deleted from the result. */
@@ -279,16 +287,19 @@ export interface KTable<K, V> {
 export interface ForeignKey<K, V, KO, VR> extends Stored {
   /** Returns the key of the matching row in the other table, or `undefined` for no match. */
   readonly foreignKey: (value: V, key: K) => KO | undefined
+  /** The serde for the joined values. The join requires it, because it stores its result. */
   readonly value?: Serde<Present<VR>>
 }
 
 /** A fully replicated table: every task can read all of its rows. */
 export interface GlobalKTable<K, V> {
+  /** Used by the library to connect operators. Applications do not need it. */
   readonly plan: GlobalPlan<K, V>
 }
 
 /** Options of an aggregation that requires a serde for its aggregate. */
 export interface StateStored<A> extends Stored {
+  /** The serde for the aggregate. */
   readonly value: Serde<A>
 }
 
@@ -313,6 +324,7 @@ export interface Emit {
 
 /** A stream that is grouped by key, ready for aggregation. */
 export interface KGroupedStream<K, V> {
+  /** Used by the library to connect operators. Applications do not need it. */
   readonly plan: StreamPlan<unknown, unknown>
 
   /** Counts the records of each key. */
@@ -415,7 +427,10 @@ export interface KGroupedTable<K, V> {
   ): KTable<K, A>
 }
 
-/** Makes the interfaces that users call. They need each other, so each gets all of them. */
+/**
+ * Creates the DSL objects. Their classes refer to each other, so each receives this factory instead of importing the
+ * rest.
+ */
 export interface Faces {
   readonly stream: <K, V>(plan: StreamPlan<K, V>) => KStream<K, V>
   readonly table: <K, V>(plan: TableFace<K, V>) => KTable<K, V>

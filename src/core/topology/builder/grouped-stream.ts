@@ -1,4 +1,7 @@
-/** Aggregations of grouped streams: of one stream or several, by key, in windows or in sessions. */
+/**
+ * Implements `KGroupedStream` and its windowed and cogrouped variants. Each aggregation method delegates to
+ * `aggregateInputs`.
+ */
 import { int64Serde, type Serde, type Windowed } from '../../../base/serde.ts'
 import { aggregating, counting, reducing, type Aggregation } from '../operators/aggregate.ts'
 import { type Present } from '../record.ts'
@@ -30,7 +33,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
   constructor(faces: Faces, plan: StreamPlan<K, V>) {
     this.#faces = faces
     this.#plan = plan
-    this.plan = plan as unknown as StreamPlan<unknown, unknown> // serdes would make its type invariant
+    this.plan = plan as unknown as StreamPlan<unknown, unknown> // the serdes would make the type invariant
   }
 
   count(options: Stored): KTable<K, number> {
@@ -42,9 +45,9 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     fn: (state: Present<V>, value: Present<V>, key: K) => V,
     options: Partial<Stored> & { readonly value?: Serde<Present<V>> } = {},
   ): KTable<K, Present<V>> {
-    const reducer = fn as (state: Present<V>, value: V, key: K) => V // absent values are left out
+    const reducer = fn as (state: Present<V>, value: V, key: K) => V // records without a value are dropped
     const inputs = [inputOf<K, V, Present<V>>(this.#plan, reducing(reducer), [fn])]
-    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the same
+    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // likewise
     return aggregateInputs(this.#faces, inputs, { kind: 'reduce', ...options, value })
   }
 
@@ -53,7 +56,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
     options: StateStored<A>,
   ): KTable<K, A> {
-    const add = fn as (state: A, value: V, key: K) => A | undefined // absent values are left out
+    const add = fn as (state: A, value: V, key: K) => A | undefined // records without a value are dropped
     const inputs = [inputOf<K, V, A>(this.#plan, aggregating(init, add), [init, fn])]
     return aggregateInputs(this.#faces, inputs, { kind: 'aggregate', ...options })
   }
@@ -99,7 +102,7 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
     options: Partial<WindowStored> & { readonly value?: Serde<Present<V>> } = {},
   ): KTable<Windowed<K>, Present<V>> {
     const inputs = [inputOf<K, V, Present<V>>(this.#plan, reducing(fn), [fn])]
-    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // absent ones never meet it
+    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a missing value
     return aggregateInputs(this.#faces, inputs, { kind: 'reduce', ...this.#in, ...options, value })
   }
 
@@ -116,7 +119,7 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
   }
 }
 
-/** An input of a cogroup, which is made once the initial state is known. */
+/** Creates one input of a cogroup. Creation is deferred until the initializer is known. */
 type CogroupInput<K, A> = (init: () => A, merge: Merge<K, A>['merge'] | undefined) => Input<K, A>
 
 class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
@@ -132,7 +135,7 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
     grouped: KGroupedStream<K, V>,
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
   ): CogroupedKStream<K, A> {
-    const add = fn as (state: A, value: V, key: K) => A | undefined // absent values: as in aggregate
+    const add = fn as (state: A, value: V, key: K) => A | undefined // records without a value: see `aggregate`
     const part: CogroupInput<K, A> = (init, merge) =>
       inputOf(grouped.plan as unknown as StreamPlan<K, V>, aggregating(init, add, merge), [
         ...[init, fn],
@@ -152,7 +155,7 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
     checkWindow(window, emit.emit)
     return {
       aggregate: (init, options) => {
-        const merge = (options as Partial<Merge<K, A>>).merge // absent for windows that are no sessions
+        const merge = (options as Partial<Merge<K, A>>).merge // only session windows have a merger
         const inputs = this.#parts.map((part) => part(init, merge))
         const stored = { kind: 'cogroup', window, ...emit, ...options }
         return aggregateInputs(this.#faces, inputs, stored)

@@ -1,4 +1,6 @@
-/** Aggregations of the rows of a regrouped table. */
+/**
+ * Implements `KGroupedTable`: count, reduce and aggregate over a regrouped table, always through a repartition topic.
+ */
 import { int64Serde, type Serde } from '../../../base/serde.ts'
 import { storeNameOf, type Graph, type GraphNode } from '../graph.ts'
 import { aggregateTable, changeSerde, type TableAggregation } from '../operators/table-aggregate.ts'
@@ -35,7 +37,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
       add: (state = 0) => state + 1,
       subtract: (state: number) => state - 1,
     }
-    const value = presence as Serde<V> // a count reads no values
+    const value = presence as Serde<V> // a count does not read values
     return this.#aggregate('count', { ...options, value: int64Serde }, value, {
       aggregation,
       functions: [],
@@ -86,7 +88,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
     const store = storeNameOf(graph, kind, options)
     const name = graph.nameFor(kind, options.name ?? store)
     const changes = changeSerde(needSerde(given, name, 'values'))
-    // A change may take a row from one group to another, so changes always go through a topic.
+    // An update may move a row to another group, so changes are always repartitioned.
     const stream = throughTopic(
       {
         type: 'stream',

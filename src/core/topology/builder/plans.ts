@@ -1,4 +1,7 @@
-/** A stream as the builder knows it: its node in the graph, its serdes and its topics. */
+/**
+ * The builder's internal view of a stream or table (its plan): the graph node, the serdes and the topics that determine
+ * its partitioning. Also holds the argument checks and the repartitioning step that the DSL classes share.
+ */
 import { type Serde } from '../../../base/serde.ts'
 import { type Graph, type GraphNode } from '../graph.ts'
 import { type Present } from '../record.ts'
@@ -12,27 +15,27 @@ export interface StreamPlan<K, V> {
   readonly type: 'stream'
   readonly graph: Graph
   readonly node: GraphNode
-  /** Absent after an operator gave keys of a new type and no serde for them. */
+  /** Undefined after an operator changed the key type without supplying a serde. */
   readonly key: Serde<Present<K>> | undefined
   readonly value: Serde<V> | undefined
-  /** Whether keys were changed, so that records may be in another partition than their key asks for. */
+  /** True if an operator may have changed the key, so that key-based operators must repartition first. */
   readonly isRekeyed: boolean
-  /** The topics whose partitions decide in which task a record is. */
+  /** The topics whose partitioning determines which task receives a record. */
   readonly topics: readonly string[]
 }
 
 export interface TableFace<K, V> {
   readonly type: 'table'
   readonly graph: Graph
-  /** The node that sends the table's changes. */
+  /** The node that emits the table's changes. */
   readonly node: GraphNode
   readonly key: Serde<K> | undefined
   readonly value: Serde<V> | undefined
   readonly topics: readonly string[]
   readonly rows: TablePlan<K, V>
-  /** How long after its end a window still takes records; absent when the keys are not windows. */
+  /** How long after its end a window still accepts records. Undefined if the table is not windowed. */
   readonly closesAfterMs: number | undefined
-  /** Absent when the keys are not windows, and after a join by foreign key, whose changes arrive through a topic. */
+  /** Undefined if the table is not windowed, and after a foreign-key join, whose changes arrive through a topic. */
   readonly windows?: WindowSource | undefined
 }
 
@@ -44,7 +47,7 @@ export interface GlobalPlan<K, V> {
   readonly key: Serde<unknown>
 }
 
-/** False for what has no serdes, such as a mere name: plain JavaScript may give one. */
+/** True for a topic with serdes. Untyped JavaScript may pass something else, such as a bare topic name. */
 export function isTopic(topic: unknown): boolean {
   const given = topic as
     | { readonly name?: unknown; readonly value?: { readonly serialize?: unknown } }
@@ -52,7 +55,7 @@ export function isTopic(topic: unknown): boolean {
   return typeof given?.name === 'string' && typeof given.value?.serialize === 'function'
 }
 
-/** Refuses what is no topic with serdes. */
+/** Throws unless `topic` is a topic with serdes. */
 export function checkTopic(topic: unknown, operator: string): void {
   if (isTopic(topic)) return
   const name = typeof topic === 'string' ? topic : 'orders'
@@ -62,8 +65,8 @@ export function checkTopic(topic: unknown, operator: string): void {
 }
 
 /**
- * Refuses to join or merge with what is no stream or table, such as a topic, and with one of another builder,
- * whose records would never come.
+ * Throws unless the other side of a join or merge is a stream or table from the same builder. Records from another
+ * builder would never arrive.
  */
 export function checkPartner(graph: Graph, partner: unknown, kind: string): void {
   const { plan } = (partner ?? {}) as { readonly plan?: { readonly graph?: Graph } }
@@ -78,7 +81,7 @@ export function checkPartner(graph: Graph, partner: unknown, kind: string): void
   )
 }
 
-/** The serde. When it is missing, throws a `TopologyError` that names the operator and says where to give one. */
+/** Returns the serde. If it is missing, throws a `TopologyError` that names the operator and the option to set. */
 export function needSerde<T>(
   serde: Serde<T> | undefined,
   operator: string,
@@ -91,20 +94,20 @@ export function needSerde<T>(
   )
 }
 
-/** Stands for values that no operator reads: a count only has to know that there is one. */
+/** A serde that discards the value. A count only needs to know that a value is present. */
 export const presence: Serde<unknown> = {
   serialize: () => new Uint8Array(0),
   deserialize: () => true,
 }
 
-/** Sends a stream through a topic of its own, which puts each record into the partition of its key. */
+/** Routes a stream through a new repartition topic, which partitions the records by key. */
 export function throughTopic<K, V>(
   plan: StreamPlan<K, V>,
   topic: {
     readonly name: string
     readonly operator: string
     readonly partitionCount?: number | undefined
-    /** False where records without a key still count. */
+    /** False if records without a key must be kept, as for a left join. */
     readonly needsKey: boolean
   },
 ): StreamPlan<K, V> {
@@ -113,7 +116,7 @@ export function throughTopic<K, V>(
   const key = needSerde(plan.key, operator, 'keys')
   const value = needSerde(plan.value, operator, 'values')
   graph.addInternalTopic({ name, partitionCount: topic.partitionCount }, operator)
-  const sink = { name, key, value } as never // the same serdes write and read
+  const sink = { name, key, value } as never // the sink and the source use the same serdes
   graph.add<K, V, never, never>(
     writeTopic(`${name}-sink`, () => sink, { needsKey: topic.needsKey }),
     {
@@ -126,13 +129,13 @@ export function throughTopic<K, V>(
   return { ...plan, node, key, value, isRekeyed: false, topics: [name] }
 }
 
-/** Adds the node that reads a topic between two parts of the topology. */
+/** Adds the source node of an internal topic. */
 export function readInternal<K, V>(
   graph: Graph,
   topic: { readonly name: string; readonly key: Serde<K>; readonly value: Serde<V> },
 ): GraphNode {
   const name = `${topic.name}-source`
-  // A missing value was written for `undefined`, so the serde never gets it.
+  // `undefined` was written as a null value, so the serde must not deserialize it.
   return graph.add(readTopic(name, topic, { isTable: true }), {
     name,
     role: { type: 'source', topic: topic.name, isGlobal: false, serdes: topic },

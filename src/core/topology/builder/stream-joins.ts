@@ -1,4 +1,7 @@
-/** Joins of a stream with another stream, a table or a global table. */
+/**
+ * Adds stream-stream, stream-table and stream-global-table joins to the graph, with their stores and repartition
+ * topics.
+ */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { checkName, type GraphNode, storeNameOf } from '../graph.ts'
@@ -21,7 +24,7 @@ type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
 type Plan = StreamPlan<unknown, unknown>
 
-/** The options of all sorts of joins. Plain JavaScript may leave out any, so each sort checks those that it needs. */
+/** The options of all join types. Untyped JavaScript may omit any of them, so each join checks those that it needs. */
 interface JoinOptions
   extends TableLookup, MadeValue<unknown>, Partial<ChosenKey<unknown, unknown, unknown>> {
   readonly withinMs?: number
@@ -34,7 +37,7 @@ interface Join {
   readonly options: JoinOptions
 }
 
-/** Joins with whatever `other` is. The overloads of `KStream` have checked the types of keys and values. */
+/** Dispatches on the type of `other`. The `KStream` overloads have already checked the key and value types. */
 export function joinStream(
   kind: JoinKind,
   stream: Plan,

@@ -1,4 +1,4 @@
-/** The streams that users get. Each method adds an operator to the graph and returns the stream after it. */
+/** Implements `KStream`. Each method adds an operator to the graph and returns the resulting stream or table. */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { checkName } from '../graph.ts'
@@ -40,7 +40,7 @@ export class Stream<K, V> implements KStream<K, V> {
   constructor(faces: Faces, plan: StreamPlan<K, V>) {
     this.#faces = faces
     this.#plan = plan
-    this.plan = plan as unknown as StreamPlan<unknown, unknown> // serdes would make its type invariant
+    this.plan = plan as unknown as StreamPlan<unknown, unknown> // the serdes would make the type invariant
   }
 
   filter(test: (value: V, key: K) => boolean, options: Named = {}): KStream<K, V> {
@@ -93,7 +93,7 @@ export class Stream<K, V> implements KStream<K, V> {
     options: Named & { readonly key?: Serde<Present<K2>> } = {},
   ): KStream<K2, V> {
     const { value } = this.#plan
-    // Without a serde the types allow only keys of the same type.
+    // Without a serde, the overloads only allow a key of the same type.
     const key = options.key ?? (this.#plan.key as Serde<Present<K2>> | undefined)
     const serdes = { key, value, isRekeyed: true }
     return this.#next(stateless.selectKey(fn), ['selectKey', options, fn], serdes)
@@ -129,7 +129,7 @@ export class Stream<K, V> implements KStream<K, V> {
       const child = graph.add(stateless.pass<K, V>(), { name: `${name}-${branch}`, parents })
       return [branch, this.#faces.stream({ ...this.#plan, node: child })] as const
     })
-    return Object.fromEntries(streams) as Record<B | 'otherwise', KStream<K, V>> // one for each
+    return Object.fromEntries(streams) as Record<B | 'otherwise', KStream<K, V>> // there is one stream per branch
   }
 
   merge<K2, V2>(other: KStream<K2, V2>, options: Named = {}): KStream<K | K2, V | V2> {
@@ -208,11 +208,11 @@ export class Stream<K, V> implements KStream<K, V> {
     const given = options.store ?? options.name ?? `${this.#plan.topics.join('-')}-table`
     const store = checkName(given, 'the store of a toTable')
     const stream = { ...this.#plan, key: options.key ?? this.#plan.key }
-    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // deletions never meet it
+    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a tombstone
     const topic = { name: `${store}-repartition`, operator: name, needsKey: true }
     const plan = stream.isRekeyed ? throughTopic(stream, topic) : stream
     const rows = keepingPlan({
-      // If rows are kept, `build` makes sure that there are both serdes.
+      // If the table is materialized, `build` checks that both serdes are present.
       rows: tableStore(store, plan.key as Serde<Present<K>>, value as Serde<Present<V>>),
       isKept: options.store !== undefined,
       isVersioned: false,
@@ -222,7 +222,7 @@ export class Stream<K, V> implements KStream<K, V> {
       needSerde(plan.key, name, 'keys')
       needSerde(value, name, 'values')
     })
-    const source = tableSource(rows, plan.key) as Operator<K, V, Present<K>, never> // the same keys and values
+    const source = tableSource(rows, plan.key) as Operator<K, V, Present<K>, never> // same key and value types
     const stores = (): StoreSpec[] => [rows.store()].filter((spec) => spec !== undefined)
     const node = graph.add(source, { name, parents: [plan.node], stores })
     const { topics } = plan
@@ -231,7 +231,7 @@ export class Stream<K, V> implements KStream<K, V> {
   }
 
   groupByKey(): KGroupedStream<Present<K>, V> {
-    const plan = this.#plan as StreamPlan<Present<K>, V> // aggregations skip records without a key
+    const plan = this.#plan as StreamPlan<Present<K>, V> // aggregations drop records without a key
     return this.#faces.grouped(plan)
   }
 
@@ -248,14 +248,15 @@ export class Stream<K, V> implements KStream<K, V> {
     options: Named & { readonly key?: Serde<K2> } = {},
   ): KGroupedStream<K2, V> {
     const { value } = this.#plan
-    const key = options.key ?? (this.#plan.key as Serde<K2> | undefined) // types allow no other keys then
+    const key = options.key ?? (this.#plan.key as Serde<K2> | undefined) // without a serde, the key type is unchanged
     const serdes = { key: key as Serde<Present<K2 | undefined>>, value, isRekeyed: true }
     const stream = this.#next(stateless.selectKey(fn), ['groupBy', options, fn], serdes)
-    const plan = stream.plan as StreamPlan<K2, V> // aggregations skip records without a key
+    const plan = stream.plan as StreamPlan<K2, V> // aggregations drop records without a key
     return this.#faces.grouped(plan)
   }
 
-  // The overloads of `KStream` check which arguments go together; the join looks only at those that it gets.
+  // The `KStream` overloads check which arguments go together. The implementation only inspects the arguments it
+  // receives.
   readonly join: KStream<K, V>['join'] = this.#joinAs('join')
   readonly leftJoin: KStream<K, V>['leftJoin'] = this.#joinAs('leftJoin')
   readonly outerJoin: KStream<K, V>['outerJoin'] = this.#joinAs('outerJoin')
@@ -268,7 +269,7 @@ export class Stream<K, V> implements KStream<K, V> {
   ): KStream<K2, V2> {
     const { graph, node: parent } = this.#plan
     const name = graph.nameFor('process', options.name)
-    const stores = (options.stores ?? []) as readonly StoreSpec[] // made by `builder.store`
+    const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `builder.store`
     const operator = process(name, processor, stores)
     const functions = [processor]
     const node = graph.add(operator, { name, parents: [parent], stores: () => stores, functions })

@@ -1,6 +1,6 @@
 /**
- * Builds a topology: reads topics as streams and tables, declares stores for processors, and adds sources,
- * processors and sinks by name.
+ * `StreamsBuilder`, the entry point of the DSL. It reads topics as streams and tables, declares state stores, and
+ * offers the Processor API (`addSource`, `addProcessor`, `addSink`).
  */
 import { type Serde } from '../../../base/serde.ts'
 import { checkName, Graph, type GraphNode } from '../graph.ts'
@@ -38,6 +38,7 @@ const faces: Faces = {
  * another operator looks up its rows, in a store named after the topic.
  */
 export interface TableOptions<K = unknown, V = unknown> extends Named {
+  /** Name of the state store in which to materialize the table. Required with `historyMs`. */
   readonly store?: string
   /**
    * Makes the table versioned, with this history retention. A record is then joined with the row
@@ -50,6 +51,7 @@ export interface TableOptions<K = unknown, V = unknown> extends Named {
 
 /** Names the parent nodes of a processor or sink. The parents may be added later. */
 export interface From extends Named {
+  /** The name of the parent node, or a list of names. */
   readonly from: string | readonly string[]
 }
 
@@ -88,7 +90,7 @@ export class StreamsBuilder {
       type: 'stream',
       graph: this.#graph,
       node,
-      key: key as Serde<unknown> as Serde<Exclude<K, undefined>>, // a missing key never meets it
+      key: key as Serde<unknown> as Serde<Exclude<K, undefined>>, // the serde never sees a missing key
       value,
       isRekeyed: false,
       topics: [topic.name],
@@ -102,8 +104,8 @@ export class StreamsBuilder {
   ): KTable<Present<K>, Present<V>> {
     const { historyMs, timestamp } = options
     const name = this.#graph.nameFor('table', options.name ?? options.store)
-    const key = needSerde(topic.key, name, 'keys') as unknown as Serde<Present<K>> // rows have keys
-    const value = needSerde(topic.value, name, 'values') as unknown as Serde<Present<V>> // and values
+    const key = needSerde(topic.key, name, 'keys') as unknown as Serde<Present<K>> // table keys are never undefined
+    const value = needSerde(topic.value, name, 'values') as unknown as Serde<Present<V>> // nor are table values
     if (historyMs !== undefined && options.store === undefined) {
       throw new TopologyError(
         `${name} is versioned and requires a store: table(topic, { store: '${topic.name}-rows', historyMs })`,
@@ -139,15 +141,15 @@ export class StreamsBuilder {
     options: Named & { readonly store?: string } = {},
   ): GlobalKTable<Present<K>, Present<V>> {
     const name = this.#graph.nameFor('globalTable', options.name ?? options.store)
-    const key = topic.key as unknown as Serde<Present<K>> // rows have keys
-    const value = topic.value as unknown as Serde<Present<V>> // and values
+    const key = topic.key as unknown as Serde<Present<K>> // table keys are never undefined
+    const value = topic.value as unknown as Serde<Present<V>> // nor are table values
     const store = tableStore(checkName(options.store ?? topic.name, 'a store'), key, value)
     const rows = keepingPlan({ rows: store, isKept: true, isVersioned: false })
     const source = this.#read(`${name}-source`, topic, { isTable: true, isGlobal: true })
     const stores = (): readonly StoreSpec[] => [store]
     this.#graph.add(tableSource(rows, key), { name, parents: [source], stores })
     const plan = { type: 'global-table', graph: this.#graph, view: rows.view(), store } as const
-    return { plan: { ...plan, key: key as Serde<unknown> } } // joins ask it about null alone
+    return { plan: { ...plan, key: key as Serde<unknown> } } // joins only use it to check a null key
   }
 
   /** Declares a state store for processors. Pass it to `process(…, { stores: [store] })`. */
@@ -156,7 +158,7 @@ export class StreamsBuilder {
     serdes: { readonly key: Serde<K>; readonly value: Serde<V> },
   ): StoreHandle<K, V> {
     const checked = checkName(name, 'a store')
-    const given = serdes as Partial<typeof serdes> | undefined // plain JavaScript may leave them out
+    const given = serdes as Partial<typeof serdes> | undefined // untyped JavaScript may omit the serdes
     const key = needSerde(given?.key, `the store ${checked}`, 'keys')
     return keyValueStore(checked, key, needSerde(given?.value, `the store ${checked}`, 'values'))
   }
@@ -175,7 +177,7 @@ export class StreamsBuilder {
       readonly stores?: readonly Pick<StoreSpec, 'name'>[]
     },
   ): this {
-    const stores = (options.stores ?? []) as readonly StoreSpec[] // made by `store`
+    const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `store`
     const operator = process(checkName(name, 'a processor'), processor, stores)
     const functions = [processor]
     return this.#link(this.#graph.add(operator, { name, stores: () => stores, functions }), options)

@@ -1,4 +1,7 @@
-/** Joins of two tables, by their keys or by a key that the rows name. */
+/**
+ * Adds table-table joins to the graph: primary-key joins, and foreign-key joins (KIP-213) with their subscription and
+ * response topics.
+ */
 import { checkName, storeNameOf } from '../graph.ts'
 import {
   answerAll,
@@ -24,7 +27,7 @@ type Face = TableFace<unknown, unknown>
 type TableJoinOptions = MaybeStored<unknown> &
   Partial<ForeignKey<unknown, unknown, unknown, unknown>>
 
-/** Passes values on without looking at their types, which the overloads of `KTable` have checked. */
+/** Adds a table join. Values are untyped here, because the `KTable` overloads have already checked them. */
 export function joinTables<K, V>(
   faces: Faces,
   kind: JoinKind,
@@ -177,8 +180,8 @@ function byForeignKey(
 }
 
 /**
- * Adds a node that writes a topic between two tables. Subscriptions go to the partition of the partner,
- * answers back to the one that asked.
+ * Adds the sink of a subscription or response topic. Subscriptions are partitioned by the foreign key. Responses return
+ * to the partition that sent the subscription.
  */
 function writeInternal(
   { graph }: Face,

@@ -1,4 +1,4 @@
-/** The tables that users get. Each method adds an operator to the graph and returns the table or stream after it. */
+/** Implements `KTable`. Each method adds an operator to the graph and returns the resulting table or stream. */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { checkName, storeNameOf } from '../graph.ts'
@@ -31,7 +31,7 @@ export class Table<K, V> implements KTable<K, V> {
   constructor(faces: Faces, plan: TableFace<K, V>) {
     this.#faces = faces
     this.#plan = plan
-    this.plan = plan as unknown as TableFace<unknown, unknown> // serdes would make its type invariant
+    this.plan = plan as unknown as TableFace<unknown, unknown> // the serdes would make the type invariant
   }
 
   filter(test: (value: V, key: K) => boolean, options: MaybeStored<V> = {}): KTable<K, V> {
@@ -48,7 +48,7 @@ export class Table<K, V> implements KTable<K, V> {
     fn: (value: V, key: K) => V2 | undefined,
     options: MaybeStored<Present<V2>> = {},
   ): KTable<K, Present<V2>> {
-    const derive = fn as (value: V, key: K) => Present<V2> | undefined // the same set of values
+    const derive = fn as (value: V, key: K) => Present<V2> | undefined // both types allow the same values
     return this.#derive(derive, ['mapValues', options, fn])
   }
 
@@ -63,11 +63,11 @@ export class Table<K, V> implements KTable<K, V> {
   ): KStream<K, V | undefined> | KStream<K2, V | undefined> {
     const { graph, node: parent, topics } = this.#plan
     const name = graph.nameFor('toStream', options.name)
-    const value = this.#plan.value as Serde<V | undefined> | undefined // a missing value never meets it
+    const value = this.#plan.value as Serde<V | undefined> | undefined // the serde never sees a tombstone
     const records = graph.add(changesToRecords<K, V>(), { name, parents: [parent] })
     const stream = { type: 'stream', graph, value, topics } as const
     if (key === undefined) {
-      const own = this.#plan.key as Serde<Present<K>> | undefined // rows have keys
+      const own = this.#plan.key as Serde<Present<K>> | undefined // table keys are never undefined
       const plan = { ...stream, node: records, key: own, isRekeyed: false }
       return this.#faces.stream<K, V | undefined>(plan)
     }
@@ -125,7 +125,7 @@ export class Table<K, V> implements KTable<K, V> {
       windows: isFinal ? this.#plan.windows : undefined,
       parent: rows,
       timeOf: isFinal
-        ? (record) => (record.key as Windowed<unknown>).endMs // there are windows: see above
+        ? (record) => (record.key as Windowed<unknown>).endMs // the table is windowed, as checked above
         : (record) => record.timestampMs,
       waitMs,
       recordCountMax: isFinal ? Infinity : (options.maxRecords ?? Infinity),

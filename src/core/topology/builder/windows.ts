@@ -1,23 +1,30 @@
 /**
- * The windows in which streams can be aggregated. `graceMs` always has to be given: how long after its end a
- * window still takes late records.
+ * Window definitions for `windowedBy`, and their validation. `graceMs` has no default: the user must choose how long
+ * after its end a window still accepts late records.
  */
 import { TopologyError } from '../topology-error.ts'
 
 /** A tumbling, hopping or sliding window definition. Create one with `windows`. */
 export interface TimeWindow {
+  /** The window type. */
   readonly type: 'tumbling' | 'hopping' | 'sliding'
+  /** The window size in ms. For sliding windows, the maximum time difference between records. */
   readonly sizeMs: number
+  /** The interval between window start times, in ms. */
   readonly advanceMs: number
   /** Offset of the window start times from multiples of `advanceMs`. */
   readonly offsetMs: number
+  /** Grace period: how long after its end a window still accepts late records, in ms. */
   readonly graceMs: number
 }
 
 /** A session window definition. Create one with `windows.session`. */
 export interface SessionWindow {
+  /** The window type. */
   readonly type: 'session'
+  /** The inactivity gap that ends a session, in ms. */
   readonly gapMs: number
+  /** Grace period: how long after the gap a session still accepts late records, in ms. */
   readonly graceMs: number
 }
 
@@ -63,7 +70,7 @@ export const windows = {
     checked({ type: 'session', ...window }),
 } as const
 
-/** Refuses what `windows` has not made, and an unknown `emit`: plain JavaScript may give either. */
+/** Throws unless `window` comes from `windows` and `emit` is valid. Untyped JavaScript may get either wrong. */
 export function checkWindow(window: unknown, emit: unknown): void {
   const { type } = (window ?? {}) as Partial<TimeWindow | SessionWindow>
   if (type === undefined || !Object.hasOwn(windows, type)) {

@@ -1,4 +1,7 @@
-/** Aggregations by key: each group has one row of state, which every record changes. */
+/**
+ * The unwindowed aggregation operator (`KStreamAggregate` in Kafka Streams), and the types that all aggregations share.
+ * Each key has one row, which holds its aggregate.
+ */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
@@ -9,12 +12,12 @@ import { atOnce } from '../topology-error.ts'
 import { changeOutput, type ChangeOutput, type TablePlan } from './table.ts'
 
 /**
- * The functions of an aggregation. The state is `undefined` before the first value; when the result is
- * `undefined`, the row is deleted.
+ * The functions of an aggregation. The state is `undefined` before the first value. Returning `undefined` deletes the
+ * row.
  */
 export interface Aggregation<K, V, A> {
   readonly add: (state: A | undefined, value: V, key: K) => A | undefined
-  /** Makes one state of those of two sessions, the first one first. */
+  /** Merges the aggregates of two sessions. `state` belongs to the earlier session. */
   readonly merge: (state: A | undefined, other: A, key: K) => A | undefined
 }
 
@@ -23,13 +26,13 @@ export const counting: Aggregation<unknown, unknown, number> = {
   merge: (state = 0, other) => state + other,
 }
 
-/** An aggregation whose state is of the values' type: the first value is the first state. */
+/** Returns an aggregation whose state has the type of the values. The first value becomes the initial state. */
 export function reducing<K, V>(
   reducer: (state: Present<V>, value: V, key: K) => V,
 ): Aggregation<K, V, Present<V>> {
   const reduce = (state: Present<V> | undefined, value: V, key: K): Present<V> | undefined => {
     const result = state === undefined ? value : atOnce(reducer(state, value, copyOf(key)))
-    return result as Present<V> | undefined // the same set of values
+    return result as Present<V> | undefined // both types allow the same values
   }
   return { add: reduce, merge: reduce }
 }
@@ -45,17 +48,17 @@ export function aggregating<K, V, A>(
   }
 }
 
-/** The parts that every aggregating operator has. */
+/** The configuration that all aggregation operators share. */
 export interface AggregateShape<K, V, A, S extends StoreSpec> {
   readonly store: S
   readonly plan: Pick<TablePlan<unknown, unknown>, 'sendsOld'>
   readonly value: Serde<A>
   readonly aggregation: Aggregation<K, V, A>
-  /** Index among the inputs of a cogroup, which share a store; absent without a cogroup. */
+  /** The index among the inputs of a cogroup, which share one store. Undefined outside a cogroup. */
   readonly input: number | undefined
 }
 
-/** Aggregates a stream by key. Records without a key or value are skipped. */
+/** Aggregates a stream by key. Records without a key or value are dropped. */
 export function aggregate<K, V, A>(
   shape: AggregateShape<K, V, A, StoreSpec<TableStore<K, A>>> & { readonly key: Serde<K> },
 ): Operator<K | undefined, V, K, Change<A>> {
@@ -87,20 +90,23 @@ export function aggregate<K, V, A>(
   }
 }
 
-/** The output of an aggregation. Its functions and the operators after it get states of their own. */
+/**
+ * The output of an aggregation. It copies aggregates where needed, so that user functions never share one with the
+ * store.
+ */
 export interface AggregateOutput<K, A> extends ChangeOutput<K, A> {
   /**
-   * The state for the function that changes it: the state itself, so that a list that grows is not copied for each
-   * record. A copy where the old state is sent too, or has to stay as it is when the function throws.
+   * Returns the aggregate to pass to the aggregator. This is normally the stored object, so that a growing list is not
+   * copied per record. It is a copy if the old value is emitted too, or must survive an aggregator that throws.
    */
   readonly changeable: (state: A | undefined) => A | undefined
-  /** A copy of the new state, which stays in the store. */
+  /** Returns the aggregate to forward: a copy, because the original stays in the store. */
   readonly sendable: (state: A | undefined) => A | undefined
 }
 
 /**
- * The output of an aggregation. An input of a cogroup sends at once: the table that the inputs share holds
- * changes back for all of them.
+ * Creates the output of an aggregation. A cogroup input forwards changes immediately, because the table that the inputs
+ * share does the caching for all of them.
  */
 export function aggregateOutput<K, A>(
   context: OperatorContext<K, Change<A>>,

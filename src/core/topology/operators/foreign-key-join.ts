@@ -1,9 +1,10 @@
 /**
- * Joins a table with another one whose key its rows name. The two are partitioned by different keys, so each
- * row subscribes to its partner: through a topic the subscription goes to the partition of the partner. There
- * an answer is made when the row or the partner changes, and travels back through a second topic. An answer
- * has the version of the row for which it was made: if the row has changed meanwhile, a newer answer is on
- * its way.
+ * The operators of a foreign-key table join (KIP-213). The two tables are partitioned by different keys, so each left
+ * row subscribes to the right row that it references, through a subscription topic. The task that owns the right row
+ * sends a response through a second topic whenever either row changes.
+ *
+ * A response carries a hash of the left row that it was created for. If that row has changed in the meantime, the
+ * response is stale and is dropped, because a newer one will follow.
  */
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { copyOf, keeping } from '../../../base/copy-of.ts'
@@ -22,8 +23,9 @@ import { readOptional, writeOptional } from './record-serde.ts'
 import { type TablePlan, type TableView } from './table.ts'
 
 /**
- * Whether a subscription wants an answer, ends, or both. `answer-if-found`: the row had no other partner
- * before, so if this one is missing there is nothing to delete.
+ * What the right side does with a subscription, like `SubscriptionWrapper.Instruction` in Kafka Streams. `answer`
+ * requests a response and `leave` unsubscribes. `answer-if-found` responds only if the right row exists: the left row
+ * referenced no other row before, so there is no earlier result to delete.
  */
 type AnswerPolicy = 'answer' | 'answer-if-found' | 'leave' | 'leave-and-answer'
 const wishes: readonly AnswerPolicy[] = ['answer', 'answer-if-found', 'leave', 'leave-and-answer']
@@ -32,14 +34,14 @@ export interface Subscription<K> {
   readonly wish: AnswerPolicy
   readonly key: K
   readonly partition: number
-  /** Stands for the row's content; absent when the row was deleted. */
+  /** A hash of the left row's value. Undefined if the row was deleted. */
   readonly version: number | undefined
 }
 
 export interface PartnerAnswer<V> {
   readonly partition: number
   readonly version: number | undefined
-  /** The partner's value; absent when there is no partner. */
+  /** The value of the right row. Undefined if there is no such row. */
   readonly value: V | undefined
 }
 
@@ -85,7 +87,7 @@ export function subscribe<K, V, KO>(
     }
 }
 
-/** The subscriptions to each partner, ordered by partner. */
+/** The subscription store: the left rows that reference each right row, ordered by foreign key. */
 export class Subscriptions<K, KO> {
   readonly #key: Serde<K>
   readonly #foreignKey: Serde<KO>
@@ -103,7 +105,7 @@ export class Subscriptions<K, KO> {
     else this.#rows.set(text, { ...subscription, key: copyOf(subscription.key) })
   }
 
-  /** The subscriptions to one partner, by key. */
+  /** Iterates over the subscriptions to one right row, ordered by left key. */
   *of(to: KO): Iterable<Subscription<K>> {
     const prefix = this.#prefix(to)
     for (const { text, value } of this.#rows.range(prefix)) {
@@ -116,7 +118,7 @@ export class Subscriptions<K, KO> {
     this.#rows.flush()
   }
 
-  /** Queries find no rows here: those of the joined table are elsewhere. */
+  /** This store is not queryable. The join result has a separate store. */
   readRow(): readonly [] {
     return []
   }
@@ -144,7 +146,7 @@ export function subscriptions<K, KO>(
   }
 }
 
-/** Keeps the subscriptions to the partners of this partition, and answers those that want an answer. */
+/** Stores the subscriptions to this partition's right rows, and responds to those that request it. */
 export function answerSubscriptions<K, KO, VO>(
   store: StoreSpec<Subscriptions<K, KO>>,
   partners: TableView<KO, VO>,
@@ -169,7 +171,7 @@ export function answerSubscriptions<K, KO, VO>(
   }
 }
 
-/** Answers all subscriptions to a partner that changes. */
+/** Sends a response to every subscriber when a row of the right table changes. */
 export function answerAll<K, KO, VO>(
   store: StoreSpec<Subscriptions<K, KO>>,
   plan: Pick<TablePlan<KO, VO>, 'isVersioned'>,
@@ -189,7 +191,7 @@ export function answerAll<K, KO, VO>(
   }
 }
 
-/** Makes a joined row of each answer and the row for which it was made. */
+/** Joins each response with the left row that it was created for. Stale responses are dropped. */
 export function resolveAnswers<K, V, VO, V2>(
   shape: ForeignKeyShape<K, V>,
   rows: TableView<K, V>,
@@ -260,7 +262,7 @@ export function answerSerde<V>(value: Serde<V>): Serde<PartnerAnswer<V>> {
   return around(serde, value, answerSerde)
 }
 
-/** Turns a key into a value that is equal for equal keys, for `===` and `Map`. */
+/** Returns a function that maps equal keys to the same value, for use with `===` and `Map`. */
 export function identityWith<K>(serde: Serde<K>): (key: K) => unknown {
   return (key) => identityOf(serde, key)
 }

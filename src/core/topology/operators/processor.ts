@@ -1,6 +1,6 @@
 /**
- * Runs processors: code of the user's own that may have stores, set timers, and choose the children that get
- * a record.
+ * The Processor API: runs a user-defined processor, which can use state stores, schedule punctuations and forward
+ * records to chosen children.
  */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Operator, type Punctuation, type TaskTime } from '../operator.ts'
@@ -18,9 +18,13 @@ export type StoreHandle<K, V> = StoreSpec<KeyValueStore<K, V>>
  * future are dropped.
  */
 export interface Forwarded<K, V> {
+  /** The key of the forwarded record. */
   readonly key: K
+  /** The value of the forwarded record. */
   readonly value: V
+  /** The timestamp, in ms since the Unix epoch. Default: that of the input record. */
   readonly timestampMs?: number
+  /** The headers. Default: those of the input record. */
   readonly headers?: readonly RecordHeader[]
 }
 
@@ -42,6 +46,7 @@ export interface ProcessorContext<K, V> {
     /** Cancels the punctuation. */
     readonly cancel: () => void
   }
+  /** The current wall-clock time and stream time of the task. */
   readonly time: TaskTime
   /** The partition that this processor instance handles. */
   readonly partition: number
@@ -80,7 +85,7 @@ export function process<K, V, K2, V2>(
     let timestampMs = 0
     let headers = noHeaders
     const forward = (record: Forwarded<K2, V2>, child?: string): void => {
-      const given: unknown = record // a mere key or value from plain JavaScript would go on as a deletion
+      const given: unknown = record // a bare key or value from untyped JavaScript would become a tombstone
       if (typeof given !== 'object' || given === null || !('value' in given || 'key' in given))
         throw new TypeError('forward takes { key, value }')
       const ownMs = record.timestampMs ?? timestampMs
@@ -88,13 +93,13 @@ export function process<K, V, K2, V2>(
         throw new RangeError(
           `it forwarded the timestamp ${String(ownMs)}, which is not an integer in milliseconds`,
         )
-      // The time of the record that is being processed has passed its source, however far ahead it lies.
+      // The input record's own timestamp was already accepted by its source, however far ahead it is.
       if (ownMs > timestampMs && context.isTooFarAhead(ownMs)) {
         context.drop('their timestamp is too far in the future')
         return
       }
       const full: StreamRecord<K2, V2> = {
-        // The processor may go on with the record after it was sent.
+        // The processor may keep using the record after forwarding it.
         key: copyOf(record.key),
         value: copyOf(record.value),
         timestampMs: ownMs,
@@ -113,7 +118,7 @@ export function process<K, V, K2, V2>(
       },
       schedule: (punctuation, call) =>
         context.schedule(punctuation, (nowMs) => {
-          const punctuate: (nowMs: number) => unknown = call // it may return a promise all the same
+          const punctuate: (nowMs: number) => unknown = call // it may return a promise despite its type
           timestampMs = nowMs
           headers = noHeaders
           try {

@@ -1,4 +1,4 @@
-/** The serde of whole records, for stores in which records wait. */
+/** A serde for complete records (timestamp, key, value and headers), used by the stores that buffer records. */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -31,8 +31,8 @@ export function recordSerde<K, V>(
         headers.push({ name: reader.text(), value: readOptional(reader) })
       }
       return {
-        key: keyBytes === undefined ? (undefined as K) : key.deserialize(keyBytes), // decoder: it was absent
-        value: valueBytes === undefined ? (undefined as V) : value.deserialize(valueBytes), // the same
+        key: keyBytes === undefined ? (undefined as K) : key.deserialize(keyBytes), // the key was undefined when written
+        value: valueBytes === undefined ? (undefined as V) : value.deserialize(valueBytes), // likewise
         timestampMs,
         headers,
       }
@@ -40,7 +40,7 @@ export function recordSerde<K, V>(
   }
 }
 
-/** Writes bytes after their length; -1 stands for `undefined`. */
+/** Writes length-prefixed bytes. A length of -1 represents `undefined`. */
 export function writeOptional(writer: ByteWriter, bytes: Uint8Array | undefined): void {
   writer.varint(bytes === undefined ? -1 : bytes.length)
   if (bytes !== undefined) writer.bytes(bytes)

@@ -1,7 +1,7 @@
 /**
- * Aggregations in sessions: records of a key belong to one session while no more than the gap lies between
- * them. A record that touches several sessions makes one of them. A session takes records until stream time
- * is more than gap and grace past its end.
+ * The session window aggregation operator (`KStreamSessionWindowAggregate` in Kafka Streams). Records of a key belong
+ * to one session while they are at most the inactivity gap apart. A record within the gap of several sessions merges
+ * them. A session accepts records until stream time exceeds its end plus the gap plus the grace period.
  */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
@@ -81,8 +81,8 @@ export function aggregateSessions<K, V, A>(
 }
 
 /**
- * The sessions that a record touches, oldest first. A late record is first compared with the sessions that
- * still take records, so that it need not search the whole history.
+ * Returns the sessions within the gap of a record, oldest first. A late record is first compared with the open sessions
+ * only, which avoids a search of the whole history.
  */
 function touchedBy<K, A>(
   store: WindowStore<K, A>,
@@ -94,7 +94,7 @@ function touchedBy<K, A>(
   },
 ): readonly TimeEntry<A>[] {
   const { timestampMs, gapMs, closedMs } = at
-  const { lastMs } = store.rows // other inputs may be ahead, and so may sessions that outlived a crash
+  const { lastMs } = store.rows // other inputs may be ahead, as may sessions that survived a crash
   const touches = (session: TimeEntry<A>): boolean => session.otherMs <= timestampMs + gapMs
   if (timestampMs < closedMs && !store.range(key, closedMs, lastMs).some(touches)) return []
   return store.range(key, timestampMs - gapMs, lastMs).filter(touches)

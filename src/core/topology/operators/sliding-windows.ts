@@ -1,12 +1,14 @@
 /**
- * Aggregations in sliding windows `[start, end]`: one for each different set of records that are at most the
- * length d apart. A record at t belongs to all windows with start ≤ t ≤ end. It makes the window `[t − d, t]`
- * and, if there are later records, `[t + 1, t + 1 + d]`. It also makes `[p + 1, p + 1 + d]`, where p is the
- * time of the record before it, since that window is no longer empty. No window starts before 0: records
- * earlier than d share `[0, d]`.
+ * The sliding window aggregation operator (KIP-450). There is one window `[start, end]` for each distinct set of
+ * records that are at most the time difference d apart.
  *
- * With d = 10, a record at 20 makes `[10, 20]`. A second one at 25 makes `[15, 25]`, which holds both, and
- * `[21, 31]`, which holds only the second.
+ * A record at time t is added to every window with start ≤ t ≤ end. It creates its left window `[t − d, t]` and, if
+ * there are later records, its right window `[t + 1, t + 1 + d]`. It also creates the right window of the previous
+ * record at time p, `[p + 1, p + 1 + d]`, which is no longer empty. No window starts before 0: records earlier than d
+ * share the window `[0, d]`.
+ *
+ * For example, with d = 10, a record at 20 creates `[10, 20]`. A second record at 25 creates `[15, 25]`, which contains
+ * both, and `[21, 31]`, which contains only the second.
  */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
 import { type Operator } from '../operator.ts'
@@ -20,7 +22,7 @@ interface RecordWithKey<K, V> extends StreamRecord<K, V> {
   readonly key: K
 }
 
-/** Adds the record to the window that starts at `startMs`. `from` has the state so far. */
+/** Adds the record to the window that starts at `startMs`. `from` supplies the aggregate so far. */
 type Update<K, V, A> = (
   record: RecordWithKey<K, V>,
   startMs: number,
@@ -63,7 +65,7 @@ export function aggregateSliding<K, V, A>(
         return
       }
       const isNew = from?.timeMs !== startMs
-      // A new window begins with a copy of the state, which stays that of the other window too.
+      // A new window starts from a copy of the aggregate, because the other window keeps the original.
       const state = isNew
         ? from && copyWith(shape.value, from.value)
         : output.changeable(from.value)
@@ -101,7 +103,7 @@ export function aggregateSliding<K, V, A>(
   }
 }
 
-/** Adds the record to the windows that it is in, newest first, and then makes the new ones. */
+/** Adds the record to the existing windows that contain it, newest first, and then creates the new windows. */
 function addSliding<K, V, A>(
   record: RecordWithKey<K, V>,
   windows: { readonly near: readonly TimeEntry<A>[]; readonly sizeMs: number },
@@ -110,8 +112,8 @@ function addSliding<K, V, A>(
 ): void {
   const { near, sizeMs } = windows
   const { timestampMs } = record
-  let after: TimeEntry<A> | undefined // the newest window that holds the record: it may hold later ones
-  let before: TimeEntry<A> | undefined // the newest window that ended before it
+  let after: TimeEntry<A> | undefined // the newest window that contains the record and may contain later ones
+  let before: TimeEntry<A> | undefined // the newest window that ended before the record
   let hasOwn = false
   let forerunnerMs: number | undefined
   for (let at = near.length - 1; at >= 0; at--) {
@@ -127,7 +129,7 @@ function addSliding<K, V, A>(
     if (endMs > timestampMs) after ??= window
     else {
       hasOwn = true
-      if (window.otherMs >= timestampMs) return // a second record of that time makes no new window
+      if (window.otherMs >= timestampMs) return // a second record with this timestamp creates no window
       forerunnerMs = window.otherMs
     }
   }
@@ -135,7 +137,7 @@ function addSliding<K, V, A>(
   const has = (startMs: number): boolean => near.some(({ timeMs }) => timeMs === startMs)
   if (forerunnerMs !== undefined) {
     const startMs = forerunnerMs + 1
-    // If it starts where the record's own window does, it is that window.
+    // If this window starts where the record's left window does, they are the same window.
     if (startMs > ownMs && !has(startMs)) update(record, startMs, undefined)
   }
   if (!hasOwn) {
@@ -147,7 +149,7 @@ function addSliding<K, V, A>(
   }
 }
 
-/** As `addSliding`, for a record earlier than the length: `[0, d]` comes last. */
+/** Like `addSliding`, for a record whose timestamp is below the time difference d. `[0, d]` is updated last. */
 function addEarly<K, V, A>(
   record: RecordWithKey<K, V>,
   near: readonly TimeEntry<A>[],

@@ -1,4 +1,7 @@
-/** Operators that need no store and look at one record at a time. Functions take the value first. */
+/**
+ * The stateless operators, such as `filter`, `map` and `split`. Each handles one record at a time and needs no store.
+ * User functions take the value first.
+ */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Operator } from '../operator.ts'
 import { atOnce, pairOf } from '../topology-error.ts'
@@ -36,7 +39,7 @@ export function flatMap<K, V, K2, V2>(
     ({ key, value, timestampMs, headers }) => {
       for (const pair of atOnce(fn(value, key))) {
         const [newKey, newValue] = pairOf(pair)
-        // Several records may have the same object.
+        // The function may return the same object in several pairs.
         forward({ key: copyOf(newKey), value: copyOf(newValue), timestampMs, headers })
       }
     }
@@ -74,7 +77,7 @@ export function forEach<K, V>(fn: (value: V, key: K) => unknown): Operator<K, V,
   }
 }
 
-/** Sends each record to the first child whose test it passes, else to the child `otherwise`. */
+/** Forwards each record to the first child whose predicate matches, or else to the child `otherwise`. */
 export function split<K, V>(
   branches: readonly (readonly [child: string, test: Test<K, V>])[],
   otherwise: string,
@@ -88,7 +91,7 @@ export function split<K, V>(
     }
 }
 
-/** Passes every record on: the operator of merged streams and of branches. */
+/** Forwards every record unchanged. Used for merge nodes and branches. */
 export function pass<K, V>(): Operator<K, V, K, V> {
   return ({ forward }) => forward
 }

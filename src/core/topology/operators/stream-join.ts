@@ -1,8 +1,9 @@
 /**
- * Joins two streams in time: a left record meets right ones from `beforeMs` earlier to `afterMs` later. Left
- * and outer joins also send records without a partner, once none can come any more: when stream time, which
- * both sides share, is past the record's window and the grace. A record that comes later than that is
- * skipped.
+ * The windowed stream-stream join operator (`KStreamKStreamJoin` in Kafka Streams) and its store. A left record matches
+ * right records from `beforeMs` earlier to `afterMs` later.
+ *
+ * Left and outer joins also emit unmatched records, once no match can arrive: when the stream time, which both sides
+ * share, has passed the record's window plus the grace period. A record that arrives later than that is dropped.
  */
 import { copyOf, keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -23,9 +24,9 @@ export interface JoinWindow {
   readonly graceMs: number
 }
 
-/** The records of one side for which a partner may still come, and which of them have none yet. */
+/** The records of one side that can still be matched, and an index of those that have no match yet. */
 export class JoinStore<K, V> {
-  /** The records by time. Their clock is the stream time of both sides. */
+  /** The records by timestamp. The stored stream time is that of both sides. */
   readonly rows: TimeRows<K, V>
   readonly #key: Serde<K>
   readonly #lonely: OrderedRows<V[]> | undefined
@@ -43,12 +44,12 @@ export class JoinStore<K, V> {
     this.#lonely?.set(text, [...(this.#lonely.get(text) ?? []), value])
   }
 
-  /** Notes that the records of this key and time have met a partner. */
+  /** Removes the records with this key and timestamp from the unmatched index. */
   dropLonely(key: K, timeMs: number): void {
     this.#lonely?.delete(timeText(timeMs) + textFromBytes(bytesOf(this.#key, key)))
   }
 
-  /** Takes out the records from before `beforeMs` that met no partner, ordered by time and key. */
+  /** Removes and returns the unmatched records older than `beforeMs`, ordered by timestamp and key. */
   takeLonely(beforeMs: number): readonly Lonely<K, V>[] {
     const taken: Lonely<K, V>[] = []
     if (this.#lonely === undefined || beforeMs <= 0) return taken
@@ -65,7 +66,7 @@ export class JoinStore<K, V> {
     this.#lonely?.flush()
   }
 
-  /** Queries find no rows here, since these records are only waiting. */
+  /** This store is a buffer and is not queryable. */
   readRow(): readonly [] {
     return []
   }
@@ -103,11 +104,11 @@ export function joinStore<K, V>(
 export interface StreamJoinSide<K, V, VO, V2> {
   readonly own: StoreSpec<JoinStore<K, V>>
   readonly other: StoreSpec<JoinStore<K, VO>>
-  /** The window from this side: partners are from `beforeMs` earlier to `afterMs` later. */
+  /** The window as seen from this side: matches are from `beforeMs` earlier to `afterMs` later. */
   readonly window: JoinWindow
   readonly joiner: (value: V | undefined, other: VO | undefined, key: K) => V2
   readonly isLeft: boolean
-  /** Whether records of this side are sent without a partner. */
+  /** True if unmatched records of this side are emitted. */
   readonly isWanted: boolean
 }
 
@@ -124,7 +125,7 @@ export function joinStreams<K, V, VO, V2>(
         if (value === undefined || !side.isWanted) {
           context.drop(value === undefined ? 'they have no value' : 'they have no key')
         } else {
-          const joined = atOnce(side.joiner(value, undefined, key as K)) // types leave this case out
+          const joined = atOnce(side.joiner(value, undefined, key as K)) // the types do not cover a missing key
           context.forward({ key, value: joined, timestampMs, headers })
         }
         return
@@ -149,7 +150,7 @@ export function joinStreams<K, V, VO, V2>(
 }
 
 /**
- * Sends the records of both sides that can meet no partner any more: ordered by time, then right before left,
+ * Emits the unmatched records of both sides whose windows have closed, ordered by timestamp, then right before left,
  * then by key.
  */
 function sendLonely<K, V, VO, V2>(

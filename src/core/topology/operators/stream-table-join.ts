@@ -1,4 +1,7 @@
-/** Joins a stream with a table: each record looks up a row as it passes. Changes of the table send nothing. */
+/**
+ * The stream-table join operator (`KStreamKTableJoin` in Kafka Streams) and its grace period buffer (KIP-923). Each
+ * stream record looks up a table row. Table updates emit nothing.
+ */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
@@ -15,7 +18,7 @@ import { type TableView } from './table.ts'
 
 export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly view: TableView<KT, VT>
-  /** Finds the key to look up: the record's own, or for a global table one made from the record. */
+  /** Returns the key to look up: the record's key or, for a global table, a key derived from the record. */
   readonly keyOf: (value: V, key: K) => KT | undefined
   readonly joiner: (value: V, row: VT | undefined, key: K) => V2
   readonly isLeft: boolean
@@ -57,7 +60,7 @@ function canMatch<K, V, KT, VT, V2>(
   return join.keyOf(record.value, record.key) !== undefined
 }
 
-/** Records of a stream that wait until stream time is ahead of them by the grace, ordered by timestamp and key. */
+/** Buffers stream records until stream time is ahead of them by the grace period. Ordered by timestamp and key. */
 export class RecordBuffer<K, V> {
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<StreamRecord<K, V>>
@@ -69,8 +72,8 @@ export class RecordBuffer<K, V> {
   }
 
   /**
-   * Keeps the record and calls `take` with those that have waited long enough. A record that is older than
-   * the grace does not wait.
+   * Buffers the record and calls `onDue` for each record whose grace period has passed. A record that is already older
+   * than the grace period, or has no key, bypasses the buffer.
    */
   pass(
     record: StreamRecord<K, V>,
@@ -95,12 +98,12 @@ export class RecordBuffer<K, V> {
     this.#rows.flush()
   }
 
-  /** Queries find no rows here, since these records are only waiting. */
+  /** This store is a buffer and is not queryable. */
   readRow(): readonly [] {
     return []
   }
 
-  /** A text that no record has yet; records of one key and time stay in the order in which they came. */
+  /** Returns an unused sort key. Records with the same key and timestamp stay in arrival order. */
   #freeText(record: StreamRecord<K, V>): string {
     const text = timeText(record.timestampMs) + textFromBytes(bytesOf(this.#key, record.key))
     let sequence = 0

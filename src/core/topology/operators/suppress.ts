@@ -1,7 +1,7 @@
 /**
- * Holds back the changes of a table. Until a window closes: then only its final result is sent. Or until a
- * time limit: the latest change of a row is sent once stream time is that much later than the first one held
- * for the row, or earlier when too many rows wait.
+ * The `suppress` operator (KIP-328) and its buffer. It either holds a window's changes until the window closes and
+ * emits only the final result, or applies a time limit. With a time limit, a row's latest change is emitted once stream
+ * time is that far past its first buffered change, or earlier if the buffer holds too many rows.
  */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
@@ -19,15 +19,15 @@ import { type TablePlan } from './table.ts'
 
 type SuppressedRecord<K, V> = StreamRecord<K, Change<V>>
 
-/** The aggregations in the same task whose windows are the rows of a table: one, or several after a join. */
+/** The aggregations in the same task that produce a windowed table: one, or several after a join. */
 export interface WindowSource {
   readonly stores: readonly StoreSpec<Store & { readonly rows: { readonly newestMs: number } }>[]
   readonly isSession: boolean
-  /** Whether a joined table that is no aggregation also gives changes their times. */
+  /** True if the table is also joined with a non-aggregated table, which contributes timestamps too. */
   readonly hasOtherInput?: boolean
 }
 
-/** The source of the windows in a join of two tables. */
+/** Combines the window sources of the two sides of a table join. */
 export function joinedWindows(
   left: WindowSource | undefined,
   right: WindowSource | undefined,
@@ -36,7 +36,7 @@ export function joinedWindows(
   if (sides.length === 0) return undefined
   return {
     stores: sides.flatMap(({ stores }) => stores),
-    // A change of one side does not show that a session of the other side has grown.
+    // A change on one side does not imply that a session on the other side has grown.
     isSession: false,
     hasOtherInput: sides.length === 1 || sides.some((side) => side.hasOtherInput === true),
   }
@@ -44,11 +44,11 @@ export function joinedWindows(
 
 const placePrefix = new Uint8Array([2])
 
-/** Changes that wait, ordered by the time from which they wait and by key. */
+/** The buffered changes, ordered by buffer time and key. The counterpart of `TimeOrderedKeyValueBuffer`. */
 export class ChangeBuffer<K, V> {
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<SuppressedRecord<K, V>>
-  /** The text under which each row's change waits. */
+  /** Maps each key to the sort key of its buffered change. */
   readonly #places: RowCache<K, string>
   #size: number | undefined
 
@@ -64,12 +64,12 @@ export class ChangeBuffer<K, V> {
     return this.#size
   }
 
-  /** The waiting changes, in order. */
+  /** Iterates over the buffered changes in order. */
   *changes(): IterableIterator<SuppressedRecord<K, V>> {
     for (const { value } of this.#rows.range()) yield value
   }
 
-  /** Holds the latest change of a row, in the place of the first one. */
+  /** Buffers the latest change of a row. It keeps the position and the old value of the row's first buffered change. */
   hold(timeMs: number, record: SuppressedRecord<K, V>): void {
     const size = this.size
     const place = this.#places.get(record.key)
@@ -80,12 +80,12 @@ export class ChangeBuffer<K, V> {
     }
     const text = timeText(timeMs) + textFromBytes(bytesOf(this.#key, record.key))
     this.#places.put(record.key, text)
-    // A crash may have kept the change without its place.
+    // A crash may have preserved the change but not its index entry.
     if (this.#rows.get(text) === undefined) this.#size = size + 1
     this.#rows.set(text, record)
   }
 
-  /** Takes out the first change if it waits from `timeMs` or earlier. */
+  /** Removes and returns the first change, if its buffer time is at or before `timeMs`. */
   take(timeMs: number): SuppressedRecord<K, V> | undefined {
     const first = this.#rows.next('')
     if (first === undefined || timeOfText(first.text) > timeMs) return undefined
@@ -101,7 +101,7 @@ export class ChangeBuffer<K, V> {
     this.#places.flush()
   }
 
-  /** Queries find no rows here, since these changes are only waiting. */
+  /** This store is a buffer and is not queryable. */
   readRow(): readonly [] {
     return []
   }
@@ -133,10 +133,10 @@ export function changeBuffer<K, V>(
 export function suppress<K, V>(options: {
   readonly store: StoreSpec<ChangeBuffer<K, V>>
   readonly key: Serde<K>
-  /** Present when changes wait until these windows close. */
+  /** Set if changes are suppressed until these windows close. */
   readonly windows: WindowSource | undefined
   readonly parent: Pick<TablePlan<K, V>, 'sendsOld'>
-  /** The time from which a change waits: its own, or the end of its window. */
+  /** Returns the buffer time of a change: its timestamp, or the end of its window. */
   readonly timeOf: (record: SuppressedRecord<K, V>) => number
   readonly waitMs: number
   readonly recordCountMax: number
@@ -158,8 +158,8 @@ export function suppress<K, V>(options: {
       if (record.value.value !== undefined || !options.swallowsDeletions) context.forward(record)
     }
     return (record) => {
-      // A window that outlived a crash has the time of records that are still to come again. That time must not
-      // close other windows, whose records are still to come too.
+      // A window that survived a crash carries the timestamp of records that are yet to be reprocessed. That timestamp
+      // must not close other windows, whose records are also yet to be reprocessed.
       const timeMs = Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
       deleteParts?.(record, streamTimeMs - options.waitMs)
@@ -175,16 +175,17 @@ export function suppress<K, V>(options: {
 }
 
 /**
- * Returns a function that deletes the waiting sessions that are part of the session of a change. A session that grows
- * sends the deletions of its parts itself, but only once: when a crash keeps [0, 9] in the aggregation's store and
- * [0, 0] in the buffer, the record at 9 comes again and deletes only [0, 9]. So the function looks only at sessions that
- * were in the buffer when the task began, until all of them are due.
+ * Returns a function that deletes the buffered sessions that a change's session contains.
+ *
+ * A growing session emits tombstones for the sessions that it absorbs, but only once. If a crash leaves [0, 9] in the
+ * aggregation's store and [0, 0] in the buffer, reprocessing the record at 9 deletes only [0, 9]. The function
+ * therefore checks only the sessions that were in the buffer when the task started, until all of them are due.
  */
 function partDeleter<K, V>(
   buffer: ChangeBuffer<K, V>,
   serde: Serde<K>,
 ): (record: SuppressedRecord<K, V>, dueMs: number) => void {
-  const windowOf = (key: K): Windowed<unknown> => key as Windowed<unknown> // the keys are sessions
+  const windowOf = (key: K): Windowed<unknown> => key as Windowed<unknown> // the keys are session windows
   const ownerOf = (key: K): string =>
     textFromBytes(bytesOf(serde, { ...key, startMs: 0, endMs: 0 }))
   let restored: Map<string, K[]> | undefined
@@ -201,7 +202,7 @@ function partDeleter<K, V>(
     }
     if (restored.size === 0) return
     const whole = windowOf(record.key)
-    // The change itself is held after this, so it replaces a deletion of its own session.
+    // The change itself is buffered afterward, so it overwrites a tombstone for its own session.
     for (const key of restored.get(ownerOf(record.key)) ?? []) {
       const { startMs, endMs } = windowOf(key)
       if (startMs < whole.startMs || endMs > whole.endMs) continue

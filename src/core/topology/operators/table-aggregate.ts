@@ -1,6 +1,6 @@
 /**
- * Aggregations of a regrouped table: when a row changes, its old value is taken out of its group and the new
- * one added.
+ * The operators that aggregate a regrouped table (`KTableRepartitionMap` and `KTableAggregate` in Kafka Streams). When
+ * a row changes, its old value is subtracted from its group and its new value is added.
  */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
 import { around, type Serde } from '../../../base/serde.ts'
@@ -14,8 +14,8 @@ import { identityWith } from './foreign-key-join.ts'
 import { changeOutput, type TablePlan } from './table.ts'
 
 /**
- * Finds the group of each row. A change within one group stays one record; if the row moves to another group,
- * the old group gets a record first.
+ * Maps each row to its group. A change within one group stays one record. If the row moves to another group, the
+ * subtraction from the old group is forwarded first.
  */
 export function regroup<K, V, K2, V2>(
   parent: Pick<TablePlan<K, V>, 'isVersioned'>,
@@ -90,7 +90,7 @@ export function aggregateTable<K, V, A>(shape: {
   }
 }
 
-/** The serde of changes, with the old and the new value, for the topic between a table and its groups. */
+/** A serde for a change's new and old values, used by the repartition topic of a table aggregation. */
 export function changeSerde<V>(value: Serde<V>): Serde<Change<V>> {
   const write = (writer: ByteWriter, side: V | undefined): void => {
     const bytes = side === undefined ? undefined : (value.serialize(side) ?? new Uint8Array(0))

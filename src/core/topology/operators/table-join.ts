@@ -1,6 +1,6 @@
 /**
- * Joins two tables by key: when a row of one changes, the other one's row is looked up and the joined row
- * changes.
+ * The primary-key table-table join. When a row of one table changes, the operator looks up the row of the other table
+ * and emits the change to the joined row.
  */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -17,7 +17,7 @@ import {
   type TableView,
 } from './table.ts'
 
-/** One of the two tables. `isWanted`: its rows are in the joined table even without a partner. */
+/** One side of the join. If `keepsUnmatched` is true, its rows appear in the result even without a match. */
 export interface JoinSide<K, V> {
   readonly plan: TablePlan<K, V>
   readonly view: TableView<K, V>
@@ -30,7 +30,7 @@ export type TableJoiner<K, V1, V2, V> = (
   key: K,
 ) => V | undefined
 
-/** The operator for changes of one side. `joiner` takes this side's value first. */
+/** Handles the changes of one side. `joiner` takes this side's value first. */
 export function joinTable<K, V1, V2, V>(
   side: Pick<JoinSide<K, V1>, 'plan' | 'isWanted'>,
   other: Pick<JoinSide<K, V2>, 'plan' | 'view' | 'isWanted'>,
@@ -41,7 +41,7 @@ export function joinTable<K, V1, V2, V>(
     const { get } = other.view.open(context)
     const needsOld = joined.sendsOld() || context.isCaching
     const spec = joined.store()
-    const rows = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // its own
+    const rows = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // the joined table's own store
     const join = (value: V1 | undefined, partner: V2 | undefined, key: K): V | undefined => {
       const isShown =
         (value !== undefined || other.isWanted) &&
@@ -55,9 +55,10 @@ export function joinTable<K, V1, V2, V>(
         return
       }
       const row = get(key)
-      // Without a partner there is a joined row only if this side's rows are wanted without one.
+      // Without a match, a joined row exists only if this side keeps unmatched rows.
       if (row === undefined && !side.isWanted) {
-        // Both rows may come from one that was deleted: then neither side finds the other's, and the joined row is left.
+        // Both sides may derive from one deleted row. Neither then finds the other's row, and the joined row would
+        // remain.
         if (change.value !== undefined || rows?.read(key) === undefined) return
         const value = { value: undefined, old: undefined, isLatest: change.isLatest }
         context.forward({ key, value, timestampMs, headers })
@@ -76,14 +77,14 @@ export function joinTable<K, V1, V2, V>(
   }
 }
 
-/** Takes the changes from both sides, and keeps the joined rows if the table has a store. */
+/** Merges the changes from both sides, and stores the joined rows if the table is materialized. */
 export function joinedTable<K, V>(
   plan: TablePlan<K, V>,
   key: Serde<K> | undefined,
 ): Operator<K, Change<V>, K, Change<V>> {
   return (context) => {
     const spec = plan.store()
-    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // its own
+    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // the joined table's own store
     const output = changeOutput(context, plan, store === undefined ? undefined : key)
     return (record) => {
       if (store === undefined) {
@@ -91,7 +92,8 @@ export function joinedTable<K, V>(
         return
       }
       const { value, isLatest } = record.value
-      // The store has the row that was sent last. When one record changes both sides, each side's own old row may never have been sent.
+      // Take the old value from the store, which has the row last emitted. When one record changes both sides, the old
+      // value that each side computes may never have been emitted.
       const old = output.needsOld ? store.read(record.key)?.value : undefined
       store.put(record.key, value, record.timestampMs)
       output.send({ ...record, value: { value: copyOf(value), old, isLatest } })
@@ -99,7 +101,7 @@ export function joinedTable<K, V>(
   }
 }
 
-/** The plan of a joined table. Without a store, a row is joined anew whenever it is looked up. */
+/** Returns the plan of a joined table. Without a store, each lookup recomputes the join. */
 export function joinedPlan<K, V1, V2, V>(
   left: JoinSide<K, V1>,
   right: JoinSide<K, V2>,

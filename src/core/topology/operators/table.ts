@@ -1,9 +1,8 @@
 /**
- * Tables: whether they keep their rows, which changes they send, and how operators look up their rows.
+ * The basic table operators (source, filter, mapValues, toStream), with materialization and record caching.
  *
- * A table need not keep its rows. It does when it was given a store, or when a join or a grouping after it
- * looks rows up or needs to know a row's old value. `TablePlan` works that out while the topology is built;
- * the operators read it when a task starts.
+ * A table is materialized only if it has a store name, or if a downstream join or grouping needs lookups or old values.
+ * `MaterializationPlan` collects those needs while the topology is built, and the operators read it when a task starts.
  */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -15,45 +14,45 @@ import { type TableStore } from '../stores/table-store.ts'
 import { VersionedStore } from '../stores/versioned-store.ts'
 import { atOnce } from '../topology-error.ts'
 
-/** Reads a table's rows within a task: each is a copy, for the function that gets it. */
+/** Looks up a table's rows within a task, like `KTableValueGetter` in Kafka Streams. Each result is a copy. */
 export interface Lookup<K, V> {
   readonly get: (key: K) => Stamped<V> | undefined
-  /** The row as it was at a time. Only versioned tables have this. */
+  /** Returns the row as of a timestamp. Only versioned tables support this. */
   readonly getAsOf: ((key: K, timeMs: number) => Stamped<V> | undefined) | undefined
 }
 
 type Opener = Pick<OperatorContext<unknown, unknown>, 'open'>
 
-/** Opens a table's rows for another operator, which also needs these stores. */
+/** Gives another operator access to a table's rows. That operator must be connected to `stores`. */
 export interface TableView<K, V> {
   readonly stores: () => readonly StoreSpec[]
   readonly open: (opener: Opener) => Lookup<K, V>
 }
 
 export interface TablePlan<K, V> {
-  /** The store with the table's own rows; absent when no operator needs them. */
+  /** Returns the table's own store, or undefined if the table is not materialized. */
   readonly store: () => StoreSpec | undefined
   readonly sendsOld: () => boolean
   /**
-   * Asks the table to send old values with its changes. A table that keeps no rows returns false, unless
-   * `isForced`: then it keeps them from now on.
+   * Makes the table send old values with its changes, like `enableSendingOldValues` in Kafka Streams. A table that is
+   * not materialized returns false, unless `mustMaterialize` is set, which materializes it.
    */
   readonly wantOld: (isForced: boolean) => boolean
-  /** Whether late records of a versioned table are sent on too, as changes that are not the latest. */
+  /** True for a versioned table, which also forwards out-of-order records, with `isLatest` set to false. */
   readonly isVersioned: boolean
   readonly view: () => TableView<K, V>
 }
 
-/** The store in which a table keeps its rows, if it does. */
+/** Returns the table's store as a list, which is empty if the table is not materialized. */
 export function storesOf(rows: Pick<TablePlan<never, never>, 'store'>): readonly StoreSpec[] {
   const store = rows.store()
   return store === undefined ? [] : [store]
 }
 
-/** The declaration of a store in which a table can keep its rows. */
+/** The specification of a store that can materialize a table. */
 export type TableRows<K, V> = StoreSpec<TableStore<K, V> | VersionedStore<K, V>>
 
-/** The plan of a table that keeps its own rows, always or when an operator needs them. */
+/** Returns the plan of a table that is materialized either from the start or once an operator needs its rows. */
 export function keepingPlan<K, V>(options: {
   readonly rows: TableRows<K, V>
   readonly isKept: boolean
@@ -93,8 +92,8 @@ function storeView<K, V>(rows: TableRows<K, V>): TableView<K, V> {
 }
 
 /**
- * The plan of a table that is made from another one row by row. With `rows` it keeps its rows, else it
- * computes one anew whenever it is looked up.
+ * Returns the plan of a table that is derived row by row from `parent`. With `rows` it is materialized. Otherwise each
+ * lookup recomputes the row.
  */
 export function derivedPlan<K, V, V2>(
   parent: TablePlan<K, V>,
@@ -138,15 +137,15 @@ function derivedView<K, V, V2>(
   }
 }
 
-/** Sends the changes of a table. `needsOld`: the operator has to give the row's old value too. */
+/** Emits a table's changes. If `needsOld` is true, the operator must supply each row's old value. */
 export interface ChangeOutput<K, V> {
   readonly send: Process<K, Change<V>>
   readonly needsOld: boolean
 }
 
 /**
- * Sends changes at once. With a cache it sends the last change of each row at the commit, ordered by when
- * each row changed last.
+ * Creates a table's output. Without caching, changes are forwarded immediately. With caching, the last change of each
+ * row is forwarded at the commit, in the order of the rows' last updates.
  */
 export function changeOutput<K, V>(
   context: OperatorContext<K, Change<V>>,
@@ -175,14 +174,14 @@ export function changeOutput<K, V>(
   return { send, needsOld: true }
 }
 
-/** Makes a table of a stream of rows. */
+/** Turns a stream of upserts and tombstones into a table. */
 export function tableSource<K, V>(
   plan: TablePlan<K, V>,
   key: Serde<K> | undefined,
 ): Operator<K | undefined, V | undefined, K, Change<V>> {
   return (context) => {
     const spec = plan.store()
-    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // its own
+    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // the table's own store
     const isVersioned = store instanceof VersionedStore
     const output = changeOutput(context, plan, isVersioned || store === undefined ? undefined : key)
     return (record) => {
@@ -205,7 +204,7 @@ export function tableSource<K, V>(
   }
 }
 
-/** Filters or maps a table. When the parent sends old values, a row that was not there before need not be deleted. */
+/** Filters or maps a table. If old values are known, a filter omits the tombstone for a row that was already absent. */
 export function deriveTable<K, V, V2>(options: {
   readonly parent: TablePlan<K, V>
   readonly plan: TablePlan<K, V2>
@@ -216,7 +215,7 @@ export function deriveTable<K, V, V2>(options: {
   const { parent, plan, derive } = options
   return (context) => {
     const spec = plan.store()
-    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V2>) // its own
+    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V2>) // the table's own store
     const output = changeOutput(context, plan, store === undefined ? undefined : options.key)
     const knowsOld = plan.sendsOld() || parent.sendsOld()
     const skipsAbsent = options.isFilter && !parent.isVersioned && knowsOld
@@ -245,7 +244,7 @@ export function deriveTable<K, V, V2>(options: {
   }
 }
 
-/** The changes of a table as records: a deletion has no value. */
+/** Converts a table's changes to records. A deletion becomes a tombstone. */
 export function changesToRecords<K, V>(): Operator<K, Change<V>, K, V | undefined> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {

@@ -1,4 +1,7 @@
-/** Reads records from topics and writes them. Bytes become values here, and nowhere else. */
+/**
+ * The source and sink operators. They deserialize the records that a task reads from topics, and serialize those that
+ * it writes.
+ */
 import { copyOf, copyOfBytes } from '../../../base/copy-of.ts'
 import { isReader, type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
@@ -7,15 +10,21 @@ import { blame } from '../topology-error.ts'
 
 /** A topic name with its key and value serdes. The SDK's topic handles have this type. */
 export interface Topic<K, V> {
+  /** The topic name. */
   readonly name: string
+  /** The key serde. */
   readonly key: Serde<K>
+  /** The value serde. */
   readonly value: Serde<V>
 }
 
 /** An output topic, which needs only serializers. */
 export interface TopicSink<K, V> {
+  /** The topic name. */
   readonly name: string
+  /** The key serializer. */
   readonly key: Pick<Serde<K>, 'serialize'>
+  /** The value serializer. */
   readonly value: Pick<Serde<V>, 'serialize'>
 }
 
@@ -23,8 +32,8 @@ export interface TopicSink<K, V> {
 export type TimestampOf<K, V> = (value: V, record: StreamRecord<K | undefined, V>) => number
 
 /**
- * Reads a topic. The serde never gets a missing key. It does get a missing value, unless `isTable`: then the
- * record deletes a row.
+ * The source operator. The serde never sees a null key. It does see a null value, unless `isTable` is set: the record
+ * is then a tombstone.
  */
 export function readTopic<K, V>(
   name: string,
@@ -38,7 +47,7 @@ export function readTopic<K, V>(
     (bytes) => {
       let record: StreamRecord<K | undefined, V>
       try {
-        // A record that fails may go elsewhere as it was read, whatever a serde has done to its bytes.
+        // A failed record may be dead-lettered, so its bytes must survive a serde that modifies its input.
         record = decode(isForgiving && !isSafe ? copyOfRecord(bytes) : bytes)
         record = timestamp === undefined ? record : timed(record, timestamp)
       } catch (error) {
@@ -53,7 +62,7 @@ export function readTopic<K, V>(
     }
 }
 
-/** The times of a topic's events, for those who look at records before they are processed. */
+/** Returns a function that extracts a record's event time, so that the runtime can order inputs before processing. */
 export function timesOf<K, V>(
   topic: Topic<K, V>,
   options: { readonly isTable: boolean; readonly timestamp?: TimestampOf<K, V> | undefined },
@@ -65,7 +74,7 @@ export function timesOf<K, V>(
     try {
       return timed(decode(copyOfRecord(record)), timestamp).timestampMs
     } catch {
-      return record.timestampMs // whoever processes the record hears of the error
+      return record.timestampMs // the error is reported when the record is processed
     }
   }
 }
@@ -87,7 +96,9 @@ function copyOfRecord(record: BytesRecord): BytesRecord {
   return { ...record, key: key && copyOfBytes(key), value: value && copyOfBytes(value) }
 }
 
-/** The record with the time of its event. A record without a value deletes a row, and has nothing to ask. */
+/**
+ * Returns the record with its extracted event time. A tombstone has no value to extract from, and keeps its timestamp.
+ */
 function timed<K, V>(
   record: StreamRecord<K | undefined, V>,
   timestamp: TimestampOf<K, V>,
@@ -102,16 +113,16 @@ function timed<K, V>(
 }
 
 /**
- * Writes records to a topic, or each to the one that `topicOf` chooses. Missing keys and values are written
+ * The sink operator. It writes each record to the topic that `topicOf` returns. Undefined keys and values are written
  * as null.
  */
 export function writeTopic<K, V>(
   name: string,
   topicOf: (value: V, key: K) => TopicSink<Present<K>, Present<V>>,
   options: {
-    /** Whether records without a key are skipped. */
+    /** If true, records without a key are dropped. */
     readonly needsKey?: boolean
-    /** The partition to which a record must go; absent: its key decides. */
+    /** Chooses the partition of a record. By default, the key determines it. */
     readonly partitionOf?: ((value: V) => number) | undefined
   } = {},
 ): Operator<K, V, never, never> {

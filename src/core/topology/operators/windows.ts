@@ -1,6 +1,7 @@
 /**
- * Aggregations in tumbling and hopping windows `[start, end)`. Stream time is the largest timestamp that the
- * operator has seen, over all keys. A window takes records until stream time reaches its end plus the grace.
+ * The aggregation operator for tumbling and hopping windows `[start, end)` (`KStreamWindowAggregate` in Kafka Streams).
+ * Stream time is the highest timestamp that the operator has seen across all keys. A window accepts records until
+ * stream time reaches its end plus the grace period.
  */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
@@ -18,7 +19,7 @@ export interface WindowShape<K, V, A> extends AggregateShape<
   StoreSpec<WindowStore<K, A>>
 > {
   readonly window: Pick<TimeWindow, 'sizeMs' | 'advanceMs' | 'offsetMs' | 'graceMs'>
-  /** Whether each window has only one result, which is sent when the window closes. */
+  /** True if each window emits a single final result when it closes. */
   readonly isFinal: boolean
   readonly windowed: Serde<Windowed<K>>
 }
@@ -33,7 +34,7 @@ export function aggregateWindows<K, V, A>(
     const store = context.open(shape.store)
     const output = aggregateOutput(context, shape, isFinal ? undefined : shape.windowed)
     const sendFinal = finalResults(context, store, shape)
-    const input = isFinal ? 0 : shape.input // final results need one time for all
+    const input = isFinal ? 0 : shape.input // final results need one stream time for all inputs
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined) {
         context.drop('they have no key')
@@ -43,7 +44,7 @@ export function aggregateWindows<K, V, A>(
       if (isFinal) sendFinal(closedMs - sizeMs, headers)
       let startMs = Math.max(0, timestampMs - offsetMs - sizeMs + advanceMs)
       startMs += offsetMs - (startMs % advanceMs)
-      if (startMs > timestampMs) startMs = 0 // before the first whole window of 1970
+      if (startMs > timestampMs) startMs = 0 // the record precedes the first complete window after the epoch
       for (; startMs <= timestampMs; startMs += advanceMs) {
         const endMs = startMs + sizeMs
         if (endMs <= closedMs) {
@@ -74,8 +75,8 @@ export function aggregateWindows<K, V, A>(
 }
 
 /**
- * Sends the results of windows that take no more records: those that start at `toMs` or earlier, ordered by
- * start and key.
+ * Returns a function that emits the final results of the windows that start at or before `toMs`, ordered by start time
+ * and key.
  */
 export function finalResults<K, A>(
   context: OperatorContext<Windowed<K>, Change<A>>,

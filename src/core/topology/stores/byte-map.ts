@@ -1,39 +1,40 @@
 /**
- * A map from bytes to bytes for millions of small entries. The entries lie one after the other in large blocks, and
- * a table of numbers finds them: the garbage collector sees a few arrays, where a `Map` would give it two objects an entry.
+ * A hash map from bytes to bytes, for millions of small entries. Entries are packed into large blocks and indexed by an
+ * open-addressing table of integers. The garbage collector sees a few arrays, whereas a `Map` would add two objects per
+ * entry.
  */
 import { assert } from '../../../base/assert.ts'
 import { compareBytes } from '../../../base/bytes.ts'
 import { pooledBytes } from '../../../base/copy-of.ts'
 
 const blockBytes = 1 << 20
-/** The place of an entry has 32 bits: 15 for its block, and 17 for where it begins there, in steps of 8 bytes. */
+/** An entry's address has 32 bits: 15 for the block index and 17 for the offset in the block, in units of 8 bytes. */
 const stepBits = 17
 const blockCountMax = 1 << 15
 const noPlace = -1
-/** An entry is the lengths of key and value in 4 bytes each, its mark, then key and value. */
+/** Entry layout: key length (4 bytes), value length (4 bytes), mark (1 byte), key, value. */
 const markAt = 8
 const keyAt = 9
-/** A loop copies up to 32 bytes in less time than a call of `set` takes. */
+/** Up to 32 bytes, a copy loop is faster than a call to `set`. */
 const shortBytesMax = 32
 
 type Entry = readonly [key: Uint8Array, value: Uint8Array, mark: number]
 
-/** Each entry has a mark from 0 to 255, whose meaning the owner of the map decides. Holds up to 32 GiB. */
+/** Each entry carries a mark from 0 to 255, whose meaning is up to the caller. The map holds up to 32 GiB. */
 export class ByteMap {
   /**
-   * Slots of two numbers, so that one read of the memory brings both: the place of an entry, and its hash, by which
-   * most other keys are told apart. A slot is known by its even index. An entry is in the first free one from its hash on.
+   * The hash table, with linear probing. A slot starts at an even index and holds two integers, so that one memory read
+   * fetches both: the entry's address, and its hash, which rules out most other keys.
    */
   #slots: Int32Array
   #size = 0
   #blocks: Uint8Array[] = []
-  /** Where the next entry goes in the last block. */
+  /** The offset of the next entry in the last block. */
   #end = 0
   #bytes = 0
   #garbageBytes = 0
 
-  /** The table need not grow for the first `expectedCount` entries. */
+  /** Sizes the table so that it need not grow for the first `expectedCount` entries. */
   constructor(expectedCount = 0) {
     let length = 128
     while (length < 4 * expectedCount) length *= 2
@@ -44,12 +45,12 @@ export class ByteMap {
     return this.#size
   }
 
-  /** The memory that it takes, also for entries that were replaced or deleted; 0 until the first entry. */
+  /** The memory in use, including replaced and deleted entries. 0 until the first entry is added. */
   get bytes(): number {
     return this.#bytes === 0 ? 0 : this.#bytes + this.#slots.byteLength
   }
 
-  /** A copy of the value. */
+  /** Returns a copy of the value. */
   get(key: Uint8Array): Uint8Array | undefined {
     const place = this.#placeOf(key)
     if (place === noPlace) return undefined
@@ -67,7 +68,7 @@ export class ByteMap {
     return place === noPlace ? undefined : blockOf(this.#blocks, place)[startOf(place) + markAt]
   }
 
-  /** Returns the mark that the key had; undefined when it is new. */
+  /** Returns the key's previous mark, or undefined if the key is new. */
   set(key: Uint8Array, value: Uint8Array, mark = 0): number | undefined {
     const hash = hashOf(key)
     const slot = this.#slotOf(key, hash)
@@ -100,7 +101,7 @@ export class ByteMap {
     if (place === noPlace) return
     this.#garbageBytes += this.#lengthAt(place)
     this.#size -= 1
-    // Each entry after the free slot that may stand there moves up: a search ends at the first free slot.
+    // Backward-shift deletion: move later entries into the gap where allowed, because a probe stops at a free slot.
     const mask = slots.length - 2
     for (let slot = (free + 2) & mask; slots[slot] !== noPlace; slot = (slot + 2) & mask) {
       const wanted = (slots[slot + 1] ?? 0) & mask
@@ -112,7 +113,7 @@ export class ByteMap {
     this.#collect()
   }
 
-  /** Deletes the keys from `from` up to but without `to`. */
+  /** Deletes the keys from `from` (inclusive) to `to` (exclusive). */
   deleteRange(from: Uint8Array, to: Uint8Array): void {
     const old: Uint8Array[] = []
     for (const [key] of this.entries()) {
@@ -121,7 +122,10 @@ export class ByteMap {
     for (const key of old) this.delete(key)
   }
 
-  /** All entries, in any order. The map must not change meanwhile. The values are views, which a later `set` may change. */
+  /**
+   * Iterates over all entries in no particular order. The map must not change during iteration. Values are views, which
+   * a later `set` may overwrite.
+   */
   *entries(): Iterable<Entry> {
     for (let slot = 0; slot < this.#slots.length; slot += 2) {
       const place = this.#slots[slot] ?? noPlace
@@ -133,7 +137,7 @@ export class ByteMap {
     return this.#slots[this.#slotOf(key, hashOf(key))] ?? noPlace
   }
 
-  /** The slot of a key, or the free one where it belongs. */
+  /** Returns the slot of a key, or the free slot where it would be inserted. */
   #slotOf(key: Uint8Array, hash: number): number {
     const slots = this.#slots
     const mask = slots.length - 2
@@ -157,8 +161,8 @@ export class ByteMap {
     const length = entryBytes(key.length, value.length)
     let block = this.#blocks.at(-1)
     if (block === undefined || this.#end + length > block.length) {
-      assert(this.#blocks.length < blockCountMax, 'a store has 32 GiB in memory: give a stateDir')
-      // Small maps stay small, and an entry that is larger than a block has one of its own.
+      assert(this.#blocks.length < blockCountMax, 'an in-memory store has reached its limit of 32 GiB: set stateDir')
+      // Small maps get small blocks, and an oversized entry gets a dedicated block.
       const usual = Math.min(blockBytes, Math.max(4096, this.#bytes))
       block = new Uint8Array(Math.max(usual, length))
       this.#blocks.push(block)
@@ -181,7 +185,7 @@ export class ByteMap {
     return entryBytes(uint32(block, at), uint32(block, at + 4))
   }
 
-  /** When more than half of the blocks is replaced or deleted entries, the others move to new blocks. */
+  /** Moves the live entries to new blocks once replaced and deleted entries take up half of the space. */
   #collect(): void {
     if (this.#garbageBytes <= blockBytes || this.#garbageBytes * 2 < this.#bytes) return
     const old = this.#blocks
@@ -211,10 +215,10 @@ export class ByteMap {
 }
 
 function blockOf(blocks: readonly Uint8Array[], place: number): Uint8Array {
-  return blocks[place >>> stepBits] as Uint8Array // places are those of entries
+  return blocks[place >>> stepBits] as Uint8Array // an address always refers to an existing block
 }
 
-/** Where an entry begins in its block. */
+/** Returns the offset of an entry in its block. */
 function startOf(place: number): number {
   return (place & ((1 << stepBits) - 1)) << 3
 }
@@ -257,7 +261,7 @@ function setUint32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value >>> 24
 }
 
-/** FNV-1a, mixed once more, since slots are chosen by the last bits alone. */
+/** FNV-1a with an extra mixing step, because only the low bits select the slot. */
 function hashOf(key: Uint8Array): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ (key[at] ?? 0), 0x01000193)

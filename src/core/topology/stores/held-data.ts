@@ -1,21 +1,22 @@
 /**
- * Says what a store holds: how its rows are laid out, and the formats of its values and keys. A program that has changed may
- * give the name of a store to another one, which would read the rows as something else.
+ * Describes a store's data format as a string: the row layout and the formats of keys and values. The string is
+ * persisted in changelog headers and checkpoints, so that an application can detect when a changed topology reuses a
+ * store name and would misread the rows.
  */
 import { formatOf, leafOf } from '../../../base/serde.ts'
 
 interface HeldParts {
   readonly key: object
   readonly value?: object
-  /** The keys of the other table, by which the subscriptions of a join are ordered. */
+  /** The key serde of the right table, by which a foreign-key join orders its subscriptions. */
   readonly foreignKey?: object
-  /** Where windows of one length start. */
+  /** The alignment of fixed-size windows. */
   readonly starts?: string | undefined
 }
 
 /**
- * `layout` has the numbers on which the place of a row depends. Further facts follow after commas, each named by its
- * first word: `rows with int64, keys text`.
+ * Builds the format string. `layout` includes the parameters that determine a row's key. Further attributes follow,
+ * separated by commas and identified by their first word: `rows with int64, keys text`.
  */
 export function heldData(layout: string, { key, value, foreignKey, starts }: HeldParts): string {
   const format = value && formatOf(leafOf(value))
@@ -30,8 +31,8 @@ export function heldData(layout: string, { key, value, foreignKey, starts }: Hel
 }
 
 /**
- * Whether a store that holds one can read the other. A fact that only one of them states may be the same: nobody has
- * named the formats of users' serdes, and older versions state fewer facts.
+ * True if a store with one format can read the other. An attribute that only one string states is assumed to match,
+ * because custom serdes have no format name and older versions state fewer attributes.
  */
 export function fitsHeld(one: string, other: string): boolean {
   if (one === other) return true

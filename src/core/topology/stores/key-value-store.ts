@@ -1,4 +1,4 @@
-/** The store of a processor: values by key, in the order of the keys' bytes. */
+/** The key-value store that user-defined processors use. It is backed by `OrderedRows`, so it supports range scans. */
 import { copyWith, keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { heldData } from './held-data.ts'

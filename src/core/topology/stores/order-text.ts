@@ -1,9 +1,9 @@
 /**
- * Turns bytes into texts of one character for each byte: JavaScript compares such texts in the order of the
- * bytes, and a `Map` finds them.
+ * Converts bytes and timestamps to sort keys: strings with one character per byte. JavaScript compares such strings in
+ * byte order, and they work as `Map` keys.
  */
 
-/** Eight characters at a time take a fifth of the time that spreading the bytes as arguments does. */
+/** Converts eight bytes per call, which is five times faster than spreading all bytes as arguments. */
 export function textFromBytes(bytes: Uint8Array): string {
   const whole = bytes.length - (bytes.length % 8)
   let text = ''
@@ -25,14 +25,14 @@ function eightFrom(bytes: Uint8Array, at: number): string {
   )
 }
 
-/** The bytes of a text that `textFromBytes` made. */
+/** The inverse of `textFromBytes`. */
 export function bytesFromText(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length)
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at)
   return bytes
 }
 
-/** A time of at least 0 as 8 characters, whose order is that of the times. */
+/** Encodes a non-negative timestamp as 8 characters that sort in time order. */
 export function timeText(timeMs: number): string {
   const high = Math.floor(timeMs / 2 ** 32)
   const low = timeMs >>> 0
@@ -42,7 +42,7 @@ export function timeText(timeMs: number): string {
   )
 }
 
-/** The time in the 8 characters from `at` on. */
+/** Decodes the timestamp in the 8 characters that start at `at`. */
 export function timeOfText(text: string, at = 0): number {
   let time = 0
   for (let index = at; index < at + 8; index++) time = time * 256 + text.charCodeAt(index)

@@ -1,13 +1,13 @@
 /**
- * A sorted map, made of single rows, since `Rows` reads only one row at a time. Neighbours are on one page, a
- * page is one row, and the row's key is the lowest text that the page may hold. The list of pages (one for
- * every 32 to 64 entries) is read when the store opens and stays in memory.
+ * A sorted map on top of `Rows`, which supports only point reads. Adjacent entries share a page. Each page is one row,
+ * keyed by the lowest sort key that the page may hold. The page index (one page per 32 to 64 entries) is loaded when
+ * the store opens and stays in memory.
  *
- * A crash may keep any prefix of the rows that `flush` writes. Each entry is then as it was before the flush or
- * after it, by these invariants:
- * - An entry that moves to another page is written there before it leaves its old row.
- * - So a row may have entries at or after the key of the next row. They do not count, and the row is written
- *   without them before that next row is deleted.
+ * A crash may preserve any prefix of the rows that `flush` writes. Two invariants ensure that each entry then has its
+ * value from either before or after the flush:
+ * - An entry that moves to another page is written there before it is removed from its old row.
+ * - A row may therefore contain stale entries at or after the key of the next row. They are ignored, and the row is
+ *   rewritten without them before that next row is deleted.
  */
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -15,12 +15,12 @@ import { bytesFromText, textFromBytes } from './order-text.ts'
 import { type OpenRows } from './time-rows.ts'
 import { RowRefusedError } from './rows.ts'
 
-const entriesMax = 64 // a page of small entries stays near 1 KB, all of which is written when one entry changes
-/** A page of larger entries is split until it has one entry or fewer bytes than this: changelogs take 1 MiB. */
+const entriesMax = 64 // keeps a page of small entries near 1 KB, since any change rewrites the page
+/** A larger page is split until it fits or has one entry, because changelogs accept records of up to 1 MiB. */
 const pageBytesMax = 65_536
 const pagePrefix = new Uint8Array([1])
 
-/** Leaves values as they are stored. */
+/** A pass-through serde, for copying values without deserializing them. */
 const asStored: Serde<Uint8Array> = {
   serialize: (bytes) => bytes,
   deserialize: (bytes = new Uint8Array(0)) => bytes,
@@ -31,7 +31,7 @@ interface Content<T> {
   readonly values: T[]
 }
 
-/** The texts from `low` up to but without `end`; without an end, all from `low` on. */
+/** The sort keys from `low` (inclusive) to `end` (exclusive). Unbounded if `end` is undefined. */
 interface TextRange {
   readonly low: string
   readonly end: string | undefined
@@ -40,11 +40,11 @@ interface TextRange {
 interface Page<T> {
   readonly low: string
   /**
-   * The row with the page's stored entries, and the texts that count in it. Until a new page is written, this is
-   * the row of the page from which it was split.
+   * The row that holds the page's stored entries, and the range that is valid in it. Until a new page is first written,
+   * this is the row of the page that it was split from.
    */
   row: TextRange
-  /** Absent until the page is read. */
+  /** Undefined until the page is loaded. */
   content: Content<T> | undefined
   isDirty: boolean
 }
@@ -54,7 +54,7 @@ export class OrderedRows<T> {
   readonly #value: Serde<T>
   readonly #pages: Page<T>[]
   readonly #dirty: Page<T>[] = []
-  /** The lowest texts of emptied pages whose rows are still there. */
+  /** The keys of emptied pages whose rows have not been deleted yet. */
   #emptied: string[] = []
   #readCount = 0
 
@@ -99,24 +99,24 @@ export class OrderedRows<T> {
     const page = this.#page(pageAt)
     this.#touch(page)
     if (texts.length > 0 || page.low === '') return
-    this.#read(pageAt - 1) // it takes over the range, so its row must lose the entries that do not count
+    this.#read(pageAt - 1) // the previous page takes over the range, so its stale entries must be removed
     this.#pages.splice(pageAt, 1)
     page.isDirty = false
     if (page.row.low === page.low) this.#emptied.push(page.low)
   }
 
-  /** The first entry at or after a text. */
+  /** Returns the first entry at or after `from`. */
   next(from: string): { readonly text: string; readonly value: T } | undefined {
     for (let pageAt = this.#pageAt(from); pageAt < this.#pages.length; pageAt++) {
       const { texts, values } = this.#read(pageAt)
       const at = firstNotBefore(texts, from)
       const text = texts[at]
-      if (text !== undefined) return { text, value: values[at] as T } // as long as texts
+      if (text !== undefined) return { text, value: values[at] as T } // both arrays have the same length
     }
     return undefined
   }
 
-  /** The entries from `from` up to but without `to`. The map may change meanwhile. */
+  /** Iterates from `from` (inclusive) to `to` (exclusive). The map may be modified during iteration. */
   *range(from = '', to?: string): IterableIterator<{ readonly text: string; readonly value: T }> {
     for (
       let entry = this.next(from);
@@ -128,16 +128,16 @@ export class OrderedRows<T> {
   }
 
   /**
-   * Writes changed pages, then forgets pages if too many are in memory. After an error the refused page is as it
-   * was before, and the others are still to be written.
+   * Writes the dirty pages, then evicts all pages if too many are loaded. If a write fails, that page is reverted and
+   * the remaining pages stay dirty.
    */
   flush(): void {
-    // The last page comes first: a page that was split off is stored before the one that had its entries.
+    // Write from last to first, so that a split-off page is stored before the page that its entries came from.
     this.#dirty.sort((one, other) => (one.low < other.low ? -1 : 1))
     for (let page = this.#dirty.pop(); page !== undefined; page = this.#dirty.pop()) {
       if (page.isDirty) this.#write(page)
     }
-    // The first row goes first: its range falls to a page that is written, and not to another emptied one.
+    // Delete from first to last, so that each range passes to a written page and not to another emptied one.
     for (const low of this.#emptied.sort()) {
       if (this.#page(this.#pageAt(low)).low !== low) this.#open.rows.put(keyOf(low), undefined)
     }
@@ -147,7 +147,7 @@ export class OrderedRows<T> {
     this.#readCount = 0
   }
 
-  /** The entries in a stored row, for queries. */
+  /** Deserializes the entries of a stored row, for interactive queries. */
   readRow(
     key: Uint8Array,
     value: Uint8Array,
@@ -157,10 +157,10 @@ export class OrderedRows<T> {
     const { row } = this.#page(this.#pageAt(low))
     const end = row.low === low ? row.end : undefined
     const { texts, values } = within(decode(value, this.#value), { low, end })
-    return texts.map((text, at) => ({ text, value: values[at] as T })) // as long as texts
+    return texts.map((text, at) => ({ text, value: values[at] as T })) // both arrays have the same length
   }
 
-  /** Writes a page, or splits it if it is too long: then both halves are the next to be written. */
+  /** Writes a page. An oversized page is split instead, and its two parts are written next. */
   #write(page: Page<T>): void {
     page.isDirty = false
     const pageAt = this.#pageAt(page.low)
@@ -178,7 +178,9 @@ export class OrderedRows<T> {
     }
   }
 
-  /** Gives a refused page its stored entries back, in a row of its own that has no others. */
+  /**
+   * Reverts a page that failed to write to its stored entries, and ensures that it has a row with only those entries.
+   */
   #revert(pageAt: number): void {
     const page = this.#page(pageAt)
     page.content = undefined
@@ -196,7 +198,7 @@ export class OrderedRows<T> {
 
   #split(pageAt: number): void {
     const { texts, values } = this.#read(pageAt)
-    // Most entries come at the end, since they are ordered by time: there the full page stays full.
+    // Time-ordered stores mostly append, so the last page is split at its end and stays full.
     const isLast = pageAt === this.#pages.length - 1
     const half = isLast ? texts.length - 1 : texts.length >> 1
     const content = { texts: texts.splice(half), values: values.splice(half) }
@@ -213,7 +215,7 @@ export class OrderedRows<T> {
     this.#dirty.push(page)
   }
 
-  /** Index of the page that has this text, or would have it. */
+  /** Returns the index of the page whose range contains the sort key. */
   #pageAt(text: string): number {
     let low = 0
     let high = this.#pages.length
@@ -226,7 +228,7 @@ export class OrderedRows<T> {
   }
 
   #page(at: number): Page<T> {
-    return this.#pages[at] as Page<T> // callers stay within the list
+    return this.#pages[at] as Page<T> // callers pass a valid index
   }
 
   #read(at: number): Content<T> {
@@ -244,13 +246,13 @@ function keyOf(low: string): Uint8Array {
   return concatBytes([pagePrefix, bytesFromText(low)])
 }
 
-/** The bytes of a page's row; an empty page has no row. */
+/** Serializes a page. Returns undefined for an empty page, which has no row. */
 function encode<T>({ texts, values }: Content<T>, serde: Serde<T>): Uint8Array | undefined {
   if (texts.length === 0) return undefined
   const writer = new ByteWriter(1024)
   try {
     texts.forEach((text, at) => {
-      const bytes = serde.serialize(values[at] as T) ?? new Uint8Array(0) // as long as texts
+      const bytes = serde.serialize(values[at] as T) ?? new Uint8Array(0) // both arrays have the same length
       writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
     })
   } catch (cause) {
@@ -276,7 +278,7 @@ function within<T>({ texts, values }: Content<T>, { low, end }: TextRange): Cont
   return { texts: texts.slice(from, to), values: values.slice(from, to) }
 }
 
-/** Index of the first text that is not before `text`. */
+/** Returns the index of the first element at or after `sortKey`. */
 function firstNotBefore(texts: readonly string[], text: string): number {
   let low = 0
   let high = texts.length

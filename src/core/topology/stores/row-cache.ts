@@ -1,7 +1,7 @@
 /**
- * Keeps decoded rows in memory. A row that changes a thousand times between two commits is written once.
- * There are two generations: when the young one is full, rows that were not used since the last time are
- * forgotten, and written before if they had changed.
+ * A write-back cache of deserialized rows: a row that changes many times between two commits is written once. Eviction
+ * uses two generations. When the young generation is full, dirty rows are flushed, and the rows that were not used
+ * since the previous rotation are evicted.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/copy-of.ts'
@@ -9,7 +9,7 @@ import { isReader, type Serde } from '../../../base/serde.ts'
 import { textFromBytes } from './order-text.ts'
 import { RowRefusedError, type Rows } from './rows.ts'
 
-/** Turns the content of a row into bytes and back. */
+/** Serializes and deserializes the content of a row. */
 export interface RowCodec<T> {
   readonly write: (row: T) => Uint8Array
   readonly read: (bytes: Uint8Array) => T
@@ -21,7 +21,7 @@ interface CachedRow<K, T> {
   isDirty: boolean
 }
 
-/** The rows of one kind within a store. Their keys begin with `prefix`, which keeps kinds apart. */
+/** Caches one kind of row within a store. `prefix` is prepended to each key to keep the kinds apart. */
 export class RowCache<K, T> {
   readonly #rows: Rows
   readonly #prefix: Uint8Array
@@ -33,8 +33,8 @@ export class RowCache<K, T> {
   #old = new Map<unknown, CachedRow<K, T>>()
   #dirty: CachedRow<K, T>[] = []
   /**
-   * The key that `get` was asked for last, and its row while that is in memory. Most rows are put right after they
-   * were read, and are not looked up a second time.
+   * The key of the last `get`, and its row while it is cached. Most rows are written right after they are read, so this
+   * saves a second lookup.
    */
   #lastKey: K | undefined
   #last: CachedRow<K, T> | undefined
@@ -45,7 +45,7 @@ export class RowCache<K, T> {
     readonly key: Serde<K>
     readonly codec: RowCodec<T>
     readonly rowsMax: number
-    /** Called before changed rows are written between two commits, since too many are in memory. */
+    /** Called before a full cache flushes its dirty rows between two commits. */
     readonly beforeEviction?: (() => void) | undefined
   }) {
     this.#rows = options.rows
@@ -56,12 +56,12 @@ export class RowCache<K, T> {
     this.#beforeEviction = options.beforeEviction
   }
 
-  /** How many rows are in memory. */
+  /** The number of cached rows. */
   get size(): number {
     return this.#young.size + this.#old.size
   }
 
-  /** The row's content. The caller may change it in place if it then calls `put`. */
+  /** Returns the row's content. The caller may modify it in place, but must then call `put`. */
   get(key: K): T | undefined {
     const id = identityOf(this.#key, key)
     let row = this.#young.get(id)
@@ -74,18 +74,20 @@ export class RowCache<K, T> {
     return row.content
   }
 
-  /** As `get`, for queries: no row comes into memory, so none has to leave it and be written. */
+  /**
+   * Like `get`, for interactive queries. It does not populate the cache, so it never triggers an eviction or a write.
+   */
   peek(key: K): T | undefined {
     const id = identityOf(this.#key, key)
     return (this.#young.get(id) ?? this.#old.get(id) ?? this.#read(key)).content
   }
 
-  /** The content that the last `get` gave; undefined if that was for another key. Nothing is looked up. */
+  /** Returns the content from the last `get` without a lookup, or undefined if that was for another key. */
   last(key: K): T | undefined {
     return key === this.#lastKey ? this.#last?.content : undefined
   }
 
-  /** Sets the row's content; `undefined` deletes the row. */
+  /** Sets the row's content. `undefined` deletes the row. */
   put(key: K, content: T | undefined): void {
     const row = (key === this.#lastKey ? this.#last : undefined) ?? this.#rowFor(key)
     row.content = content
@@ -94,11 +96,13 @@ export class RowCache<K, T> {
     this.#dirty.push(row)
   }
 
-  /** Writes the changed rows. After an error the refused row is as it was before, and the others are still to be written. */
+  /**
+   * Writes the dirty rows. If a write fails, that row reverts to its stored content and the remaining rows stay dirty.
+   */
   flush(): void {
     let at = 0
     try {
-      for (; at < this.#dirty.length; at++) this.#write(this.#dirty[at] as CachedRow<K, T>) // within the list
+      for (; at < this.#dirty.length; at++) this.#write(this.#dirty[at] as CachedRow<K, T>) // the index is in range
     } catch (error) {
       const refused = this.#dirty[at] as CachedRow<K, T>
       const id = identityOf(this.#key, refused.key)
@@ -124,7 +128,7 @@ export class RowCache<K, T> {
     return { key: copyOf(key), content, isDirty: false }
   }
 
-  /** The row in memory, for new content: the old one is not read. */
+  /** Returns the cache entry to overwrite, without reading the stored row. */
   #rowFor(key: K): CachedRow<K, T> {
     const id = identityOf(this.#key, key)
     const young = this.#young.get(id)
@@ -162,16 +166,13 @@ export class RowCache<K, T> {
   }
 }
 
-/** The bytes of a key; none when the serde returns `undefined`, which it does only for what is not a key. */
+/** Serializes a key. The result is empty if the serde returns `undefined`, which it does only for invalid keys. */
 export function bytesOf<K>(serde: Serde<K>, key: K): Uint8Array {
   const isShared = typeof key !== 'object' || isReader(serde)
   return serde.serialize(isShared ? key : copyOf(key)) ?? new Uint8Array(0)
 }
 
-/**
- * A value that is equal for equal keys, for `Map`: the key itself if it is a text or a number, else its bytes
- * as text.
- */
+/** Maps equal keys to the same `Map` key: a string or number is used as is, and any other key is serialized. */
 export function identityOf<K>(serde: Serde<K>, key: K): unknown {
   if (typeof key === 'string' || typeof key === 'number') return key
   return textFromBytes(bytesOf(serde, key))

@@ -1,36 +1,36 @@
 /**
- * The port below every store: rows of bytes. A task reads single rows synchronously and writes the changed
- * ones when it commits. The runtime keeps the rows (in LevelDB or in memory) and copies every write to the
- * store's changelog as it is: to restore a store, it writes those rows back.
+ * `Rows`, the byte-level key-value interface under every state store. A task reads single rows synchronously and writes
+ * the changed ones on commit. The runtime stores the rows in LevelDB or in memory, and copies every write unchanged to
+ * the store's changelog. Restoring a store replays those writes.
  */
 import { copyOfBytes } from '../../../base/copy-of.ts'
 import { ByteMap } from './byte-map.ts'
 
-/** The rows of one store of one task. Neither side changes an array after it was handed over. */
+/** The rows of one store of one task. Neither side may modify an array after passing it to the other. */
 export interface Rows {
   readonly get: (key: Uint8Array) => Uint8Array | undefined
-  /** An absent value deletes the row. May throw a `RowTooLargeError`. */
+  /** An undefined value deletes the row. May throw `RowTooLargeError`. */
   readonly put: (key: Uint8Array, value: Uint8Array | undefined) => void
   /**
-   * As `put`, for a row that tells how far the store is: after a crash it must not be there without the rows
-   * that were put before it, in any store of the task.
+   * Like `put`, for a row that records the store's progress, such as its stream time. The row must not survive a crash
+   * unless all earlier writes to any store of the task do.
    */
   readonly putLast: (key: Uint8Array, value: Uint8Array) => void
   /**
-   * Deletes rows from `from` up to but without `to`, which are too old. In the changelog its retention
-   * deletes them.
+   * Deletes the expired rows from `from` (inclusive) to `to` (exclusive). No tombstones are written: the changelog's
+   * retention removes these rows.
    */
   readonly deleteRange: (from: Uint8Array, to: Uint8Array) => void
   /**
-   * The keys that begin with the byte 1, in any order. Called once, when a store that keeps its rows in order
-   * opens (`StoreSpec.isOrdered`).
+   * Returns the keys that start with the byte 1, in any order. Called once, when an ordered store opens
+   * (`StoreSpec.isOrdered`).
    */
   readonly pageKeys: () => Iterable<Uint8Array>
 }
 
 /**
- * Thrown by `put` for a row that the changelog would refuse. The row is as it was before, and so has to be what
- * the store keeps of it in memory.
+ * Thrown by `put` for a row that the changelog would reject as too large. The stored row is unchanged, and the store
+ * must revert its cached copy.
  */
 export class RowTooLargeError extends Error {
   override readonly name = 'RowTooLargeError'
@@ -44,16 +44,16 @@ export class RowTooLargeError extends Error {
   }
 }
 
-/** Thrown by a store for a row that its serde refuses, with the serde's error as `cause`. The row is as it was before. */
+/** Thrown by a store when a row fails to serialize, with the serde's error as `cause`. The stored row is unchanged. */
 export class RowRefusedError extends Error {
   override readonly name = 'RowRefusedError'
 
   constructor(cause: unknown) {
-    super(cause instanceof Error ? cause.message : 'the serde of a store refuses a row', { cause })
+    super(cause instanceof Error ? cause.message : 'the serde of a store failed to serialize a row', { cause })
   }
 }
 
-/** Rows in memory, for tests and for stores that need no disk. */
+/** In-memory `Rows`, for tests and for applications without a state directory. */
 export class MemoryRows implements Rows {
   readonly #rows = new ByteMap()
 
@@ -78,7 +78,7 @@ export class MemoryRows implements Rows {
     for (const [key] of this.#rows.entries()) if (key[0] === 1) yield key
   }
 
-  /** All rows, in any order. The rows must not change meanwhile. */
+  /** Iterates over all rows in no particular order. The rows must not change during iteration. */
   *entries(): Iterable<readonly [key: Uint8Array, value: Uint8Array]> {
     for (const [key, value] of this.#rows.entries()) yield [key, copyOfBytes(value)]
   }

@@ -1,66 +1,71 @@
-/** The functions that all stores have, for the task that opens them and for queries. */
+/**
+ * The interface that all state stores implement, for tasks and interactive queries, and `StoreSpec`, which declares a
+ * store in a topology.
+ */
 import { type Serde } from '../../../base/serde.ts'
 import { type OpenRows } from './time-rows.ts'
 
 /** A state store row, as returned by a query. */
 export interface StoreRow {
+  /** The deserialized key. In a window store, a `Windowed` key. */
   readonly key: unknown
+  /** The deserialized value. */
   readonly value: unknown
   /** `undefined` if the store does not keep timestamps. */
   readonly timestampMs: number | undefined
 }
 
 export interface Store {
-  /** Writes changed entries to the rows; the task calls it when it commits. */
+  /** Writes the cached changes to the underlying rows. The task calls this on commit. */
   readonly flush: () => void
-  /** The entries in one stored row. Queries read rows without the task. */
+  /** Deserializes the entries in one stored row. Scans use this to read the rows directly. */
   readonly readRow: (key: Uint8Array, value: Uint8Array) => readonly StoreRow[]
   /**
-   * The present rows of a key: its only one, or its windows that start within a time. Absent in stores that
-   * only their operator reads.
+   * Returns the current row of a key or, for a window store, its windows that start within `time`. Absent in stores
+   * that are internal to an operator.
    */
   find?(key: never, time: TimeRange): readonly StoreRow[]
 }
 
-/** From one time to another, both included. */
+/** A time range, inclusive at both ends. */
 export interface TimeRange {
   readonly fromMs: number
   readonly toMs: number
 }
 
-/** How keys and values of a store become bytes: queries from other processes travel so. */
+/** The key and value serdes of a store, used to send interactive queries and their results between processes. */
 export interface StoreSerdes {
   readonly key: Serde<unknown>
   readonly value: Serde<unknown>
 }
 
-/** The serdes of a topic or store, for whoever looks for their schemas. */
+/** The serdes of a topic or store, untyped, for schema registration. */
 export interface SerdePair {
   readonly key: object
   readonly value: object
 }
 
-/** The declaration of a store in a topology. */
+/** Declares a state store in a topology, like `StoreBuilder` in Kafka Streams. */
 export interface StoreSpec<S extends Store = Store> {
   readonly name: string
-  /** Whether it calls `Rows.pageKeys` when it opens. */
+  /** True if the store calls `Rows.pageKeys` when it opens. */
   readonly isOrdered: boolean
-  /** Whether it holds changes that `suppress` has not sent yet. */
+  /** True for the buffer of a `suppress` operator. */
   readonly isChangeBuffer?: boolean
-  /** `heldData` describes the rows of the store in this text. Absent: the store is not compared with an earlier one. */
+  /** The store's data format, from `storeFormat`. If absent, the format of existing data is not checked. */
   readonly holds?: string
-  /** How long rows are kept after their time; absent: until they are deleted. */
+  /** How long rows are retained after their timestamp. If undefined, they are retained until deleted. */
   readonly retentionMs: number | undefined
-  /** A bucket of `TimeRows` that begins so long before the stream time is of no more use. Absent without buckets. */
+  /** A `TimeRows` bucket that starts this long before the stream time has expired. Absent in stores without buckets. */
   readonly bucketLifeMs?: number
   readonly open: (rows: OpenRows) => S
-  /** Absent in stores that only their operator reads. */
+  /** Absent in stores that are internal to an operator and cannot be queried. */
   readonly serdes?: StoreSerdes
-  /** The serdes by which a store without `serdes` writes its rows. */
+  /** The serdes that an internal store, which has no `serdes`, uses to write its rows. */
   readonly written?: SerdePair
 }
 
-/** The serdes of a store, whose types whoever asks for a row has forgotten. */
+/** Erases the types of a store's serdes, since queries are untyped at runtime. */
 export function storeSerdes<K, V>(key: Serde<K>, value: Serde<V>): StoreSerdes {
   return { key: key as Serde<unknown>, value: value as Serde<unknown> }
 }

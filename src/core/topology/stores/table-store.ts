@@ -1,4 +1,7 @@
-/** The store of a table: a value and its time for each key. */
+/**
+ * The store that materializes a table: one value and timestamp per key, like `TimestampedKeyValueStore` in Kafka
+ * Streams.
+ */
 import { copyWith, keeping } from '../../../base/copy-of.ts'
 import { int64At, setInt64 } from '../../../base/fields.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -8,7 +11,7 @@ import { RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { type OpenRows } from './time-rows.ts'
 
-/** A row in memory, which `put` changes in place. */
+/** A cached row, which `put` updates in place. */
 interface MemoryRow<V> {
   value: V
   timestampMs: number
@@ -27,23 +30,23 @@ export class TableStore<K, V> {
     this.#cache = new RowCache({ ...open, prefix: new Uint8Array(0), key, codec: this.#codec })
   }
 
-  /** The row itself, as it is until the next `put`. */
+  /** Returns the cached row itself, which is valid until the next `put`. */
   get(key: K): Stamped<V> | undefined {
     return this.#cache.get(key)
   }
 
-  /** A copy of the row. */
+  /** Returns a copy of the row. */
   read(key: K): Stamped<V> | undefined {
     return this.#copied(this.#cache.get(key))
   }
 
-  /** Sets the row; `undefined` deletes it. */
+  /** Sets the row. `undefined` deletes it. */
   put(key: K, value: V | undefined, timestampMs: number): void {
     if (value === undefined) {
       this.#cache.put(key, undefined)
       return
     }
-    // A new object for each change would live until the next one: long enough for the garbage collector to copy it.
+    // Reuse the object. A new one per update would live long enough for the garbage collector to copy it.
     const row = this.#cache.last(key) ?? { value, timestampMs }
     row.value = value
     row.timestampMs = timestampMs
@@ -79,7 +82,7 @@ export function tableStore<K, V>(
   return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes }
 }
 
-/** Writes a row as its time in 8 bytes and then the value. */
+/** Encodes a row as an 8-byte timestamp followed by the value. */
 export function stampedCodec<V>(serde: Serde<V>): RowCodec<Stamped<V>> {
   const value = keeping(serde)
   return {

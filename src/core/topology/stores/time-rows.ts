@@ -1,7 +1,7 @@
 /**
- * Entries with a time, by key: windows, sessions, old versions, records that wait for a partner. One row has
- * the entries of a key within one bucket of time, in order: so a range as long as a bucket is in one or two
- * rows. Buckets that are too old are dropped whole.
+ * Time-indexed entries per key, the basis of the window, session, versioned and join stores. One row holds a key's
+ * entries within one time bucket, in time order, so a range of one bucket's length takes at most two reads. Expired
+ * buckets are dropped as a unit, like segments in Kafka Streams.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { keeping } from '../../../base/copy-of.ts'
@@ -10,28 +10,28 @@ import { bytesFromText, timeOfText, timeText, textFromBytes } from './order-text
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { type Rows } from './rows.ts'
 
-/** An entry has the time by which it is ordered, a second time whose meaning depends on the store, and a value. */
+/** Entries are ordered by `timeMs`. The meaning of `secondaryMs` depends on the store. */
 export interface TimeEntry<V> {
   readonly timeMs: number
   readonly otherMs: number
   readonly value: V
 }
 
-/** The rows of a store, and how many decoded ones it may keep in memory. */
+/** The rows that back a store, and the maximum number of deserialized rows that it may cache. */
 export interface OpenRows {
   readonly rows: Rows
   readonly rowsMax: number
 }
 
 interface Bucket<K, V> {
-  /** Its place in time: 0, 1, and so on. */
+  /** The bucket number: its start time divided by the bucket length. */
   readonly at: number
   readonly cache: RowCache<K, TimeEntry<V>[]>
-  /** How many of its rows `#rowCount` includes. */
+  /** The number of this bucket's cached rows that `#rowCount` includes. */
   countedSize: number
 }
 
-// These two sort before every bucket.
+// These two keys sort before the keys of every bucket.
 const clockKey = new Uint8Array(1)
 const newestBucketKey = new Uint8Array(2)
 
@@ -43,11 +43,11 @@ export class TimeRows<K, V> {
   readonly #movesEntries: boolean
   readonly #beforeEviction: (() => void) | undefined
   readonly #buckets = new Map<number, Bucket<K, V>>()
-  /** Buckets that were used since the last flush, since there may be many others. */
+  /** The buckets used since the last flush. Tracking them avoids iterating over all buckets. */
   readonly #used = new Set<Bucket<K, V>>()
   #rowCount = 0
   #lowestBucket = 0
-  /** No entry is in a later bucket. */
+  /** An upper bound on the bucket number of any entry. */
   #newestBucket: number
   /** The stream time of each input of the store's operator. */
   readonly #clocksMs: number[]
@@ -60,11 +60,11 @@ export class TimeRows<K, V> {
       readonly value: Serde<V>
       readonly bucketMs: number
       /**
-       * Whether an entry may be deleted since a later one takes its place, as when a session grows. Then `lastMs` says
-       * how late an entry may be.
+       * True if an entry can be replaced by one with a later time, as when a session grows. `lastMs` is then an upper
+       * bound on entry times.
        */
       readonly movesEntries?: boolean
-      /** Called before changed rows are written between two commits. */
+      /** Called before a full cache flushes its dirty rows between two commits. */
       readonly beforeEviction?: () => void
     },
   ) {
@@ -84,27 +84,27 @@ export class TimeRows<K, V> {
   }
 
   /**
-   * The stream time that an input of the store's operator has reached; -1: none. It is stored, so it survives
-   * a restart.
+   * Returns the stream time of one input of the store's operator, or -1 if it has none yet. The time is persisted, so
+   * it survives a restart.
    */
   clockMs(input = 0): number {
     return this.#clocksMs[input] ?? -1
   }
 
-  /** The largest stream time of all inputs. */
+  /** The highest stream time across all inputs. */
   get newestMs(): number {
     return Math.max(-1, ...this.#clocksMs)
   }
 
   /**
-   * No entry is later than this. It may be later than the stream time: that is written after the entries, and so
-   * a crash may take it back while they stay.
+   * An upper bound on entry times. It can exceed the stream time, which is written after the entries and so may be lost
+   * in a crash that preserves them.
    */
   get lastMs(): number {
     return (this.#newestBucket + 1) * this.#bucketMs - 1
   }
 
-  /** Moves an input's stream time on and returns it. */
+  /** Advances an input's stream time and returns it. */
   advance(timeMs: number, input = 0): number {
     const clockMs = this.#clocksMs[input] ?? -1
     if (timeMs <= clockMs) return clockMs
@@ -114,7 +114,7 @@ export class TimeRows<K, V> {
     return timeMs
   }
 
-  /** The entry with exactly this time; the first of several. */
+  /** Returns the first entry with exactly this time. */
   get(key: K, timeMs: number): TimeEntry<V> | undefined {
     const bucket = Math.floor(timeMs / this.#bucketMs)
     if (bucket < this.#lowestBucket) return undefined
@@ -125,7 +125,7 @@ export class TimeRows<K, V> {
     return entry?.timeMs === timeMs ? entry : undefined
   }
 
-  /** The entries from `fromMs` to `toMs`, both included, oldest first. For a query no row comes into memory. */
+  /** Returns the entries from `fromMs` to `toMs`, inclusive, oldest first. A query does not populate the cache. */
   range(key: K, fromMs: number, toMs: number, isQuery = false): TimeEntry<V>[] {
     const found: TimeEntry<V>[] = []
     const last = Math.floor(toMs / this.#bucketMs)
@@ -143,17 +143,17 @@ export class TimeRows<K, V> {
     return found
   }
 
-  /** Sets the entry with this time, in place of the one that has it. */
+  /** Inserts an entry, replacing an existing entry with the same time. */
   put(key: K, entry: TimeEntry<V>): void {
     this.#change(key, entry, true)
   }
 
-  /** Adds an entry after those with the same time. */
+  /** Inserts an entry after any existing entries with the same time. */
   add(key: K, entry: TimeEntry<V>): void {
     this.#change(key, entry, false)
   }
 
-  /** Removes the entries with that time. */
+  /** Removes the entries with this time. */
   delete(key: K, timeMs: number): void {
     const bucket = Math.floor(timeMs / this.#bucketMs)
     if (bucket < this.#lowestBucket) return
@@ -163,8 +163,8 @@ export class TimeRows<K, V> {
   }
 
   /**
-   * Lets the store drop buckets that end before `timeMs`. It does so when they are an eighth of those that
-   * stay, not for each one.
+   * Allows the store to drop the buckets that end before `timeMs`. Drops are batched until the expired buckets amount
+   * to an eighth of the live ones.
    */
   dropBefore(timeMs: number): void {
     const lowest = Math.floor(timeMs / this.#bucketMs)
@@ -175,7 +175,7 @@ export class TimeRows<K, V> {
     this.#lowestBucket = lowest
   }
 
-  /** Writes the changed rows. */
+  /** Writes the dirty rows, followed by the stream times. */
   flush(): void {
     for (const bucket of this.#newestFirst()) {
       bucket.cache.flush()
@@ -190,7 +190,7 @@ export class TimeRows<K, V> {
     this.#open.rows.putLast(clockKey, bytesFromText(text))
   }
 
-  /** The entries in a stored row, for queries; undefined for a row that holds a time of the store. */
+  /** Deserializes a stored row for interactive queries. Returns undefined for the store's own metadata rows. */
   readRow(
     key: Uint8Array,
     value: Uint8Array,
@@ -203,8 +203,8 @@ export class TimeRows<K, V> {
   }
 
   /**
-   * The order in which rows are written. A session that grows may move from an older row to a newer one: after a
-   * crash in between it is in both, and not in neither.
+   * Returns the buckets in write order. A growing session may move from an older row to a newer one, and this order
+   * ensures that a crash between the two writes leaves it in both rows rather than in neither.
    */
   #newestFirst(): readonly Bucket<K, V>[] {
     return [...this.#used].sort((one, other) => other.at - one.at)
@@ -218,7 +218,7 @@ export class TimeRows<K, V> {
     const bucket = Math.floor(entry.timeMs / this.#bucketMs)
     if (bucket < this.#lowestBucket) return
     if (this.#movesEntries && bucket > this.#newestBucket) {
-      // Written at once, so that it is there when a row of the bucket is.
+      // Write this immediately, so that it is stored before any row of the bucket.
       this.#newestBucket = bucket
       this.#open.rows.put(newestBucketKey, bytesFromText(timeText(bucket)))
     }
@@ -238,8 +238,8 @@ export class TimeRows<K, V> {
   }
 
   /**
-   * Forgets all buckets but the newest two, which nearly all records need. All were just written, so they can
-   * be read again.
+   * Evicts all buckets from the cache except the newest two, which nearly all records use. They were just flushed, so
+   * no change is lost.
    */
   #forgetOldBuckets(): void {
     const newest = [...this.#buckets.keys()].sort((one, other) => other - one).slice(0, 2)
@@ -286,8 +286,9 @@ export class TimeRows<K, V> {
 }
 
 /**
- * Returns a function that deletes old buckets from a copy of a store's rows, by the stream time that the copy has:
- * the changelog does not tell of the store's own `dropBefore`. As that does, it waits until they are an eighth.
+ * Returns a function that deletes expired buckets from a restoring or standby store, based on the stream time found in
+ * its rows. This is needed because `dropBefore` writes nothing to the changelog. Like `dropBefore`, it waits until an
+ * eighth of the retention has expired.
  */
 export function oldBucketDropper(rows: Rows, bucketLifeMs: number): () => void {
   let droppedMs = 0
@@ -301,12 +302,12 @@ export function oldBucketDropper(rows: Rows, bucketLifeMs: number): () => void {
   }
 }
 
-/** The clocks in a text. They are written one higher, since -1 has no text. */
+/** Decodes the stored stream times. Each is stored plus one, because -1 cannot be encoded. */
 function timesOf(text: string): number[] {
   return Array.from({ length: text.length / 8 }, (_, index) => timeOfText(text, index * 8) - 1)
 }
 
-/** Index of the first entry at `timeMs` or later. For most records it is near the end. */
+/** Returns the index of the first entry at or after `timeMs`. For most records it is near the end. */
 function firstNotBefore(row: readonly TimeEntry<unknown>[], timeMs: number): number {
   let at = row.length
   if (at > 16) {
@@ -351,5 +352,5 @@ function entriesCodec<V>(serde: Serde<V>): RowCodec<TimeEntry<V>[]> {
 
 function readOptional<V>(value: Serde<V>, reader: ByteReader, length: number): V {
   if (length >= 0) return value.deserialize(reader.bytes(length))
-  return undefined as V // decoder: only what was undefined is written without bytes
+  return undefined as V // only an undefined value is written with a negative length
 }

@@ -1,6 +1,6 @@
 /**
- * The rows of a versioned table: the newest value of each key, and older ones with the time at which each
- * ended, so that a record finds the row as it was at the record's time.
+ * The store of a versioned table (KIP-889). It keeps the latest value of each key, and older versions with their
+ * validity intervals, so that a join can look up a row as of a record's timestamp.
  */
 import { copyWith, keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -19,7 +19,7 @@ export class VersionedStore<K, V> {
   readonly #historyMs: number
   readonly #codec: RowCodec<Stamped<V | undefined>>
   readonly #latest: RowCache<K, Stamped<V | undefined>>
-  /** Older versions, ordered by the time at which they ended; the second time is their start. */
+  /** Older versions, ordered by the end of their validity. `secondaryMs` is the start. */
   readonly #older: TimeRows<K, V | undefined>
 
   constructor(open: OpenRows, shape: VersionedShape<K, V>) {
@@ -37,12 +37,14 @@ export class VersionedStore<K, V> {
     this.#older = new TimeRows(open, { key: shape.key, value, bucketMs: bucketMsOf(shape) })
   }
 
-  /** A copy of the newest row. */
+  /** Returns a copy of the latest version. */
   read(key: K): Stamped<V> | undefined {
     return this.#copied(existing(this.#latest.get(key)))
   }
 
-  /** A copy of the row as it was at `timeMs`. Before the kept history, only the newest row is found. */
+  /**
+   * Returns a copy of the version that was valid at `timeMs`. Outside the history retention, only the latest is found.
+   */
   readAsOf(key: K, timeMs: number): Stamped<V> | undefined {
     return this.#copied(this.#getAsOf(key, timeMs))
   }
@@ -63,8 +65,8 @@ export class VersionedStore<K, V> {
   }
 
   /**
-   * Adds a version. Returns `latest` if it is the newest one, `older` if not, and `expired` if it is older
-   * than the kept history.
+   * Adds a version. Returns `latest` if it is the newest, `older` if it is out of order, and `expired` if it is outside
+   * the history retention.
    */
   put(key: K, value: V | undefined, timestampMs: number): 'latest' | 'older' | 'expired' {
     if (timestampMs < this.#older.clockMs() - this.#historyMs) return 'expired'
@@ -82,7 +84,7 @@ export class VersionedStore<K, V> {
     const next = this.#older.range(key, timestampMs + 1, latest.timestampMs)[0]
     const endMs = next === undefined ? latest.timestampMs : next.timeMs
     if (next !== undefined && next.otherMs > timestampMs) {
-      // No version is known at this time, so this one lasts until the next begins.
+      // No version covers this time, so the new one is valid until the next one starts.
       this.#older.put(key, { timeMs: next.otherMs, otherMs: timestampMs, value })
       return 'older'
     }
@@ -103,7 +105,7 @@ export class VersionedStore<K, V> {
     this.#older.flush()
   }
 
-  /** Queries find only the newest rows. */
+  /** Interactive queries see only the latest versions. */
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {
     if (key[0] !== latestPrefix[0]) return []
     const row = existing(this.#codec.read(value))
@@ -128,7 +130,9 @@ export function versionedStore<K, V>(
   return { name, isOrdered: false, holds, retentionMs: undefined, bucketLifeMs, open, serdes }
 }
 
-/** A lookup reads the versions from its time to now: that is at most five rows. */
+/**
+ * A lookup reads all versions from its timestamp to the present. With this bucket length, that is at most five rows.
+ */
 function bucketMsOf({ historyMs }: { readonly historyMs: number }): number {
   return Math.max(1, Math.ceil(historyMs / 4))
 }
@@ -138,7 +142,9 @@ function existing<V>(row: Stamped<V | undefined> | undefined): Stamped<V> | unde
   return { value: row.value, timestampMs: row.timestampMs }
 }
 
-/** Adds a first byte that tells deletions from values, since a history has to remember deletions. */
+/**
+ * Prefixes each value with a byte that distinguishes it from a tombstone, because the history must record deletions.
+ */
 function deletable<V>(value: Serde<V>): Serde<V | undefined> {
   return {
     serialize: (given) => {

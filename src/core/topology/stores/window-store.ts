@@ -1,7 +1,7 @@
 /**
- * Rows by key and window. `ofWindows` orders windows by their start, `ofSessions` sessions by their end. A
- * window can be found until the newest one is later by the retention. For `final` results the store also
- * knows the open windows, in the order in which they will close.
+ * The store for windowed and session aggregations. Windows are ordered by start time, and sessions by end time. A
+ * window expires once the newest window is ahead of it by the retention period. If `isFinal` is set, the store also
+ * indexes the open windows in the order in which they will close.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { copyOf, copyWith, keeping } from '../../../base/copy-of.ts'
@@ -17,20 +17,20 @@ export interface WindowStoreShape<K, V> {
   readonly name: string
   readonly key: Serde<K>
   readonly value: Serde<V>
-  /** Windows of one length; absent for sessions. */
+  /** The window size. Undefined for sessions. */
   readonly sizeMs: number | undefined
-  /** Where windows start, in words; absent where the records decide that. */
+  /** A description of the window alignment, for `storeFormat`. Absent for sliding and session windows. */
   readonly starts?: string | undefined
   readonly retentionMs: number
   /**
-   * Each row holds the windows that start within this time. It is as long as the ranges that are read, so
-   * that each read needs one or two rows.
+   * The time span that one row covers. It equals the length of the ranges that the operator reads, so that each read
+   * needs at most two rows.
    */
   readonly bucketMs: number
   readonly isFinal: boolean
 }
 
-/** A window whose final result is still to come. */
+/** A window whose final result has not been emitted yet. */
 interface OpenWindow<K> {
   readonly key: K
   readonly otherMs: number
@@ -40,25 +40,23 @@ const generationKey = new Uint8Array([2])
 
 export class WindowStore<K, V> {
   /**
-   * Windows are ordered by start, with the newest record's time as second time; sessions by end, with their
-   * start as second time.
+   * For windows, `timeMs` is the start and `secondaryMs` is the newest record's timestamp. For sessions, `timeMs` is
+   * the end and `secondaryMs` is the start.
    */
   readonly rows: TimeRows<K, V>
   readonly #shape: WindowStoreShape<K, V>
-  /**
-   * Open windows, by time and then in the order in which they came, so that new ones are added at the end of
-   * a page.
-   */
+  /** The index of open windows, ordered by time and then by arrival, so that new entries are appended to a page. */
   readonly #open: OrderedRows<OpenWindow<K>> | undefined
-  /** Tells the entries since this opening of the store from those of earlier openings. */
+  /** Incremented each time the store is opened, so that new index entries cannot collide with restored ones. */
   readonly #generation: string = ''
   #openCount = 0
   /**
-   * Entries of `#open` whose results were sent. They are deleted at the commit, when the results are safe; new entries
-   * are written before the rows of their windows. So no crash leaves a row whose result never comes.
+   * The index entries whose final results were emitted. They are deleted on commit, when the results are durable, and
+   * new entries are written before their windows' rows. A crash therefore never leaves a window that will not be
+   * emitted.
    */
   readonly #closed = new Set<string>()
-  /** No open window has an earlier time than this. */
+  /** A lower bound on the time of any open window. */
   #firstOpenMs = 0
   #newestMs = -1
 
@@ -84,7 +82,7 @@ export class WindowStore<K, V> {
     return this.rows.range(key, Math.max(fromMs, this.#expiredMs + 1), toMs)
   }
 
-  /** Sets a window's row; `undefined` deletes it. */
+  /** Sets a window's value. `undefined` deletes the window. */
   put(key: K, timeMs: number, value: V | undefined, otherMs: number): void {
     if (timeMs > this.#newestMs) {
       this.#newestMs = timeMs
@@ -95,7 +93,7 @@ export class WindowStore<K, V> {
     else this.rows.put(key, { timeMs, otherMs, value })
   }
 
-  /** Notes that a window is open; `closing` returns it once its time has passed. */
+  /** Adds a window to the index of open windows, so that `takeClosed` returns it once it has closed. */
   noteOpen(key: K, timeMs: number, otherMs: number): void {
     const text = timeText(timeMs) + this.#generation + timeText(this.#openCount++)
     this.#open?.set(text, { key: copyOf(key), otherMs })
@@ -103,12 +101,12 @@ export class WindowStore<K, V> {
   }
 
   /**
-   * Takes out the open windows up to `toMs` that still have a row: ordered by time, then by the second time,
-   * then by key.
+   * Removes the indexed windows up to `toMs`, and returns those that still exist, ordered by `timeMs`, then
+   * `secondaryMs`, then key.
    */
   closing(toMs: number): readonly ClosingWindow<K, V>[] {
     if (this.#open === undefined || toMs < this.#firstOpenMs) return []
-    const closing = new Map<string, ClosingWindow<K, V>>() // a window may have been noted twice
+    const closing = new Map<string, ClosingWindow<K, V>>() // a window may have been indexed twice
     const end = timeText(toMs + 1)
     for (const { text, value } of this.#open.range(timeText(this.#firstOpenMs), end)) {
       if (this.#closed.has(text)) continue
@@ -126,12 +124,12 @@ export class WindowStore<K, V> {
     return [...closing].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, window]) => window)
   }
 
-  /** The windows of a key that start within a time. */
+  /** Returns the windows of a key that start within the time range. */
   find(key: K, { fromMs, toMs }: TimeRange): readonly StoreRow[] {
     const { sizeMs, retentionMs } = this.#shape
     const newestMs = Math.max(this.#newestMs, this.rows.newestMs)
     const oldestMs = Math.max(0, fromMs, newestMs - retentionMs + 1)
-    // Sessions are kept by their end, which may be later than their start by any length.
+    // Sessions are stored by their end, which can be arbitrarily later than their start.
     const lastMs = sizeMs === undefined ? this.rows.lastMs : Math.min(toMs, newestMs)
     return this.rows
       .range(key, oldestMs, lastMs, true)
@@ -150,7 +148,7 @@ export class WindowStore<K, V> {
     if (key[0] !== 0) return []
     const row = this.rows.readRow(key, value)
     if (row === undefined) return []
-    // After a restart the store knows no newest window. That begins at most its size before the stream time.
+    // After a restart, the newest window is unknown. It starts at most one window size before the stream time.
     const { sizeMs = 0, retentionMs } = this.#shape
     const expiredMs = Math.max(this.#expiredMs, this.rows.newestMs - sizeMs - retentionMs)
     return row.entries
@@ -170,7 +168,7 @@ export class WindowStore<K, V> {
   }
 }
 
-/** A window that takes no more records. */
+/** A window that no longer accepts records. */
 export interface ClosingWindow<K, V> {
   readonly key: K
   readonly row: TimeEntry<V>
@@ -197,10 +195,10 @@ export function windowStore<K, V>(shape: WindowStoreShape<K, V>): StoreSpec<Wind
   const open = (rows: OpenRows): WindowStore<K, V> => new WindowStore(rows, shape)
   const { name, isFinal: isOrdered, retentionMs } = shape
   const { sizeMs, bucketMs } = shape
-  // A row has the windows of `bucketMs`: another length leads to another row.
+  // `bucketMs` is part of the format, because it determines which row holds a window.
   const kind = sizeMs === undefined ? 'sessions' : `windows of ${sizeMs} ms`
   const holds = heldData(`${kind} in rows of ${bucketMs} ms`, shape)
-  // The newest window begins at most its size before the stream time.
+  // The newest window starts at most one window size before the stream time.
   const bucketLifeMs = retentionMs + (sizeMs ?? 0) + Math.max(1, bucketMs)
   const serdes = storeSerdes(shape.key, shape.value)
   return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, serdes }

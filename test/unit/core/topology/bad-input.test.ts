@@ -1,4 +1,4 @@
-/** Mistakes in a topology are refused with one sentence that names the operator and the way out. */
+/** An invalid topology is rejected with an error that names the operator and the fix. */
 import { expect, test } from 'vitest'
 import {
   serde,
@@ -12,7 +12,7 @@ import {
 const orders = topic('orders', { key: serde.string, value: serde.string })
 const items = topic('items', { key: serde.string, value: serde.string })
 
-test('an async function is refused where it is given', () => {
+test("an async function is rejected when its operator is added", () => {
   const stream = new StreamsBuilder().stream(orders)
   const look = async (): Promise<boolean> => Promise.resolve(true)
   expect(() => stream.filter(look as never, { name: 'known' })).toThrow(
@@ -20,7 +20,7 @@ test('an async function is refused where it is given', () => {
   )
 })
 
-test('a function that returns a promise is refused with its first record', () => {
+test("a function that returns a promise fails on the first record", () => {
   const builder = new StreamsBuilder()
   const look = (value: string): unknown => Promise.resolve(value)
   builder.stream(orders).mapValues(look, { name: 'enrich' })
@@ -30,7 +30,7 @@ test('a function that returns a promise is refused with its first record', () =>
   }).toThrow('enrich could not process a record: its function returned a promise')
 })
 
-test('a state that cannot be read back is refused with its first record', () => {
+test("an aggregate that the serde cannot represent fails on the first record", () => {
   const builder = new StreamsBuilder()
   const options = { store: 'seen', value: serde.json<Set<string>>() }
   const grouped = builder.stream(orders).groupByKey()
@@ -45,7 +45,7 @@ test('a state that cannot be read back is refused with its first record', () => 
   }).toThrow('seen could not write a record: the value is a Set, which JSON cannot represent')
 })
 
-test('two operators cannot have one store', () => {
+test("two operators cannot use the same store name", () => {
   const builder = new StreamsBuilder()
   builder.stream(orders).groupByKey().count({ store: 'counts', name: 'one' })
   builder.stream(items).groupByKey().count({ store: 'counts', name: 'other' })
@@ -54,7 +54,7 @@ test('two operators cannot have one store', () => {
 
 const first = (one: string): string => one
 const byValue = (value: string, key: string): readonly [string, string] => [value, key]
-/** As plain JavaScript may call them, where no type asks for the options. */
+/** Calls without options, as untyped JavaScript could make them. */
 const withoutStore: Readonly<Record<string, (builder: StreamsBuilder) => unknown>> = {
   count: (builder) =>
     builder
@@ -76,7 +76,7 @@ const withoutStore: Readonly<Record<string, (builder: StreamsBuilder) => unknown
 }
 
 test.each(Object.entries(withoutStore))(
-  'a %s without the name of its store is told how to give one',
+  "%s without a store name is rejected with an example of one",
   (kind, make) => {
     expect(() => make(new StreamsBuilder())).toThrow(
       `${kind}-1 is stateful, but its store has no name: pass a stable name, as in { store: 'orders-${kind}' }`,
@@ -84,7 +84,7 @@ test.each(Object.entries(withoutStore))(
   },
 )
 
-test('a table that somebody looks up is asked for its serdes before anything runs', () => {
+test("a table that is materialized for a lookup must have serdes at build time", () => {
   const builder = new StreamsBuilder()
   const lengths = builder.stream(items).mapValues((value) => value.length)
   const table = lengths.toTable({ name: 'lengths' })
@@ -92,7 +92,7 @@ test('a table that somebody looks up is asked for its serdes before anything run
   expect(() => builder.build()).toThrow('lengths has no serde for its values')
 })
 
-test('what is no function, stream, window, store or topic is refused by the operator that was given it', () => {
+test("an invalid function, stream, window, store or topic is rejected with the operator name", () => {
   const builder = new StreamsBuilder()
   const stream = builder.stream(orders)
   const grouped = stream.groupByKey()
@@ -121,7 +121,7 @@ test('what is no function, stream, window, store or topic is refused by the oper
   }).toThrow('route could not write a record: its function returned "bills", which is not a topic')
 })
 
-test('a serde that is missing where values are written is asked for', () => {
+test("an aggregation without a value serde is rejected", () => {
   const lengths = new StreamsBuilder().stream(orders).mapValues((value) => value.length)
   const grouped = lengths.groupBy((length) => String(length))
   expect(() => grouped.reduce((one, other) => one + other, { store: 'sums' })).toThrow(
@@ -129,7 +129,7 @@ test('a serde that is missing where values are written is asked for', () => {
   )
 })
 
-test('operators that take records from each other are a cycle', () => {
+test("a cycle of processors is rejected", () => {
   const builder = new StreamsBuilder()
   const pass = () => () => undefined
   builder.addSource('in', orders)
@@ -138,13 +138,13 @@ test('operators that take records from each other are a cycle', () => {
   expect(() => builder.build()).toThrow('the topology has a cycle: one → two → one')
 })
 
-test('an operator that nobody added is named', () => {
+test("an unknown parent node is rejected by name", () => {
   const builder = new StreamsBuilder().addSource('in', orders)
   builder.addSink('out', items, { from: 'inn' })
   expect(() => builder.build()).toThrow('out has the parent inn, but no operator has that name')
 })
 
-test('explicit numbers of partitions must agree where records have to meet', () => {
+test("co-partitioned topics must have the same explicit partition count", () => {
   const builder = new StreamsBuilder()
   const left = builder.stream(orders).repartition({ name: 'left', partitions: 4 })
   const right = builder.stream(items).repartition({ name: 'right', partitions: 6 })
@@ -154,7 +154,7 @@ test('explicit numbers of partitions must agree where records have to meet', () 
   )
 })
 
-test('windows, joins and suppression refuse times that make no sense', () => {
+test("invalid window and suppression settings are rejected", () => {
   expect(() => windows.tumbling({ sizeMs: 0, graceMs: 0 })).toThrow('sizeMs 0')
   expect(() => windows.hopping({ sizeMs: 5, advanceMs: 10, graceMs: 0 })).toThrow('leaves gaps')
   expect(() => windows.tumbling({ sizeMs: 5 } as never)).toThrow('graceMs')
@@ -164,7 +164,7 @@ test('windows, joins and suppression refuse times that make no sense', () => {
   )
 })
 
-test('a join after a change of keys asks for a name, since it makes a topic', () => {
+test("a join after a key change requires a name for its repartition topic", () => {
   const builder = new StreamsBuilder()
   const table = builder.table(items)
   const stream = builder.stream(orders).selectKey((value) => value.slice(0, 1))
@@ -173,7 +173,7 @@ test('a join after a change of keys asks for a name, since it makes a topic', ()
   expect(() => join(stream)).toThrow('requires a name for its repartition topic')
 })
 
-test('a missing value is refused by a serde that takes none, with the topic and the reason', () => {
+test("a null value fails with the source name and the reason if the serde is not nullable", () => {
   const builder = new StreamsBuilder()
   builder.stream(orders, { name: 'incoming' })
   const driver = new TopologyTestDriver(builder.build())
@@ -182,7 +182,7 @@ test('a missing value is refused by a serde that takes none, with the topic and 
   }).toThrow('incoming could not read a record: the key or value is null')
 })
 
-test('a topic that nobody reads and a store that nobody has are named', () => {
+test("the test driver rejects an unknown topic or store by name", () => {
   const builder = new StreamsBuilder()
   builder.stream(orders)
   const driver = new TopologyTestDriver(builder.build())
@@ -197,7 +197,7 @@ const asObject = (value: string): never => ({ key: 'k', value }) as never
 
 test.each<[string, (stream: Orders) => unknown, string]>([
   ['map', (stream) => stream.map(asObject), 'must return [key, value]'],
-  ['map to a text', (stream) => stream.map((value) => value as never), 'must return [key, value]'],
+  ['map to a string', (stream) => stream.map((value) => value as never), 'must return [key, value]'],
   [
     'flatMap',
     (stream) => stream.flatMap((value) => [value, value] as never),
@@ -221,7 +221,7 @@ test.each<[string, (stream: Orders) => unknown, string]>([
     'forward takes { key, value }',
   ],
 ])(
-  '%s: a result that is no record fails, and is not sent as a deletion or in pieces',
+  "%s: a malformed result fails instead of being forwarded as a tombstone or in pieces",
   (_, add, words) => {
     const builder = new StreamsBuilder()
     add(builder.stream(orders))
@@ -270,7 +270,7 @@ test.each<[string, (builder: StreamsBuilder) => { to: (sink: never) => void }]>(
     (builder) =>
       builder.stream(parcels).leftJoin(builder.globalTable(items), both, { key: ({ to }) => to }),
   ],
-])('%s: a null from JSON is no key where the serde has no null', (name, add) => {
+])("%s: a JSON null counts as a missing key if the serde cannot serialize null", (name, add) => {
   const resultsWith = (none: null | undefined): unknown => {
     const builder = new StreamsBuilder()
     add(builder).to(topic('out', { key: serde.string, value: serde.json() }) as never)
@@ -283,7 +283,7 @@ test.each<[string, (builder: StreamsBuilder) => { to: (sink: never) => void }]>(
   expect(resultsWith(null)).toEqual(resultsWith(undefined))
 })
 
-test('a null is a key like others where the serde can write it', () => {
+test("null is a valid key if the serde can serialize it", () => {
   const builder = new StreamsBuilder()
   const table = builder
     .stream(orders)

@@ -1,4 +1,4 @@
-/** No store is read as something that it never held: each kind under the name of each other one. */
+/** Store format compatibility: every kind of store is checked against every other kind under the same store name. */
 import { expect, test } from 'vitest'
 import {
   serde,
@@ -25,13 +25,13 @@ const byValue = { store, value: serde.json<number>(), foreignKey: (text: string)
 const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key: Key) => unknown>> =
   {
     'a count': (from) => from.groupByKey().count({ store }),
-    'a table of texts': (_, builder, key) => builder.table(textsBy(key), { store }),
+    'a table of strings': (_, builder, key) => builder.table(textsBy(key), { store }),
     'a table of JSON': (from) => from.mapValues(() => 1).toTable({ store, value: serde.json() }),
-    'a table with a history': (_, builder, key) =>
+    'a versioned table': (_, builder, key) =>
       builder.table(textsBy(key), { store, historyMs: 1000 }),
     minutes: (from) => from.groupByKey().windowedBy(minute(60_000)).count({ store }),
     'five minutes': (from) => from.groupByKey().windowedBy(minute(300_000)).count({ store }),
-    'minutes from the half': (from) =>
+    'minutes with an offset': (from) =>
       from
         .groupByKey()
         .windowedBy(windows.tumbling({ sizeMs: 60_000, offsetMs: 30_000, graceMs: 0 }))
@@ -56,7 +56,7 @@ const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key:
         .groupByKey()
         .windowedBy(windows.session({ gapMs: 90_000, graceMs: 0 }))
         .count({ store }),
-    'a store of a processor': (from, builder, key) =>
+    'a processor store': (from, builder, key) =>
       from.process(() => () => undefined, {
         stores: [builder.store(store, { key, value })],
       }),
@@ -65,7 +65,7 @@ const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key:
       from
         .mapValues(() => ({}))
         .toTable({ store, value: serde.protobuf('syntax = "proto3"; message M {}') }),
-    'changes that wait': (from) =>
+    'a suppress buffer': (from) =>
       from.groupByKey().count({ store: 'c' }).suppress({ store, untilMs: 1000 }),
     'a join of streams': (from) => from.join(from, () => 1, within(1000)),
     'a longer join of streams': (from) => from.join(from, () => 1, within(2000)),
@@ -73,7 +73,7 @@ const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key:
       from.mapValues(() => 1, { value: serde.json() }).join(from, () => 1, within(1000)),
     'a join of streams of numbers or null': (from) =>
       from.mapValues(() => 1, { value: serde.nullable(value) }).join(from, () => 1, within(1000)),
-    'records that wait for a table': (from, builder, key) =>
+    'a join grace buffer': (from, builder, key) =>
       from.join(partners(builder, key), () => 1, { store, graceMs: 100 }),
     'a join by foreign key': (from, builder) =>
       from.toTable({ store: 't' }).join(partners(builder, serde.string), () => 1, byValue),
@@ -85,18 +85,18 @@ function heldBy(kind: string, key = serde.string): string {
   const builder = new StreamsBuilder()
   kinds[kind]?.(builder.stream(textsBy(key)), builder, key)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
-  // A join names its own stores after the one that it is given.
+  // A join derives the names of its stores from the given store name.
   const named = (name: string) => specs.find((spec) => spec.name === name)
   const spec = named(`${store}-left`) ?? named(`${store}-subscriptions`) ?? named(store)
-  return spec?.holds ?? expect.fail(`${kind} does not say what it holds`)
+  return spec?.holds ?? expect.fail(`${kind} does not declare a store format`)
 }
 
-test.each(Object.keys(kinds))('%s takes the place of no other kind', (kind) => {
+test.each(Object.keys(kinds))("the format of %s is incompatible with every other kind", (kind) => {
   const fitting = Object.keys(kinds).filter((other) => fitsHeld(heldBy(kind), heldBy(other)))
   expect(fitting).toEqual([kind])
 })
 
-test.each(Object.keys(kinds))('%s does not read keys of another format', (kind) => {
+test.each(Object.keys(kinds))("the format of %s is incompatible with another key format", (kind) => {
   expect(fitsHeld(heldBy(kind), heldBy(kind, serde.json<string>()))).toBe(false)
   expect(fitsHeld(heldBy(kind), heldBy(kind, { ...serde.string }))).toBe(true)
 })
@@ -106,16 +106,16 @@ test.each([
   ['subscriptions', ['a join by foreign key', 'a join by a foreign key of JSON']],
   [
     'windows of 60000 ms in rows of 60000 ms with int64',
-    ['minutes', 'minutes from the half', 'hopping minutes'],
+    ['minutes', 'minutes with an offset', 'hopping minutes'],
   ],
-])('a store that says only "%s" opens with any keys and starts', (held, fitting) => {
+])("the older format \"%s\" is compatible with any key format and window alignment", (held, fitting) => {
   expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(fitting)
 })
 
 test.each([
   ['by key', { store, value }],
   ['by foreign key', { ...byValue, value }],
-])('the rows of two tables that are joined %s are those of a table', (_, options) => {
+])("a table join %s has the format of a plain table", (_, options) => {
   const builder = new StreamsBuilder()
   builder.table(texts).join(partners(builder, serde.string), () => 1, options)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
@@ -123,7 +123,7 @@ test.each([
   expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(['a count'])
 })
 
-test('what does not change the rows may change: the grace of windows, a serde that nobody has named', () => {
+test("a different grace period or a custom serde keeps the format compatible", () => {
   const held = (graceMs: number, serdeOf = serde.int64): string | undefined => {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(texts).groupByKey().windowedBy(minute(60_000, graceMs))

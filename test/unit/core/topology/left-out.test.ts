@@ -1,4 +1,4 @@
-/** Each record that is left out has a reason, which the runtime is told. */
+/** Operators report a reason to the runtime for each record that they drop. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import {
@@ -20,7 +20,7 @@ const sliding = windows.sliding({ differenceMs: 1000, graceMs: 0 })
 const session = windows.session({ gapMs: 1000, graceMs: 0 })
 const within = { store: 's', withinMs: 10, graceMs: 0 }
 
-/** Only the row `x` names a partner. */
+/** Only the value `x` has a foreign key. */
 const byValue = {
   store: 's',
   value: serde.int64,
@@ -92,9 +92,9 @@ test.each([
   ['left join by foreign key', [key]],
   ['join of a history by foreign key', [key, foreignKey, late]],
   ['repartition', [key]],
-])('%s leaves out records: %s', (name, expected) => {
+])("%s drops records because: %s", (name, expected) => {
   const builder = new StreamsBuilder()
-  // A table with a history reads the topic itself.
+  // The versioned table reads the topic itself.
   operators[name]?.(
     builder.stream(name.includes('history') ? topic('unused', texts) : texts),
     builder,
@@ -109,7 +109,7 @@ test.each([
   expect([...told].sort()).toEqual([...expected].sort())
 })
 
-test('a time that a processor forwards is checked as that of a source is', () => {
+test("a timestamp that a processor forwards is validated like a source timestamp", () => {
   const builder = new StreamsBuilder()
   const seen: number[] = []
   builder

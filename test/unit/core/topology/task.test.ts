@@ -1,6 +1,6 @@
 /**
- * A runtime relies on this: tasks do not share anything, and a task whose store was restored goes on where it
- * was.
+ * The `Task` guarantees that the runtime relies on: tasks share no state, and a task with restored stores resumes
+ * correctly, wherever a crash interrupted its changelogs.
  */
 import { expect, test } from 'vitest'
 import { serde, StreamsBuilder, topic, windows } from '../../../../src/app/streams/index.ts'
@@ -37,7 +37,7 @@ function record(key: string, timestampMs: number) {
   return { key: bytes, value: bytes, timestampMs, headers: [] }
 }
 
-test('a window store that is opened anew counts on, knows late records and sends final results', () => {
+test("a reopened window store keeps its counts, drops late records and emits final results", () => {
   const builder = new StreamsBuilder()
   builder
     .stream(words)
@@ -60,7 +60,7 @@ test('a window store that is opened anew counts on, knows late records and sends
   expect(second.written.map(({ value }) => serde.int64.deserialize(value))).toEqual([2])
 })
 
-test('calls by the wall clock come after their wait though the clock was set back', () => {
+test("wall-clock punctuations keep their interval when the clock steps backward", () => {
   const minuteMs = 60_000
   const calls: number[] = []
   const called = (startMs?: number): readonly number[] => {
@@ -80,14 +80,14 @@ test('calls by the wall clock come after their wait though the clock was set bac
       if (task.isPunctuationDue(minute * minuteMs)) task.punctuate(minute * minuteMs)
     }
     for (let minute = 100; minute <= 125; minute++) look(minute)
-    for (let minute = 62; minute <= 85; minute++) look(minute) // set back by 63 minutes
+    for (let minute = 62; minute <= 85; minute++) look(minute) // the clock stepped back by 63 minutes
     return [...calls]
   }
   expect(called()).toEqual([100, 110, 120, 67, 77])
   expect(called(90 * minuteMs)).toEqual([100, 110, 120, 70, 80])
 })
 
-test('each part of a topology runs as a task of its own', () => {
+test("each subtopology runs as a separate task", () => {
   const builder = new StreamsBuilder()
   builder
     .stream(words)
@@ -113,7 +113,7 @@ test('each part of a topology runs as a task of its own', () => {
   ])
 })
 
-test('topics between parts get the partitions of what they must match, else of where their records come from', () => {
+test("a repartition topic takes its partition count from its co-partitioned topics, or else from upstream", () => {
   const builder = new StreamsBuilder()
   const people = builder.table(topic('people', { key: serde.string, value: serde.string }))
   const keyed = builder.stream(words).selectKey((word) => word.slice(0, 1))
@@ -136,9 +136,9 @@ test('topics between parts get the partitions of what they must match, else of w
   )
 })
 
-test('a crash within a commit takes no record from a session', () => {
+test("a crash during a commit loses no record from a session", () => {
   const topology = countedSessions()
-  const keys = ['a', 'b', 'c', 'd', 'e'] // more than a store keeps in memory
+  const keys = ['a', 'b', 'c', 'd', 'e'] // more keys than the store caches
   let committed: readonly Row[] = []
   for (let count = 1; count <= 10; count++) {
     const written: Row[] = []
@@ -158,8 +158,8 @@ test('a crash within a commit takes no record from a session', () => {
   }
 })
 
-// Seed 179823886304542 of the scenario streams.
-test('a crash between any two rows leaves no window without its final result', () => {
+// Regression test for seed 179823886304542 of the streams scenario.
+test("every window emits its final result after a crash between any two changelog records", () => {
   const builder = new StreamsBuilder()
   const out = topic('out', {
     key: serde.windowed(serde.string, { sizeMs: 10 }),
@@ -173,7 +173,7 @@ test('a crash between any two rows leaves no window without its final result', (
     .toStream()
     .to(out)
   const topology = builder.build()
-  const keys = ['a', 'b', 'c', 'd', 'e'] // more than a store keeps in memory
+  const keys = ['a', 'b', 'c', 'd', 'e'] // more keys than the store caches
   const countOn = (rows: MemoryRows, timesMs: readonly number[]) => {
     const run = start(topology, 0, new Map([['counts', rows]]))
     for (const at of timesMs) for (const key of keys) run.task.process('words', record(key, at), 0)
@@ -181,7 +181,7 @@ test('a crash between any two rows leaves no window without its final result', (
   }
   const written: Row[] = []
   const { task } = countOn(rowsOf([], written), [1, 11])
-  // Results are safe only once the commit has begun: until then those of the first window have to come again.
+  // Results are durable only once the commit has begun. Before that, the first window must be emitted again.
   const uncommittedCount = written.length
   task.commit()
   for (let kept = 0; kept <= written.length; kept++) {
@@ -192,14 +192,14 @@ test('a crash between any two rows leaves no window without its final result', (
   }
 })
 
-// Seeds 24188082366, 24188082378 and 24188082438 of the scenario streams.
-test('a session that outlived a crash takes its records again, though the stream time was not written', () => {
+// Regression test for seeds 24188082366, 24188082378 and 24188082438 of the streams scenario.
+test("a session that survived a crash accepts reprocessed records even if the stream time was lost", () => {
   const topology = countedSessions()
   const written: Row[] = []
   const first = start(topology, 0, new Map([['counts', rowsOf([], written)]]))
   for (const at of [0, 9, 18, 27, 36]) first.task.process('words', record('a', at), 0)
   first.task.commit()
-  const outlived = rowsOf(written.slice(0, -1)) // the stream time comes last
+  const outlived = rowsOf(written.slice(0, -1)) // the stream time is written last
   const second = start(topology, 0, new Map([['counts', outlived]]))
   second.task.process('words', record('a', 9), 0)
   expect(second.written.map(({ value }) => value && serde.int64.deserialize(value))).toEqual([
@@ -208,7 +208,7 @@ test('a session that outlived a crash takes its records again, though the stream
   ])
 })
 
-// The first row is the history of seed 179827177583410 of the streams scenario.
+// The first case reproduces seed 179827177583410 of the streams scenario.
 test.each([
   {
     name: 'a session that grew',
@@ -223,12 +223,12 @@ test.each([
     finals: ['a 0 9', 'b 1 19'],
   },
   {
-    name: 'a window that took a record after one of a later window',
+    name: 'a window that received a record after a later window did',
     window: windows.tumbling({ sizeMs: 10, graceMs: 5 }),
     repeated: ['b 11', 'a 9', 'b 19', 'c 100'],
     finals: ['a 0 10', 'b 10 20'],
   },
-])('whichever rows of two stores outlive a crash, suppress sends one result for $name', (row) => {
+])("whichever rows of two stores survive a crash, suppress emits one result for $name", (row) => {
   const builder = new StreamsBuilder()
   const grouped = builder.stream(words).groupByKey()
   const { window } = row
@@ -252,7 +252,7 @@ test.each([
   run(rowsOf([], counts), rowsOf([], held), ['a 0'])
   const committed = { counts: counts.length, held: held.length }
   run(rowsOf(counts, counts), rowsOf(held, held), row.repeated.slice(0, -1))
-  // The last row of `counts` is its stream time, which is never there without all rows of both stores.
+  // The last row of `counts` is its stream time, which never survives without all rows of both stores.
   for (let countsKept = committed.counts; countsKept < counts.length; countsKept++)
     for (let heldKept = committed.held; heldKept <= held.length; heldKept++) {
       const kept = [rowsOf(counts.slice(0, countsKept)), rowsOf(held.slice(0, heldKept))] as const
@@ -268,7 +268,7 @@ test.each([
   },
   { window: windows.session({ gapMs: 10, graceMs: 0 }), first: 'b 9', finals: ['a 0 9', 'b 9 19'] },
 ])(
-  'wherever a crash interrupts the changelogs, suppress after a join sends each $window.type once',
+  "wherever a crash interrupts the changelogs, suppress after a join emits each $window.type window once",
   (row) => {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(words).groupByKey()
@@ -284,7 +284,9 @@ test.each([
     const topology = builder.build()
     const stages = topology.subtopologies.flatMap((part) => [...changelogStages(part).keys()])
     expect(stages.map(({ name }) => name)).toEqual(['held', 'right', 'left'])
-    /** Returns the results, and the rows in the order of the changelogs without the stream times, which come last. */
+    /**
+     * Returns the results, and the rows in changelog order. Stream times are omitted, because they are written last.
+     */
     const run = (log: readonly (readonly [string, Row])[], records: readonly string[]) => {
       const stores = stages.map(({ name }) => {
         const added: Row[] = []
@@ -316,7 +318,7 @@ test.each([
   },
 )
 
-test('wherever the changelog of suppress ends, a change that comes again takes no more room', () => {
+test("wherever the suppress changelog ends, a reprocessed change counts once toward maxRecords", () => {
   const builder = new StreamsBuilder()
   builder
     .table(words, { store: 'words' })
@@ -349,7 +351,7 @@ function countedSessions(): Topology {
 
 type Row = Parameters<MemoryRows['put']>
 
-/** Rows after these changes; further ones are added to `written` too. */
+/** Returns rows with these changes applied. Later writes are also appended to `written`. */
 function rowsOf(changes: readonly Row[], written: Row[] = []): MemoryRows {
   const rows = new MemoryRows()
   for (const change of changes) rows.put(...change)
