@@ -1,4 +1,4 @@
-/** The package entry `./streams`: everything a user of the stream-processing library may import. */
+/** The `./streams` package entry point: the public API of the stream-processing library. */
 export {
   type CogroupedKStream,
   type Emit,

@@ -1,6 +1,6 @@
 /**
- * The program of a thread that `StreamsApp` starts for `workers`: it runs a part of the application. It makes
- * the calls that messages ask for, and reports the metrics of its tasks.
+ * The entry point of a worker thread that `StreamsApp` starts for the `workers` option. The thread runs its share of
+ * the application's tasks, serves method calls from the main thread, and reports task metrics every second.
  */
 import { parentPort } from 'node:worker_threads'
 import { Topology } from '../../core/topology/topology.ts'
@@ -20,13 +20,13 @@ interface PendingCall {
   readonly args: readonly never[]
 }
 
-/** The user's module: a topology, and the answer to records that fail. */
+/** The user's module, which exports a topology and optionally an `onError` handler. */
 interface TopologyModule {
   readonly default?: unknown
   readonly onError?: StreamsOptions['onError']
 }
 
-/** Called once, with the user's module and the `workerData` of the thread. */
+/** Runs the thread. Called once, with the user's module and the thread's `workerData`. */
 export function runThread(module: TopologyModule, data: ThreadData): void {
   const tell = (message: ThreadMessage): void => {
     parentPort?.postMessage(message)
@@ -34,7 +34,7 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
   const client = new Client(optionsInThread(data.clientOptions))
   const { onError } = module
   const app = new StreamsApp(client, topologyOf(module, data.module), {
-    ...(data.options as unknown as StreamsOptions), // checked where the thread was started
+    ...(data.options as unknown as StreamsOptions), // validated by the main thread
     ...(onError !== undefined && { onError }),
     onEvent: (event) => {
       tell({ type: 'event', event })
@@ -54,7 +54,7 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
       async () => end(undefined),
       async (cause: unknown) => end(failureOf(cause)),
     )
-    .catch(() => undefined) // nobody is left to hear of it
+    .catch(() => undefined) // there is no caller left to report to
   const methods: Readonly<Record<string, (...args: readonly never[]) => unknown>> = {
     start: async () => {
       await app.start()
@@ -83,11 +83,11 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
     }
   }
   parentPort?.on('message', (call: PendingCall) => {
-    answer(call).catch(() => undefined) // it answers with every failure
+    answer(call).catch(() => undefined) // `handleCall` reports every failure in its response
   })
 }
 
-/** A CommonJS module has its exports as `default`. */
+/** Returns the module's topology. A CommonJS module nests its exports under `default`. */
 function topologyOf({ default: given }: TopologyModule, url: string): Topology {
   const found =
     typeof given === 'object' && given !== null && 'default' in given ? given.default : given
@@ -104,6 +104,6 @@ function failureOf(cause: unknown): ThreadFailure {
     const why = cause.cause instanceof Error ? cause.cause.message : String(cause.cause)
     return { code, message: why, operator, phase }
   }
-  const { code } = cause as { readonly code?: unknown } // our errors have one
+  const { code } = cause as { readonly code?: unknown } // Sluice errors have a code
   return { code: typeof code === 'string' ? code : 'HANDLER_FAILED', message }
 }

@@ -1,15 +1,21 @@
-/** Does the work of `StreamsApp`: in this thread (`app-tasks.ts`), or in threads of their own (`app-threads.ts`). */
+/**
+ * The implementation behind `StreamsApp`. `LocalRunner` runs the tasks in the calling thread, and `ThreadedRunner` in
+ * worker threads.
+ */
 import { type StoreView } from './store-view.ts'
 import { type TaskMetrics } from './task-host.ts'
 
 export interface AppRunner {
-  /** Resolves when the tasks given to this process run. `failed` hears of what ends them, then or later. */
+  /**
+   * Resolves once the tasks assigned to this process are running. `onFailure` receives the error that stops them,
+   * during or after startup.
+   */
   readonly start: (failed: (cause: unknown) => void) => Promise<void>
-  /** Commits, and leaves the tasks to the others. */
+  /** Commits, then leaves the group so that other processes take over the tasks. */
   readonly close: () => Promise<void>
   readonly describe: (form: 'text' | 'mermaid') => string
   readonly metrics: () => readonly TaskMetrics[]
   readonly setPaused: (isPaused: boolean) => void
-  /** Undefined stands for a table without a store. */
+  /** `name` is undefined for a table that is not materialized. */
   readonly store: (name: string | undefined) => StoreView<unknown, unknown>
 }

@@ -1,7 +1,7 @@
 /**
- * Registers the schemas of a topology before its first task starts: those of the topics that it writes, and those of its
- * stores, under the subjects of their changelogs. So a program whose store could not read its old rows is refused at its
- * start, with the field.
+ * Registers a topology's schemas before its first task starts: those of its output topics, and those of its stores,
+ * under the subjects of their changelogs. An application whose store could not read its existing rows therefore fails
+ * at startup, with an error that names the incompatible field.
  */
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
@@ -13,11 +13,13 @@ import { hasSchemas, type SchemaUse, useIn } from '../client/schemas/schema-serd
 import { type Deadline } from '../client/waiting.ts'
 
 export interface AppSchemas {
-  /** The serdes of a topic that is read, by its name in the cluster; undefined when they have no schemas. */
+  /** Returns the serdes of a source topic, given its name in the cluster. Undefined if they use no schemas. */
   readonly ofSource: (topic: string) => SchemaSides | undefined
-  /** Learns the schemas that the application's stores and own topics have had, also those of newer processes. */
+  /**
+   * Loads every schema version of the application's stores and internal topics, including those from newer processes.
+   */
   readonly learnOwn: (signal: AbortSignal | undefined) => Promise<void>
-  /** The application has ended. */
+  /** Releases the serdes when the application stops. */
   readonly release: () => void
 }
 
@@ -28,18 +30,18 @@ interface SchemasParts {
   readonly deadline: Deadline
 }
 
-/** One schema of a topic or store that is written. */
+/** The key or value schema of a topic or store that the application writes. */
 interface WrittenSchema {
   readonly use: SchemaUse<unknown>
   readonly subject: string
-  /** The application's own subjects are always registered. */
+  /** True for an internal topic or changelog, whose schemas are always registered. */
   readonly isOwn: boolean
 }
 
 const sides = ['key', 'value'] as const
 const learnMsMax = 60_000
 
-/** Whether `holdSchemas` has anything to do. */
+/** True if any serde uses a schema, so that `registerSchemas` is needed. */
 export function usesSchemas(topology: Topology): boolean {
   return topology.serdes().some(hasSchemas)
 }
@@ -80,7 +82,7 @@ export async function holdSchemas(topology: Topology, parts: SchemasParts): Prom
   return { ofSource: (topic) => sources.get(topic), learnOwn, release }
 }
 
-/** The topics of users come first: where a serde gets several ids, it writes with the one that they may validate. */
+/** User topics come first. A serde with several schema IDs writes with the first, which those topics may validate. */
 function writtenBy(
   topology: Topology,
   { applicationId, fullNameOf }: SchemasParts,

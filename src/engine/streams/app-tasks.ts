@@ -1,4 +1,7 @@
-/** Runs an application's tasks in this thread. */
+/**
+ * Runs an application's tasks in the calling thread. It locks the state directory, plans the tasks, and then runs one
+ * `StreamThread` until the application closes or fails.
+ */
 import { nameOf } from '../client/topic-handle.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
@@ -15,10 +18,9 @@ import { planTasks } from './task-plan.ts'
 import { type TaskPlan } from './planned-tasks.ts'
 import { holdSchemas, usesSchemas } from './app-schemas.ts'
 
-/** How long checking and making topics may take. */
+/** The time limit for validating and creating topics. */
 const prepareMsMax = 60_000
 
-/** The tasks of an application share these parts. */
 export interface AppTasksParts {
   readonly client: StreamsClient
   readonly topology: Topology
@@ -39,20 +41,20 @@ export class AppTasks implements AppRunner {
   }
 
   async start(failed: (cause: unknown) => void): Promise<void> {
-    // An application waits for records, which come over the network: that alone would not keep the program alive.
+    // Waiting for records from the network would not keep the process alive.
     const staying = keepAlive(this.#parts.client.connection().ports.clock)
     this.#starting = this.#begin(failed)
     try {
       await this.#starting
     } finally {
       const ended = this.#running ?? Promise.resolve()
-      ended.finally(() => staying?.cancel()).catch(() => undefined) // it never rejects
+      ended.finally(() => staying?.cancel()).catch(() => undefined) // `ended` never rejects
     }
   }
 
   async close(): Promise<void> {
     this.#stop.abort()
-    await this.#starting?.catch(() => undefined) // the caller of `start` hears of it
+    await this.#starting?.catch(() => undefined) // the caller of `start` receives this error
     await this.#running
   }
 

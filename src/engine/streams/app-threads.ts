@@ -1,6 +1,6 @@
 /**
- * Runs an application in threads of its own. Each thread is a member of the application's group, as a process
- * would be.
+ * Runs an application in worker threads. Each thread joins the application's group as a separate member, like another
+ * process. `app/streams/thread.ts` is the code that runs in each thread.
  */
 import { type StoreRow } from '../../core/topology/stores/store.ts'
 import { OperatorError, TopologyError } from '../../core/topology/topology-error.ts'
@@ -11,7 +11,6 @@ import { type StoreView } from './store-view.ts'
 import { type StreamsEvent } from './streams-options.ts'
 import { type TaskMetrics } from './task-host.ts'
 
-/** The threads share these parts. */
 export interface AppThreadsParts {
   readonly threads: Threads
   readonly module: string
@@ -20,7 +19,7 @@ export interface AppThreadsParts {
   readonly onEvent: (event: StreamsEvent) => void
 }
 
-/** The threads of one `StreamsApp`. */
+/** The worker threads of one `StreamsApp`. */
 export class AppThreads implements AppRunner {
   readonly #parts: AppThreadsParts
   readonly #metrics: (readonly TaskMetrics[])[] = []
@@ -37,7 +36,7 @@ export class AppThreads implements AppRunner {
     this.#threads = Array.from({ length: count }, (_, index) => this.#startOne(index, failed))
     await Promise.all(
       this.#threads.map(async (thread, index) => {
-        // `start` of the thread's program answers with them.
+        // The thread's `start` method returns its initial metrics.
         this.#metrics[index] = (await call(thread, 'start')) as readonly TaskMetrics[]
       }),
     )
@@ -53,10 +52,10 @@ export class AppThreads implements AppRunner {
   }
 
   setPaused(isPaused: boolean): void {
-    for (const thread of this.#threads) thread.call('setPaused', isPaused).catch(() => undefined) // it has ended
+    for (const thread of this.#threads) thread.call('setPaused', isPaused).catch(() => undefined) // the thread has exited
   }
 
-  /** As of the last second. */
+  /** Returns the metrics that the threads last reported, at most about a second ago. */
   metrics(): readonly TaskMetrics[] {
     return this.#metrics.flat()
   }
@@ -69,12 +68,12 @@ export class AppThreads implements AppRunner {
     )
   }
 
-  /** One thread answers; it asks the others for rows that they have. */
+  /** The first thread serves all queries, and forwards them to the threads that own the rows. */
   store(name: string | undefined): StoreView<unknown, unknown> {
     const find = async (method: string, ...args: readonly unknown[]): Promise<unknown> =>
       call(this.#first(), 'find', name, method, args)
     const rows = async (method: string, ...args: readonly unknown[]) =>
-      (await find(method, ...args)) as readonly StoreRow[] // of the same view in the thread
+      (await find(method, ...args)) as readonly StoreRow[] // the result of the same method of the thread's `StoreView`
     return {
       get: async (key, windowStartMs) => find('get', key, windowStartMs),
       windows: async (key, fromMs, toMs) => rows('windows', key, fromMs, toMs),
@@ -93,7 +92,7 @@ export class AppThreads implements AppRunner {
   #startOne(index: number, failed: (cause: unknown) => void): Thread {
     const { threads, module, options, onEvent } = this.#parts
     const { stateDir } = options
-    // Two threads may have stores of one task, as its owner and as its standby.
+    // Each thread needs a separate directory, because one may run a task while another keeps its standby.
     const own =
       typeof stateDir === 'string' && stateDir !== ''
         ? { stateDir: `${stateDir}/thread-${index + 1}` }
@@ -102,7 +101,7 @@ export class AppThreads implements AppRunner {
       module,
       options: { ...options, ...own },
       heard: (news) => {
-        // Both are written by `StreamsApp` in the thread.
+        // The thread's `StreamsApp` produces both message types.
         if (news.type === 'metrics') this.#metrics[index] = news.metrics as readonly TaskMetrics[]
         else if (news.type === 'event') onEvent(news.event as StreamsEvent)
         else if (!this.#isClosed)
@@ -116,15 +115,15 @@ async function call(thread: Thread, method: string, ...args: readonly unknown[])
   try {
     return await thread.call(method, ...args)
   } catch (failure) {
-    throw errorOf(failure as ThreadFailure) // as the port says
+    throw errorOf(failure as ThreadFailure) // the `Thread` port rejects with this type
   }
 }
 
-/** The error as it was in the thread. */
+/** Recreates the error that was thrown in the thread. */
 function errorOf({ code, message, operator, phase }: ThreadFailure): Error {
   if (operator !== undefined && phase !== undefined) {
     return new OperatorError(operator, phase, new Error(message))
   }
   if (code === 'INVALID_TOPOLOGY') return new TopologyError(message)
-  return new SluiceError(code as SluiceErrorCode, message) // a code of ours
+  return new SluiceError(code as SluiceErrorCode, message) // the code came from a Sluice error
 }

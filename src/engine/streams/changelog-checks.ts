@@ -1,6 +1,7 @@
 /**
- * Refuses to resume from committed offsets whose state is gone: the changelog is missing, was recreated, or lacks
- * records. `core/topology/offset-metadata.ts` says what each offset depends on.
+ * Prevents an application from resuming at committed offsets whose state is gone, because a changelog is missing, was
+ * recreated or has lost records. `core/topology/offset-metadata.ts` records which changelog ranges each offset depends
+ * on.
  */
 import { type FetchedOffset } from '../../core/api/group-offsets.ts'
 import {
@@ -21,17 +22,17 @@ import { sleep } from '../runtime/sleep.ts'
 import { type TaskHost } from './task-host.ts'
 import { type PlannedTask, type PlanParts, type TaskTopic } from './planned-tasks.ts'
 
-/** A new leader may report a high watermark that is a moment behind, so a short changelog is checked again. */
+/** A new leader's high watermark may lag briefly, so a changelog that looks too short is checked again. */
 const endAttemptCountMax = 5
 const endRetryMs = 400
 
-/** A changelog partition when its task starts. */
+/** The offset range of a changelog partition when its task starts. */
 export interface CheckedChangelog extends ChangelogRange {
   /** The end offset that the committed offsets depend on. At most `end`. */
   readonly requiredEnd: number
 }
 
-/** The committed offsets in `topics`. */
+/** Returns the committed offsets that belong to `topics`. */
 export function inputOffsetsOf(
   fetched: readonly FetchedOffset[],
   topics: readonly TaskTopic[],
@@ -86,8 +87,9 @@ export class ChangelogTopicCheck {
 }
 
 /**
- * Tells a lost changelog from that of a new store when an older version committed the offsets. The coordinator knows
- * the last topology of a streams group. Without the tasks topic, the offsets arrived without the application's topics.
+ * Distinguishes a lost changelog from that of a new store when an older version committed the offsets. The coordinator
+ * knows the last topology of a streams group. If the tasks topic is missing, the offsets were restored without the
+ * application's topics, so every changelog is required.
  */
 async function legacyStores(
   calls: CoordinatorCalls,
@@ -149,7 +151,7 @@ async function startOf(
   return first?.offset ?? 0
 }
 
-/** True if an operator gave the changelog a retention limit, and so chose to let old rows expire. */
+/** True if an administrator set a retention limit on the changelog, and so chose to let old rows expire. */
 async function hasOwnRetention(admin: Admin, name: string): Promise<boolean> {
   const entries = await admin.describeConfig({ type: 'topic', name })
   return entries.some(

@@ -1,6 +1,6 @@
 /**
- * Tracks how far a running task has written its changelogs, for the metadata of its committed offsets. It counts rows
- * instead of asking the leaders, so a commit needs no extra request. The count never exceeds the log end offset once
+ * Tracks how far an active task has written its changelogs, for the metadata of its committed offsets. It counts rows
+ * instead of querying the leaders, so a commit needs no extra request. The count never exceeds the log end offset once
  * the rows are acknowledged.
  */
 import { present } from '../../base/assert.ts'
@@ -52,7 +52,7 @@ export class ChangelogProgress {
     }
   }
 
-  /** Includes the rows written so far. Returns true if there were any. */
+  /** Marks the rows written so far as committed. Returns true if there were any. */
   commit(): boolean {
     const changed = [...this.#stores.values()].filter((each) => each.uncommittedRowCount > 0)
     for (const progress of changed) {

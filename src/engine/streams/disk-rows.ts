@@ -1,9 +1,9 @@
 /**
- * The rows of one store in a task's database, and those of them that are in memory. A row passes three places:
- * the changes since the last commit, the committed rows in memory, the database. `disk-state.ts` says when rows
- * move on. So only committed rows reach the database, and a row that changes in each commit is written far less often.
+ * The rows of one store in a task's database, with a write-back cache. A row passes through three tiers: uncommitted
+ * changes, committed rows in memory, and the database. `disk-state.ts` decides when rows move to the next tier. Only
+ * committed rows reach the database, and a row that changes in every commit is written far less often than that.
  *
- * A row's key in the database is 1, the store's name, 0, its own key.
+ * Database key of a row: the byte 1, the store name, the byte 0, the row's key.
  */
 import { ByteReader, ByteWriter, compareBytes, concatBytes, utf8 } from '../../base/bytes.ts'
 import { pooledBytes } from '../../base/copy-of.ts'
@@ -18,29 +18,29 @@ import {
 } from '../ports/key-value-store.ts'
 import { type RowVisitor } from './task-state.ts'
 
-/** Keys of committed rows that the database lacks, each after its length. They are written as one batch. */
+/** The length-prefixed keys of committed rows that are not in the database yet. They are written as one batch. */
 export interface UnwrittenRows {
   readonly keys: Uint8Array
   readonly count: number
 }
 
-/** The marks of rows in memory: as the database has it, to be put there, to be deleted there. */
+/** The `ByteMap` marks of in-memory rows: equal to the database, pending a write, or pending a delete. */
 const written = 0
 const changed = 1
 const deleted = 2
 const noValue = new Uint8Array(0)
 
 const batchCountMax = 8192
-/** Rows of one read, and between two looks at the clock. */
+/** The number of rows per cursor read, and between two checks of the time slice. */
 const stepCount = 1000
 
 export class DiskRows implements Rows {
   readonly #database: KeyValueStore
   readonly #prefix: Uint8Array
-  /** Rows that were put since the last commit. */
+  /** The rows written since the last commit. */
   #changes = new ByteMap()
   #deletedRanges: KeyRange[] = []
-  /** Committed rows that were read or changed. */
+  /** The committed rows that were read or changed. */
   #cached = new ByteMap()
   #pageKeys: readonly Uint8Array[] = []
 
@@ -49,12 +49,12 @@ export class DiskRows implements Rows {
     this.#prefix = concatBytes([Uint8Array.of(1), utf8(name), Uint8Array.of(0)])
   }
 
-  /** The memory that its rows take. */
+  /** The memory that the rows use. */
   get bytes(): number {
     return this.#changes.bytes + this.#cached.bytes
   }
 
-  /** How many committed rows are in memory. */
+  /** The number of committed rows in memory. */
   get cachedCount(): number {
     return this.#cached.size
   }
@@ -75,7 +75,7 @@ export class DiskRows implements Rows {
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    // A store of windows deletes from its beginning each time: the last range includes those before it.
+    // A window store always deletes from its start, so the latest range covers the earlier ones.
     this.#deletedRanges = this.#deletedRanges.filter(
       (range) => compareBytes(range.from, from) < 0 || compareBytes(range.to, to) > 0,
     )
@@ -87,7 +87,7 @@ export class DiskRows implements Rows {
     return this.#pageKeys
   }
 
-  /** Reads the page keys, which a store that keeps its rows in order asks for when it opens. */
+  /** Loads the page keys, which an ordered store reads synchronously when it opens. */
   async findPageKeys(): Promise<void> {
     const keys: Uint8Array[] = []
     await this.visit(this.#cursor({ from: Uint8Array.of(1), to: Uint8Array.of(2) }), (key) => {
@@ -96,7 +96,7 @@ export class DiskRows implements Rows {
     this.#pageKeys = keys
   }
 
-  /** Deletes the ranges of the last commit, in memory and in the database. To be called before `commit`. */
+  /** Applies the pending range deletions to the cache and the database. Call this before `commit`. */
   async deleteOldRows(): Promise<void> {
     for (const range of this.#deletedRanges) {
       this.#cached.deleteRange(range.from, range.to)
@@ -105,7 +105,7 @@ export class DiskRows implements Rows {
     this.#deletedRanges = []
   }
 
-  /** Makes the changes committed rows. Returns those that were not waiting to be written already. */
+  /** Moves the uncommitted changes into the cache. Returns the rows that were not already pending a write. */
   *commit(): Generator<undefined, readonly UnwrittenRows[]> {
     const all: UnwrittenRows[] = []
     let [keys, count, seenCount] = [new ByteWriter(), 0, 0]
@@ -122,14 +122,14 @@ export class DiskRows implements Rows {
     return all
   }
 
-  /** Writes rows as they were committed last. */
+  /** Writes the latest committed values of these rows to the database. */
   async write({ keys }: UnwrittenRows): Promise<void> {
     const operations: KeyValueOperation[] = []
     const gone: Uint8Array[] = []
     for (const reader = new ByteReader(keys); reader.remaining > 0;) {
       const key = reader.bytes(reader.varint())
       const value = this.#cached.get(key)
-      if (value === undefined) continue // its range was deleted
+      if (value === undefined) continue // removed by a range deletion
       if (this.#cached.markOf(key) === deleted) {
         operations.push({ type: 'delete', key: this.#full(key) })
         gone.push(key)
@@ -139,28 +139,28 @@ export class DiskRows implements Rows {
       }
     }
     if (operations.length > 0) await this.#database.batch(operations, { sync: false })
-    // Until now a read would have found the old row in the database.
+    // The tombstones had to stay cached until now, or a read would have found the old row in the database.
     for (const key of gone) this.#cached.delete(key)
   }
 
-  /** Frees the memory of the committed rows, all of which must be written. */
+  /** Evicts all committed rows from memory. They must all have been written. */
   forget(): void {
     this.#cached = new ByteMap()
   }
 
-  /** Deletes all rows from the database. */
+  /** Deletes all of the store's rows from the database. */
   async clear(): Promise<void> {
     await this.#deleteAll(this.snapshot())
   }
 
-  /** The rows that the database has now, for `visit`. */
+  /** Returns a cursor over the rows currently in the database, for `visit`. */
   snapshot(): KeyValueCursor {
     const to = this.#prefix.slice()
     to[to.length - 1] = 1
     return this.#database.cursor({ from: this.#prefix, to })
   }
 
-  /** Calls `each` with the rows of a cursor, and closes that. */
+  /** Calls `visitor` for each row of the cursor, then closes the cursor. */
   async visit(cursor: KeyValueCursor, each: RowVisitor): Promise<void> {
     for await (const entries of pagesOf(cursor)) {
       for (const { key, value } of entries) each(key.subarray(this.#prefix.length), value)
@@ -184,7 +184,10 @@ export class DiskRows implements Rows {
     return this.#database.cursor({ from: this.#full(from), to: this.#full(to) })
   }
 
-  /** In pooled memory: V8 would move a small array of its own out of the heap before LevelDB could read it. */
+  /**
+   * Uses pooled memory, because V8 would have to move a small standalone array off the heap before LevelDB could read
+   * it.
+   */
   #full(key: Uint8Array): Uint8Array {
     const full = pooledBytes(this.#prefix.length + key.length)
     full.set(this.#prefix)

@@ -1,13 +1,17 @@
 /**
- * Keeps the stores of a task in a database, which is never ahead of the changelogs: it gets only committed rows.
- * A checkpoint has the offset from which a changelog is to be read again. Reading some of it twice does no harm,
- * since rows are put whole. A row is of use in the database only with a checkpoint, so rows wait in memory for the
- * next one, unless memory is short.
+ * Persists a task's stores in a database. The database receives only committed rows, so it is never ahead of the
+ * changelogs. A checkpoint records the changelog offset from which restoration resumes. Replaying records twice is
+ * harmless, because each one holds a complete row. A row in the database is useful only once a checkpoint covers it, so
+ * rows stay in memory until the next checkpoint, unless memory runs low.
  *
- * Invariants: a checkpoint is written after all rows that were committed before it; rows leave the memory only when
- * all are written; after a failed write nothing more is written.
+ * Invariants:
+ * - A checkpoint is written after all rows that were committed before it.
+ * - Rows are evicted from memory only when all of them are written.
+ * - After a failed write, nothing more is written.
  *
- * Keys: 0, the store's name: its checkpoint. 1, the store's name, 0, the row's key: a row.
+ * Database keys:
+ * - Checkpoint: the byte 0, the store name.
+ * - Row: the byte 1, the store name, the byte 0, the row's key.
  */
 import { present } from '../../base/assert.ts'
 import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
@@ -27,13 +31,13 @@ import { Turns } from '../runtime/turns.ts'
 import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
 import { type RowVisitor, type TaskState } from './task-state.ts'
 
-/** The memory for rows of databases, of which the running tasks of a thread get equal shares. */
+/** The memory budget for cached rows, divided equally among the active tasks of a thread. */
 export interface RowMemory {
   readonly bytesMax: number
   taskCount: number
 }
 
-/** The changelog of a store, and its present end. */
+/** A store's changelog topic and its current end offset. */
 export interface ChangelogEnd {
   readonly topicId: TopicId
   readonly endOffset: number
@@ -43,15 +47,18 @@ interface Checkpoint {
   readonly topicId: string
   readonly offset: number
   readonly savedAtMs: number
-  /** Absent in older ones. */
+  /** The store's data format. Absent in checkpoints from older versions. */
   readonly holds?: string
 }
 
-/** Rows that one commit writes for a checkpoint: a million are written within the 30 commits until the next. */
+/** Rows written per commit for a pending checkpoint. A million rows fit in the 30 commits before the next one. */
 const commitRowCount = 32_768
-/** From this part of its memory on, a task writes two rows for each one that comes into memory: so few are left when it is full. */
+/**
+ * Above this share of its budget, a task writes two rows for each newly cached row, so that few are pending when the
+ * memory is full.
+ */
 const shortPart = 1 / 2
-/** From this part on, a commit frees the memory. The rest is for the changes until the next commit. */
+/** Above this share, a commit clears the cache. The remainder is headroom for the changes until the next commit. */
 const fullPart = 7 / 8
 
 interface DiskStateContext {
@@ -61,14 +68,14 @@ interface DiskStateContext {
   readonly telemetry: Telemetry
 }
 
-/** One batch that the database is still to get. */
+/** A batch that has not been written to the database yet. */
 type Unwritten =
   | ({ readonly type: 'rows'; readonly rows: DiskRows } & UnwrittenRows)
   | { readonly type: 'checkpoint'; readonly operations: readonly KeyValueOperation[] }
 
 /**
- * Opens the database of a task, or makes it. Drops the rows of a store whose changelog was made anew, or
- * whose checkpoint is too old, and all of a database that is damaged.
+ * Opens or creates a task's database. Drops the rows of a store whose changelog was recreated or whose checkpoint is
+ * too old, and all rows if the database is corrupt.
  */
 export async function openDiskState(
   stores: Pick<KeyValueStores, 'open'>,
@@ -88,7 +95,7 @@ export async function openDiskState(
         checkpoints.set(store, known)
         continue
       }
-      // The checkpoint goes first: it may look good again later, when the changelog has grown.
+      // Delete the checkpoint first. It could look valid again later, once the changelog has grown.
       if (known !== undefined)
         await database.batch([{ type: 'delete', key: checkpointKey(store) }], { sync: true })
       await new DiskRows(database, store.name).clear()
@@ -105,14 +112,17 @@ class DiskState implements TaskState {
   readonly #checkpoints: ReadonlyMap<StoreSpec, Checkpoint>
   readonly #context: DiskStateContext
   readonly #all: ReadonlyMap<StoreSpec, DiskRows>
-  /** Commits and queries write one after the other. Only one commit waits here, and each query has a caller that waits for it. */
+  /**
+   * Serializes the writes of commits and queries. The queue is limited in practice: at most one commit waits here, and
+   * each query has a waiting caller.
+   */
   readonly #writing = new Gate({ widthMax: 1, queueCountMax: Infinity })
-  /** In the order of the commits. */
+  /** In commit order. */
   readonly #unwritten: Unwritten[] = []
   #unwrittenCheckpointCount = 0
-  /** A copy that follows its changelogs keeps no rows in memory. */
+  /** In the `copy` phase (restoring or standby), no rows are kept in memory. */
   #phase: 'copy' | 'running' | 'closed' = 'copy'
-  /** How many rows were in memory after the last commit. */
+  /** The number of rows in memory after the last commit. */
   #cachedCount = 0
   #failure: { readonly cause: unknown } | undefined
 
@@ -149,7 +159,7 @@ class DiskState implements TaskState {
   }
 
   async save(ends?: ReadonlyMap<StoreSpec, number>, completeAtMs?: number): Promise<void> {
-    const savedAtMs = completeAtMs ?? this.#context.clock.wallMs() // the process may stand still before it writes
+    const savedAtMs = completeAtMs ?? this.#context.clock.wallMs() // read now, because the process may stall before the write
     await this.#alone(async () => {
       const turns = new Turns(this.#context.clock)
       for (const rows of this.#all.values()) {
@@ -179,14 +189,14 @@ class DiskState implements TaskState {
     await rows.visit(cursor, each)
   }
 
-  /** Writes the last checkpoint first, so that the next start need not read its rows again. */
+  /** Writes the pending checkpoints before closing, so that the next start need not restore their rows. */
   async close(): Promise<void> {
     if (this.#phase === 'running') this.#context.memory.taskCount -= 1
     this.#phase = 'closed'
     try {
       await this.#alone(async () => this.#writeWhile(() => this.#unwrittenCheckpointCount > 0))
     } catch (cause) {
-      // The database has an older checkpoint, and the changelogs have the rest.
+      // No data is lost: the database has an older checkpoint, and the changelogs have the rest.
       this.#context.telemetry.log('warn', 'streams-checkpoint-not-written', { cause })
     }
     await this.#database.close()
@@ -204,7 +214,7 @@ class DiskState implements TaskState {
     this.#unwrittenCheckpointCount += 1
   }
 
-  /** Writes as much as this commit has to, and frees the memory when it is full. */
+  /** Writes this commit's share of the pending batches, and clears the cache if memory is full. */
   async #writeDue(): Promise<void> {
     const usedPart = this.#usedPart()
     if (this.#phase !== 'running' || usedPart > fullPart) {
@@ -220,7 +230,7 @@ class DiskState implements TaskState {
     )
   }
 
-  /** Writes the oldest batches; `isDue` gets the number of rows that were written so far. */
+  /** Writes pending batches, oldest first, while `isDue` returns true for the number of rows written so far. */
   async #writeWhile(isDue: (rowCount: number) => boolean): Promise<void> {
     for (let rowCount = 0; isDue(rowCount);) {
       const next = this.#unwritten.shift()
@@ -247,7 +257,7 @@ class DiskState implements TaskState {
     })
   }
 
-  /** The part of this task's share of the memory that is in use. */
+  /** The fraction of this task's memory budget that is in use. */
   #usedPart(): number {
     const { bytesMax, taskCount } = this.#context.memory
     return (this.#sum((rows) => rows.bytes) * taskCount) / bytesMax
@@ -261,8 +271,8 @@ class DiskState implements TaskState {
 }
 
 /**
- * How far the stores on the disk are in the changelogs of a task: the sum of their offsets. Undefined when
- * there are none, or none that `openDiskState` would keep.
+ * Returns the sum of the checkpointed changelog offsets of a task's stores on disk. Undefined if there is no checkpoint
+ * that `openDiskState` would accept.
  */
 export async function storedOffset(
   stores: Pick<KeyValueStores, 'open'>,
@@ -284,7 +294,7 @@ export async function storedOffset(
   }
 }
 
-/** Rows with an old checkpoint may have missed tombstones. The age of one that lies far ahead of the clock is unknown. */
+/** Rows with an old checkpoint may have missed tombstones. A checkpoint far in the future has an unknown age. */
 function isRecent({ savedAtMs }: Checkpoint, wallMs: number): boolean {
   return Math.abs(wallMs - savedAtMs) < incompleteMsMax
 }
@@ -294,14 +304,17 @@ async function readCheckpoint(
   store: StoreSpec,
 ): Promise<Checkpoint | undefined> {
   const bytes = await database.get(checkpointKey(store))
-  return bytes === undefined ? undefined : (JSON.parse(textOf(bytes)) as Checkpoint) // `save` wrote it
+  return bytes === undefined ? undefined : (JSON.parse(textOf(bytes)) as Checkpoint) // written by `save`
 }
 
 function checkpointKey({ name }: StoreSpec): Uint8Array {
   return concatBytes([Uint8Array.of(0), utf8(name)])
 }
 
-/** Nothing of a damaged database is kept: LevelDB would take the checkpoint from an old log, and delete the tables. */
+/**
+ * A corrupt database is replaced, not repaired: LevelDB would recover the checkpoint from an old log file but delete
+ * the tables.
+ */
 async function openOrReplace(
   stores: KeyValueStores,
   path: string,
@@ -316,7 +329,7 @@ async function openOrReplace(
   return stores.open(path, { create: true, replace: true })
 }
 
-/** Returns the fault when the database is missing or damaged. */
+/** Returns the fault instead of throwing it if the database is missing or corrupt. */
 async function openIfWhole(
   stores: KeyValueStores,
   path: string,

@@ -1,4 +1,7 @@
-/** Does with a record that failed what the application says. */
+/**
+ * Applies the application's `onError` policy to a failed record: fail, skip or dead-letter. It covers the
+ * deserialization, processing and production exception handlers of Kafka Streams.
+ */
 import { copyOf } from '../../base/copy-of.ts'
 import { OperatorError } from '../../core/topology/topology-error.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -9,7 +12,7 @@ import { type Outputs } from './outputs.ts'
 import { bytesRecordOf } from './partition-input.ts'
 import { type StreamsOptions, type FailedRecord } from './streams-options.ts'
 
-/** Asks the application's `onError` what to do about a record that failed. Throws if the application is to stop. */
+/** Consults `onError` about a failed record and applies its decision. Throws if the application must stop. */
 export function judgeFailure(
   { error, record }: { readonly error: unknown; readonly record: FailedRecord | undefined },
   by: {
@@ -23,11 +26,11 @@ export function judgeFailure(
   if (!(error instanceof OperatorError)) throw error
   const { phase, operator, cause } = error
   const { applicationId, onError, telemetry, outputs, clock } = by
-  const letter = record && copyOf(bytesRecordOf(record)) // the application may change the record that it is shown
+  const letter = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
   const readAt = { offset: record?.offset }
   const failure = { phase, operator, error: cause, record }
   const answer = checkedAnswer(typeof onError === 'function' ? onError(failure) : onError)
-  if (record !== undefined) Object.assign(record, readAt) // the task reads on behind this offset
+  if (record !== undefined) Object.assign(record, readAt) // the task resumes after this offset
   if (answer === 'fail') throw error
   const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
@@ -40,8 +43,8 @@ export function judgeFailure(
 }
 
 /**
- * The answer with its topic by name. Refuses one that is none, such as a promise or a misspelt word: plain JavaScript
- * may give it.
+ * Validates an `onError` decision and resolves its topic to a name. Untyped JavaScript may pass an invalid value, such
+ * as a promise or a misspelled string.
  */
 export function checkedAnswer(answer: unknown): 'fail' | 'skip' | { readonly deadLetter: string } {
   if (answer === 'fail' || answer === 'skip') return answer

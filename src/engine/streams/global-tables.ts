@@ -1,4 +1,7 @@
-/** The global tables of a process: one task of their own, which reads every partition of their topics. */
+/**
+ * Maintains a process's global tables in a dedicated task that reads every partition of their topics, like
+ * `GlobalStreamThread` in Kafka Streams.
+ */
 import { CatchUp } from '../../core/client/catch-up.ts'
 import { Task } from '../../core/topology/task.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
@@ -11,13 +14,13 @@ import { type FailedRecord } from './streams-options.ts'
 import { type TaskTopic } from './planned-tasks.ts'
 import { memoryState, type TaskState } from './task-state.ts'
 
-/** Filled before any task starts, and kept up to date from then on. */
+/** The global tables are loaded before any other task starts, and are updated continuously afterward. */
 export class GlobalTables {
   readonly task: Task
   readonly state: TaskState
   readonly #host: TaskHost
   readonly #leftOut: LeftOut
-  /** The record that is being taken. */
+  /** The record being processed. */
   #current: FailedRecord | undefined
   #inputs: readonly (readonly [topic: string, input: PartitionInput])[] = []
   #freshness: CatchUp | undefined
@@ -26,7 +29,7 @@ export class GlobalTables {
     this.#host = host
     this.#leftOut = new LeftOut(host.telemetry)
     this.state = memoryState(part.stores)
-    const emit = (): void => undefined // a global table has no operators below it that write
+    const emit = (): void => undefined // a global table has no downstream sinks
     this.task = new Task(
       {
         part,
@@ -44,7 +47,7 @@ export class GlobalTables {
     )
   }
 
-  /** Reads the topics whole. */
+  /** Reads the topics up to their current end offsets. */
   static async fill(
     part: Subtopology,
     topics: readonly TaskTopic[],
@@ -87,12 +90,12 @@ export class GlobalTables {
     for (const [, { reader }] of this.#inputs) this.#host.reading.fetcher.remove(reader)
   }
 
-  /** True when `work` would do something. */
+  /** True if `work` has records to process. */
   isReady(): boolean {
     return this.#inputs.some(([, input]) => input.isWaiting())
   }
 
-  /** Takes what has arrived. */
+  /** Applies the records that have been fetched. */
   async work(): Promise<void> {
     const turns = new Turns(this.#host.clock)
     const hasRead = this.isReady()

@@ -1,11 +1,11 @@
-/** Says which records a task leaves out and why: nobody looks at counters before results are missing. */
+/** Logs which records a task drops and why. A counter alone would go unnoticed until results were found missing. */
 import { OperatorError } from '../../core/topology/topology-error.ts'
 import { reasonOf } from '../client/handler/dead-letter.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type FailedRecord } from './streams-options.ts'
 
 interface Cause {
-  /** The first record that was left out. */
+  /** The location of the first dropped record. */
   readonly first: string
   count: number
 }
@@ -18,14 +18,14 @@ export class LeftOut {
     this.#telemetry = telemetry
   }
 
-  /** A record that failed, and was skipped or went to the dead letters. */
+  /** Counts a record that failed and was skipped or dead-lettered. */
   failed(error: unknown, record: FailedRecord | undefined): void {
-    if (!(error instanceof OperatorError)) return // others stop the application
+    if (!(error instanceof OperatorError)) return // any other error stops the application
     const { operator, phase, cause } = error
     this.saw(operator, phase, record, `it could not ${phase} them: ${reasonOf(cause)}`)
   }
 
-  /** Tells of the first record that an operator leaves out for a cause, then of the tenth, the hundredth and so on. */
+  /** Counts a dropped record. Logs the 1st, 10th, 100th and so on for each operator and cause. */
   saw(operator: string, cause: string, record: FailedRecord | undefined, why = cause): void {
     const key = `${operator}: ${cause}`
     const known = this.#causes.get(key) ?? { first: positionText(record), count: 0 }

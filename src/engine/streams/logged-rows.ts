@@ -1,4 +1,7 @@
-/** The rows of a store whose changes all go to its changelog too. */
+/**
+ * Wraps a store's rows so that every write is also sent to its changelog, like `ChangeLoggingKeyValueBytesStore` in
+ * Kafka Streams. Also writes and checks the header that records the store's data format.
+ */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { noHeaders, type RecordHeader } from '../../core/topology/record.ts'
 import { fitsHeld } from '../../core/topology/stores/held-data.ts'
@@ -8,13 +11,13 @@ import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Outputs } from './outputs.ts'
 import { batchBytes } from './topic-limits.ts'
 
-/** The partition of the changelog to which a task's store is copied. */
+/** The changelog partition of one store of one task. */
 export interface Changelog {
   readonly topic: string
   readonly partition: number
-  /** Says what the store holds, in each record: any of them may be the only one that compaction leaves. */
+  /** The store's data format. Every record carries it, because compaction may remove all the others. */
   readonly headers: readonly RecordHeader[]
-  /** A longer record is refused; undefined when that is not known. */
+  /** The topic's maximum record size, or undefined if it is unknown. */
   readonly recordBytesMax: number | undefined
   /** From `changelogStages`. Default: 0. */
   readonly stage?: number
@@ -23,8 +26,8 @@ export interface Changelog {
 }
 
 /**
- * Wraps rows so that the changelog gets each change. Ranges of old rows that are deleted disappear from the
- * changelog by its retention.
+ * Returns rows that log each write to the changelog. Range deletions are not logged: the changelog's retention removes
+ * those rows.
  */
 export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): Rows {
   const { topic, partition, headers, recordBytesMax = Infinity, stage = 0, onRow } = changelog
@@ -60,12 +63,12 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
 
 const holdsHeader = 'holds'
 
-/** The headers of all records in a store's changelog. */
+/** Returns the headers for the records of a store's changelog. */
 export function changelogHeaders({ holds }: StoreSpec): readonly RecordHeader[] {
   return holds === undefined ? [] : [{ name: holdsHeader, value: utf8(holds) }]
 }
 
-/** The kind of data in the store that wrote the record; undefined for one of an older version. */
+/** Returns the format of the store that wrote a changelog record. Undefined for a record from an older version. */
 export function holderOf({
   headers,
 }: {
@@ -75,7 +78,7 @@ export function holderOf({
   return value === undefined ? undefined : textOf(value)
 }
 
-/** Refuses rows that the store would read as something else. */
+/** Throws if the stored data has a format that the store would misread. */
 export function checkHeld(store: StoreSpec, held: string | undefined, applicationId: string): void {
   const { name, holds } = store
   if (held === undefined || holds === undefined || fitsHeld(held, holds)) return

@@ -1,7 +1,8 @@
 /**
- * Collects the records that tasks write, to topics and to changelogs, and sends those of each topic in the order
- * in which they were written. Tasks write without waiting; the worker waits in `send`, between two turns of a task.
- * Without transactions, a row is sent to its changelog only when the results before it are acknowledged.
+ * Collects the output and changelog records that tasks write, like `RecordCollector` in Kafka Streams, and sends them
+ * in order per topic. Tasks add records without waiting. Backpressure applies in `send`, between two steps of a task.
+ *
+ * Without transactions, a changelog record is sent only after the output records before it are acknowledged.
  */
 import { type BytesRecord } from '../../core/topology/record.ts'
 import { type Admin } from '../client/admin.ts'
@@ -10,9 +11,9 @@ import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic, topic } from '../client/topic-handle.ts'
 import { batchBytesOf, limitsOf, type TopicLimits } from './topic-limits.ts'
 
-/** Rows wait for the commit until they take this much memory. Each time that they do, tasks wait for the brokers. */
+/** Changelog records are buffered until the commit or until they reach this size. Each early send stalls the tasks. */
 const rowsBytesMax = 8 * 1024 * 1024
-/** The memory of a waiting row beside its key and value, roughly. */
+/** The approximate memory overhead of a buffered changelog record, excluding its key and value. */
 const rowOverheadBytes = 256
 
 type BytesInput = ProducerRecord<Uint8Array, Uint8Array | undefined>
@@ -21,49 +22,49 @@ type BytesInput = ProducerRecord<Uint8Array, Uint8Array | undefined>
 export type Output = Pick<BytesRecord, 'key' | 'value'> &
   Partial<Pick<BytesRecord, 'timestampMs' | 'headers'>> & {
     readonly topic: string
-    /** Absent: the key decides. */
+    /** If undefined, the key determines the partition. */
     readonly partition?: number | undefined
   }
 
-/** A dead letter, and the headers that are sent in its place where it would be too large. */
+/** A dead-letter record, and the minimal headers to send instead if it is too large for its topic. */
 interface Letter {
   readonly whole: BytesRecord & { readonly topic: string }
   readonly shortHeaders: BytesRecord['headers']
-  /** When its record failed: the letter has this time where its topic would refuse the record's own. */
+  /** When the record failed. Used as the timestamp if the topic would reject the original one. */
   readonly failedAtMs: number
 }
 
-/** The producer that sends the records, or a transaction of it. */
+/** Sends the records, with or without transactions. */
 export interface OutputWriter {
-  /** True when a crash keeps all records since the last commit or none. */
+  /** True if a crash preserves either all records since the last commit or none. */
   readonly isAtomic?: boolean
   readonly sendMany: (topic: BytesTopic, records: readonly BytesInput[]) => Promise<void>
   readonly flush: () => Promise<void>
 }
 
-/** The records that all tasks of a process write. */
+/** Buffers the records of all tasks in a thread. */
 export class Outputs {
   readonly #writer: OutputWriter
   #waiting = new Map<string, BytesInput[]>()
   #waitingCount = 0
-  /** Rows for changelogs, by the stage of their store (`changelogStages`). */
+  /** Changelog records, grouped by the stage of their store (`changelogStages`). */
   #rows = new Map<number, Output[]>()
-  /** Bytes of the rows in stages above 0. `#rowsBytes` counts those of stage 0. */
+  /** The size of the records in stages above 0. `#rowsBytes` counts those of stage 0. */
   #stagedBytes = 0
   #rowsBytes = 0
   #last: Output[] = []
   #letters: Letter[] = []
   readonly #admin: Pick<Admin, 'describeConfig'>
-  /** The limits of each topic of dead letters; undefined where they are not told. */
+  /** The limits of each dead-letter topic. Undefined if they cannot be read. */
   readonly #limits = new Map<string, TopicLimits | undefined>()
 
-  /** `admin` is asked once for each topic of dead letters. */
+  /** `admin` is queried once per dead-letter topic. */
   constructor(writer: OutputWriter, admin: Pick<Admin, 'describeConfig'>) {
     this.#writer = writer
     this.#admin = admin
   }
 
-  /** How many records wait for `send`. */
+  /** The number of records waiting for `send`. */
   get waitingCount(): number {
     return this.#waitingCount
   }
@@ -72,7 +73,7 @@ export class Outputs {
     const records = this.#waiting.get(name) ?? []
     if (records.length === 0) this.#waiting.set(name, records)
     this.#waitingCount += 1
-    // Nearly all records are of the first kind, which is made without copies.
+    // Nearly all records take the first branch, which avoids the object spreads.
     if (timestampMs !== undefined && headers !== undefined && partition === undefined)
       records.push({ key, value, timestampMs, headers })
     else
@@ -85,14 +86,14 @@ export class Outputs {
       })
   }
 
-  /** Adds a dead letter. Its topic has to take it: else the next start would meet the same record. */
+  /** Adds a dead-letter record. Its topic must accept it, or every restart would fail on the same input record. */
   addLetter(letter: Letter): void {
     this.#letters.push(letter)
   }
 
   /**
-   * Adds a row for a changelog. A store that has the row may never make the same results again, such as the
-   * deletion of a session that grew: so a crash must not keep the row without them.
+   * Adds a changelog record. A store that has this row may never emit the same output again, such as the tombstone of a
+   * merged session. A crash must therefore not preserve the row without that output.
    */
   addRow(row: Output, stage: number): void {
     if (this.#writer.isAtomic === true) {
@@ -107,7 +108,7 @@ export class Outputs {
     else this.#stagedBytes += bytes
   }
 
-  /** True when only a commit can free the memory: rows of later stages wait until every store has been flushed. */
+  /** True if only a commit can free the buffer, because later stages must wait until every store has been flushed. */
   isFull(): boolean {
     return this.#stagedBytes >= rowsBytesMax
   }
@@ -117,7 +118,10 @@ export class Outputs {
     this.#last.push(output)
   }
 
-  /** Gives the results to the producer, and the rows if too many wait. Waits while its memory is used up. */
+  /**
+   * Passes the output records to the producer, and the changelog records too if their buffer is full. Waits while the
+   * producer's buffer is full.
+   */
   async send(): Promise<void> {
     await (this.#rowsBytes < rowsBytesMax ? this.#sendWaiting() : this.#sendRows(0))
   }
@@ -143,7 +147,7 @@ export class Outputs {
     for (const [name, records] of waiting) await this.#writer.sendMany(topic(name), records)
   }
 
-  /** Drops the records that the producer did not get yet. */
+  /** Drops the records that have not been passed to the producer. */
   discard(): void {
     this.#waiting = new Map()
     this.#waitingCount = 0
@@ -154,13 +158,13 @@ export class Outputs {
     this.#letters = []
   }
 
-  /** As `flush`, but leaves the rows of stages above 0. For use before the stores are flushed. */
+  /** Like `flush`, but keeps the changelog records of stages above 0. Call it before the stores are flushed. */
   async flushResults(): Promise<void> {
     await this.#sendRows(0)
     await this.#writer.flush()
   }
 
-  /** Resolves when all records are acknowledged; rejects if one was lost. */
+  /** Resolves when all records are acknowledged. Rejects if any record failed. */
   async flush(): Promise<void> {
     const stages = [...new Set([0, ...this.#rows.keys()])].sort((one, other) => one - other)
     this.#stagedBytes = 0
@@ -172,14 +176,17 @@ export class Outputs {
     const { topic } = whole
     if (!this.#limits.has(topic)) await this.#learnLimits(topic)
     const { recordBytesMax = Infinity, behindMsMax = Infinity } = this.#limits.get(topic) ?? {}
-    // Half of the limit is left for the way to the broker.
+    // Half of the limit is reserved for the time until the broker receives the record.
     const isTooOld = failedAtMs - whole.timestampMs > behindMsMax / 2
     const timestampMs = isTooOld ? failedAtMs : Math.min(whole.timestampMs, failedAtMs)
     if (batchBytesOf(whole) <= recordBytesMax) return { ...whole, timestampMs }
     return { topic, key: undefined, value: undefined, timestampMs, headers: shortHeaders }
   }
 
-  /** A program that may write to a topic may have no right to see its settings. After other errors the next letter asks again. */
+  /**
+   * An application may have permission to write to a topic but not to describe its configuration. After a retriable
+   * error, the next dead-letter record tries again.
+   */
   async #learnLimits(topic: string): Promise<void> {
     try {
       this.#limits.set(topic, await limitsOf(topic, this.#admin))
@@ -189,7 +196,7 @@ export class Outputs {
     }
   }
 
-  /** As `flush`, for the records of `addLast`: those before them must be acknowledged. */
+  /** Sends and flushes the records from `addLast`. All earlier records must already be acknowledged. */
   async flushLast(): Promise<void> {
     const last = this.#last
     this.#last = []

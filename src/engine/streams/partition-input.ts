@@ -1,6 +1,6 @@
 /**
- * One partition that a task reads, record by record. A record counts as read once it was taken: so the
- * reader's position is always the offset at which another process would have to go on.
+ * Iterates over one input partition, record by record. The reader's position advances only when a record is taken, so
+ * it is always the offset at which another process would resume.
  */
 import { offset } from '../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../core/client/partition-reader.ts'
@@ -18,7 +18,7 @@ interface OpenBatch {
   readonly records: BatchIterator<Uint8Array, Uint8Array | undefined>
 }
 
-/** A partition, and its next record. */
+/** A partition reader with its current decoded batch. */
 export class PartitionInput {
   readonly reader: PartitionReader
   readonly #reading: Reading
@@ -27,7 +27,7 @@ export class PartitionInput {
   #open: OpenBatch | undefined
   #next: ConsumedBytes | undefined
 
-  /** With `schemas` a batch is opened only when the schemas of its records are known. */
+  /** With `schemas`, a batch is opened only after the schemas of its records have been loaded. */
   constructor(reading: Reading, reader: PartitionReader, schemas?: SchemaSides) {
     this.#schemas = schemas
     this.reader = reader
@@ -35,23 +35,23 @@ export class PartitionInput {
     this.#topic = topic(reader.topic)
   }
 
-  /** True when a batch has arrived that was not opened yet: `refill` opens it. */
+  /** True if a fetched batch is waiting for `refill` to open it. */
   isWaiting(): boolean {
     return this.peek() === undefined && this.reader.peek() !== undefined
   }
 
-  /** True when the partition has no more records, by its leader's latest answer. */
+  /** True if the partition has no more records, according to the latest fetch response. */
   isAtEnd(): boolean {
-    // A leader that has nothing for the reader says no more than that: its high watermark stays unknown.
+    // A leader with no new records may report nothing else, so the high watermark can be unknown.
     return !this.reader.isBehind && this.reader.peek() === undefined
   }
 
-  /** The next record, if its batch is open. */
+  /** Returns the next record without consuming it, if its batch is open. */
   peek(): ConsumedBytes | undefined {
     const open = this.#open
     if (open === undefined) return undefined
     if (open.generation !== this.reader.generation) {
-      this.#open = undefined // the offset was deleted, and reading went on at another one
+      this.#open = undefined // the offset was deleted, and the reader was reset to another one
       this.#next = undefined
       return undefined
     }
@@ -64,7 +64,7 @@ export class PartitionInput {
     return this.#next
   }
 
-  /** Takes the next record, which then counts as read. */
+  /** Consumes the record that `peek` returned. */
   take(): void {
     const record = this.#next
     if (record === undefined) return
@@ -87,7 +87,7 @@ export class PartitionInput {
   }
 }
 
-/** The record as operators get it. One without a timestamp gets 0. */
+/** Converts a consumed record to the form that operators receive. A missing timestamp becomes 0. */
 export function bytesRecordOf(record: ConsumedBytes): BytesRecord {
   const { key, value } = record.raw()
   return { key, value, timestampMs: Math.max(0, record.timestampMs), headers: record.headers }

@@ -1,8 +1,9 @@
 /**
- * At least once: writes the records of a process without transactions. When the group goes on without the
- * process, records that wait for their leaders are dropped: sent later, they would replace newer rows in the
- * changelogs of tasks that run elsewhere by then. So would records that the tasks write before they have ended
- * here, which are dropped as well.
+ * Writes a thread's records without transactions, for at-least-once processing.
+ *
+ * When the group fences this member, its unacknowledged records are dropped. If sent later, they could overwrite newer
+ * changelog records from the tasks' new owners. Records that the tasks write before they are closed here are dropped
+ * for the same reason.
  */
 import { type Producer } from '../client/producer.ts'
 import { type ProducerRecord } from '../client/records.ts'
@@ -15,7 +16,7 @@ export class PlainWriter implements OutputWriter {
   /** True from `drop` to `resume`. */
   #isDropping = false
   #isClosing = false
-  /** Ends the calls that wait for `#producer` when its records are dropped. */
+  /** Aborts the calls that are waiting on `#producer` when its records are dropped. */
   #dropping = new AbortController()
 
   constructor(newProducer: () => Producer) {
@@ -23,7 +24,7 @@ export class PlainWriter implements OutputWriter {
     this.#producer = newProducer()
   }
 
-  /** As `Producer.sendMany`. */
+  /** See `Producer.sendMany`. */
   async sendMany(
     topic: BytesTopic,
     records: readonly ProducerRecord<Uint8Array, Uint8Array | undefined>[],
@@ -38,22 +39,22 @@ export class PlainWriter implements OutputWriter {
     await this.#unlessDropped(async (producer, signal) => producer.flush({ signal }))
   }
 
-  /** Sends nothing more of what is not acknowledged, and nothing at all until `resume`. */
+  /** Drops all unacknowledged records, and discards new ones until `resume`. */
   async drop(): Promise<void> {
     this.#isDropping = true
     const dropped = this.#producer
     if (!this.#isClosing) this.#producer = this.#newProducer()
     this.#dropping.abort()
     this.#dropping = new AbortController()
-    await dropped.close({ timeoutMs: 0 }).catch(() => undefined) // it tells of the dropped records
+    await dropped.close({ timeoutMs: 0 }).catch(() => undefined) // `close` rejects because of the dropped records
   }
 
-  /** The tasks whose records were dropped have ended: what comes now is sent. */
+  /** Resumes sending. Call it once the tasks whose records were dropped have been closed. */
   resume(): void {
     this.#isDropping = false
   }
 
-  /** Sends what is left, unless `drop` comes meanwhile. */
+  /** Sends the remaining records, unless `drop` is called in the meantime. */
   async close(): Promise<void> {
     this.#isClosing = true
     await this.#producer.close({ signal: this.#dropping.signal })

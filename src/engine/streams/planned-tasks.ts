@@ -1,4 +1,4 @@
-/** The types of an application's task plan. `task-plan.ts` builds it. */
+/** The types of an application's task plan: its tasks and their topics. `task-planner.ts` builds the plan. */
 import { type TopicId } from '../../base/id.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
@@ -8,7 +8,7 @@ import { type Deadline } from '../client/waiting.ts'
 import { type AppSchemas } from './app-schemas.ts'
 import { type TopicLimits } from './topic-limits.ts'
 
-/** A topic, with the name that operators use and the one that it has in the cluster. */
+/** A topic, with its name in the topology (`name`) and in the cluster (`fullName`). */
 export interface TaskTopic {
   readonly name: string
   readonly fullName: string
@@ -22,26 +22,26 @@ export interface PlannedTask {
   readonly id: string
   readonly part: Subtopology
   readonly partition: number
-  /** The topics that it reads, each in this partition. */
+  /** The task's source topics. It reads `partition` of each. */
   readonly topics: readonly TaskTopic[]
-  /** Its stores, and the changelog of each. */
+  /** The changelog topic of each of the task's stores. */
   readonly changelogs: ReadonlyMap<StoreSpec, TaskTopic>
 }
 
-/** All tasks, and the topic by which they are shared out. */
+/** All tasks of an application. Other modules identify a task by its index in `tasks`. */
 export interface TaskPlan {
   readonly tasks: readonly PlannedTask[]
   /**
-   * A topic with one partition for each task: whom the group gives partition 5 runs task 5, and answers what
-   * is asked there.
+   * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member
+   * that is assigned partition 5 runs task 5.
    */
   readonly tasksTopic: TaskTopic
   readonly globalTopics: readonly TaskTopic[]
-  /** The limits of the topics that tasks write, changelogs included, by the topics' names in the cluster. */
+  /** The limits of the output and changelog topics, by full name. */
   readonly limits: ReadonlyMap<string, TopicLimits>
-  /** The name in the cluster of a topic that operators name. */
+  /** Maps a topic's name in the topology to its name in the cluster. */
   readonly fullNameOf: (topic: string) => string
-  /** Absent when no serde of the topology has a schema. */
+  /** Absent if no serde of the topology uses a schema. */
   readonly schemas?: AppSchemas
 }
 
@@ -50,6 +50,6 @@ export interface PlanParts {
   readonly admin: Admin
   readonly applicationId: string
   readonly deadline: Deadline
-  /** The topic of all dead letters. Absent when a function chooses one for each. */
+  /** The dead-letter topic. Undefined if there is none, or if `onError` chooses one per record. */
   readonly deadLetter: string | undefined
 }

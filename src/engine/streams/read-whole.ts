@@ -1,4 +1,4 @@
-/** Reads partitions from their beginning to the end that they have now: global tables are filled so. */
+/** Reads partitions from their start to a given end offset. Used to load global tables. */
 import { partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { type Reading } from '../client/reading.ts'
@@ -11,7 +11,7 @@ import { type SchemaSides } from '../client/schemas/reading.ts'
 
 const earliest = { type: 'earliest' } as const
 
-/** A partition to read, and the function that takes its records. */
+/** A partition to read, and the callback that receives its records. */
 export interface WholePartition {
   readonly topic: string
   readonly partition: number
@@ -20,7 +20,7 @@ export interface WholePartition {
   readonly take: (record: FailedRecord) => void
 }
 
-/** Resolves when all records were taken, with the inputs, which are at the end then. Rejects when `signal` aborts. */
+/** Resolves with the inputs once each has reached its end offset. Rejects if `signal` aborts. */
 export async function readWhole(
   reading: Reading,
   partitions: readonly WholePartition[],
@@ -48,7 +48,7 @@ export async function readWhole(
   return inputs.map(({ input }) => input)
 }
 
-/** Takes the records of the next batch. */
+/** Consumes the records of the next batch. */
 async function takeAll(input: PartitionInput, whole: WholePartition, turns: Turns): Promise<void> {
   await input.refill()
   for (let record = input.peek(); record !== undefined; record = input.peek()) {

@@ -1,7 +1,7 @@
 /**
- * A task that runs: its machine, the partitions that it reads, and its stores. Of the next records of all its
- * partitions, the oldest is processed first; if a partition is known to have more, the task waits for it
- * (KIP-695).
+ * An active task: a `Task` from `core/topology`, connected to its input partitions, its stores and the record
+ * collector. Among the next records of its partitions, the oldest is processed first. If a partition has no buffered
+ * record but is known to have more, the task waits for it (KIP-695).
  */
 import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
@@ -29,7 +29,9 @@ import { type TaskState } from './task-state.ts'
 import { TransactionUndone } from './transactional-writer.ts'
 
 const earliest = { type: 'earliest' } as const
-/** A step ends when it has read or written so many records: the producer then finds them in the processor's cache. */
+/**
+ * A step ends after reading or writing this many records, so that they are still in the CPU cache when they are sent.
+ */
 const stepRecordCountMax = 256
 
 interface Source {
@@ -50,11 +52,11 @@ export class RunningTask {
   #recordCount = 0
   #failedCount = 0
   readonly #leftOut: LeftOut
-  /** The record that is being processed. */
+  /** The record being processed. */
   #current: FailedRecord | undefined
   /**
-   * The latest time of day at which it began to work, for the limits of topics: a clock that is set back must not
-   * have records refused that are not ahead.
+   * The highest wall-clock time seen at the start of a step, used to check topics' timestamp limits. A clock that steps
+   * backward must not make valid records look like future ones.
    */
   #latestMs: number
 
@@ -107,7 +109,7 @@ export class RunningTask {
         topic,
         input: new PartitionInput(host.reading, reader, plan.schemas?.ofSource(topic.fullName)),
         partition: new GroupPartition(reader, topic.id, {
-          commit: async () => Promise.resolve(false), // the whole task is committed at once
+          commit: async () => Promise.resolve(false), // the task commits all of its partitions together
           marked: () => undefined,
           metadata: () => progress.metadataFor(topic),
         }),
@@ -115,7 +117,7 @@ export class RunningTask {
     })
   }
 
-  /** Goes on with a copy of the stores, once that has everything. */
+  /** Finishes restoring the stores, then creates the task. */
   static async begin(
     copy: StoreCopy,
     changelogs: ReadonlyMap<StoreSpec, CheckedChangelog>,
@@ -138,25 +140,25 @@ export class RunningTask {
     }
   }
 
-  /** Where its changelogs end now: `save` may be told once the commit is done. */
+  /** Fetches the end offsets of the task's changelogs, to pass to `save` after the commit. */
   async ends(signal: AbortSignal): Promise<ChangelogEnds> {
     return changelogEnds(this.planned, this.#host, signal)
   }
 
   /**
-   * Keeps what the stores wrote, which the changelogs have by now. With `ends` the next start need not read
-   * them again up to there.
+   * Marks the stores' writes as committed, now that the changelogs have them. With `ends`, it also writes a checkpoint,
+   * from which the next start resumes restoration.
    */
   async save(ends: ChangelogEnds | undefined): Promise<void> {
     await this.state.save(ends)
   }
 
-  /** The partitions that the task reads, for the group's commits. */
+  /** Returns the task's input partitions, for offset commits. */
   partitions(): readonly GroupPartition[] {
     return this.#sources.map(({ partition }) => partition)
   }
 
-  /** Begins to read where the application stopped, or at the beginning. */
+  /** Starts fetching from the committed offsets, or from the earliest offset where there is none. */
   start(offsets: readonly InputOffset[]): void {
     for (const { topic, input, partition } of this.#sources) {
       const committed = offsets.find(({ topicId }) => topicId === topic.id)
@@ -169,7 +171,7 @@ export class RunningTask {
     }
   }
 
-  /** The records of the application's own topics that are read and committed: those below `before`. */
+  /** Returns the committed offsets in repartition topics. Records below `before` can be deleted. */
   finished(): readonly {
     readonly topic: string
     readonly partition: number
@@ -181,7 +183,6 @@ export class RunningTask {
     })
   }
 
-  /** How it is doing. */
   metrics(): TaskMetrics {
     const lags = this.#sources.map(({ input: { reader } }) => {
       return (reader.highWatermark ?? 0) - (reader.position ?? 0)
@@ -196,13 +197,13 @@ export class RunningTask {
     }
   }
 
-  /** Reads no more, and closes the stores. */
+  /** Stops fetching and closes the stores. */
   async close(): Promise<void> {
     for (const { input } of this.#sources) this.#host.reading.fetcher.remove(input.reader)
     await this.state.close()
   }
 
-  /** True when `work` has something to do. */
+  /** True if `process` can make progress. */
   isReady(): boolean {
     const inputs = this.#sources.map(({ input }) => input)
     if (inputs.some((input) => input.isWaiting())) return true
@@ -212,7 +213,9 @@ export class RunningTask {
     )
   }
 
-  /** Processes one step of records, fewer when the event loop is due, and makes the calls that are due by the wall clock. */
+  /**
+   * Processes one step of records, or fewer if the event loop needs a turn, then runs the due wall-clock punctuations.
+   */
   async work(turns: Turns): Promise<void> {
     for (const { input } of this.#sources) if (input.isWaiting()) await input.refill()
     const nowMs = this.#host.wallMs()
@@ -236,7 +239,7 @@ export class RunningTask {
     this.punctuate()
   }
 
-  /** Makes the calls that are due by the wall clock. */
+  /** Runs the wall-clock punctuations that are due. */
   punctuate(): void {
     const nowMs = this.#host.wallMs()
     if (!this.task.isPunctuationDue(nowMs)) return
@@ -251,7 +254,7 @@ export class RunningTask {
     }
   }
 
-  /** Writes the changed rows of its stores. Throws `TransactionUndone` when one cannot be written. */
+  /** Flushes the stores. Throws `TransactionUndone` if a row cannot be written. */
   commit(): void {
     try {
       this.task.commit()
@@ -263,7 +266,7 @@ export class RunningTask {
       for (const { partition } of this.#sources) partition.committed = undefined
   }
 
-  /** Writes the rows that one record has changed. Throws the first error after it has written all others. */
+  /** Flushes the rows that one record changed. If some fail, it writes all others and then throws the first error. */
   #commitEach(): void {
     const failures: unknown[] = []
     for (let isDone = false; !isDone;) {
@@ -279,7 +282,7 @@ export class RunningTask {
   }
 
   #failed(error: unknown, record: FailedRecord | undefined): void {
-    // The next record would meet a failing disk too: no record is skipped for it.
+    // A disk fault would affect the next record too, so it is never a reason to skip a record.
     const fault = causesOf(error).find((cause) => cause instanceof StorageFault)
     if (fault !== undefined) throw fault
     if (!isOfRow(error) || this.#isCareful) {
@@ -288,13 +291,13 @@ export class RunningTask {
       this.#leftOut.failed(error, record)
       return
     }
-    // Several records may have changed the row. They are processed again, and the one that spoils it is found.
+    // Several records may have changed the row. Reprocess them with a flush after each one to find the culprit.
     this.#host.careful.add(this.planned.id)
     const cause = new SluiceError('INVALID_RECORD', String(error), { cause: error })
     throw new TransactionUndone('a row cannot be written', { cause })
   }
 
-  /** The time of the event in the next record of a partition, which is asked for once. */
+  /** Returns the event time of a partition's next record. The result is cached, so the extractor runs once here. */
   #timeOf(source: Source, record: FailedRecord): number {
     if (source.next?.record !== record) {
       const timeMs = this.task.timeOf(source.topic.name, bytesRecordOf(record), this.#host.wallMs())
@@ -303,7 +306,10 @@ export class RunningTask {
     return source.next.timeMs
   }
 
-  /** The partition whose record is next; undefined while a partition without a record may still get an older one. */
+  /**
+   * Returns the partition with the oldest next record, or undefined while an empty one may still deliver an older
+   * record.
+   */
   #oldest(): Source | undefined {
     if (this.#sources.length === 1) return this.#sources[0]
     let oldest: Source | undefined
@@ -320,19 +326,19 @@ export class RunningTask {
   }
 }
 
-/** True when a row of a store is to blame. */
+/** True if the error was caused by a store row that could not be written. */
 function isOfRow(error: unknown): boolean {
   return causesOf(error).some(
     (cause) => cause instanceof RowTooLargeError || cause instanceof RowRefusedError,
   )
 }
 
-/** An error and its causes: it may have passed several operators. */
+/** Returns an error and its chain of causes, since it may have been wrapped on its way through the operators. */
 function causesOf(error: unknown): readonly unknown[] {
   return error instanceof Error ? [error, ...causesOf(error.cause)] : []
 }
 
-/** A topic that gets records; its name is put together once, not for each of them. */
+/** An output topic. It is cached so that the full name is not rebuilt for every record. */
 interface SinkTopic {
   readonly topic: string
   readonly limits: TopicLimits | undefined

@@ -1,16 +1,22 @@
-/** The copies of stores that this process keeps for tasks of others, so that it can take them over at once. */
+/**
+ * Manages this process's standby tasks. A standby keeps a replica of the stores of a task that runs elsewhere, so that
+ * failover needs almost no restoration.
+ */
 import { Bell } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type StoreCopy, type StoreProgress } from './store-copy.ts'
 
-/** `reading`: it follows the changelogs. `ending`: it is told to stop. `over`: whoever ended it may have the copy. */
+/**
+ * Phases: `reading` follows the changelogs, `ending` has been asked to stop, and `over` has stopped, so that the caller
+ * can take the restorer.
+ */
 interface Standby {
   phase: 'reading' | 'ending' | 'over'
   readonly abort: AbortController
   copy: StoreCopy | undefined
 }
 
-/** Tasks are known by their place in the plan. */
+/** Tasks are identified by their index in the plan. */
 export class Standbys {
   readonly #lifecycle: Lifecycle
   readonly #open: (task: number, signal: AbortSignal) => Promise<StoreCopy>
@@ -25,12 +31,12 @@ export class Standbys {
     this.#open = open
   }
 
-  /** The tasks whose stores are copied here, and how far each copy is; undefined until that is known. */
+  /** Returns the restoration progress of each standby task. It is undefined until the end offsets are known. */
   progress(): ReadonlyMap<number, StoreProgress | undefined> {
     return new Map(Array.from(this.#kept, ([task, { copy }]) => [task, copy?.progress]))
   }
 
-  /** Begins copies for `tasks`, and ends all others except those that are about to be taken. */
+  /** Starts standbys for `tasks` and stops all others, except those that are about to become active. */
   keep(tasks: ReadonlySet<number>, aboutToRun: ReadonlySet<number>): void {
     for (const [task, standby] of this.#kept) {
       if (tasks.has(task) || aboutToRun.has(task) || standby.phase !== 'reading') continue
@@ -44,12 +50,12 @@ export class Standbys {
     }
   }
 
-  /** The copy, which the caller goes on with or closes; undefined when there is none. */
+  /** Stops a standby and returns its restorer, which the caller must finish or close. Undefined if there is none. */
   async take(task: number): Promise<StoreCopy | undefined> {
     const standby = this.#kept.get(task)
     if (standby === undefined) return undefined
     if (standby.phase !== 'reading') {
-      await this.#changed.until(() => this.#kept.get(task) !== standby) // its files are closed then
+      await this.#changed.until(() => this.#kept.get(task) !== standby) // its files are closed by then
       return undefined
     }
     const copy = await this.#end(standby)
@@ -57,7 +63,7 @@ export class Standbys {
     return copy
   }
 
-  /** Closes every copy. */
+  /** Closes all standbys. */
   async close(): Promise<void> {
     for (const task of [...this.#kept.keys()]) await (await this.take(task))?.close()
   }

@@ -1,6 +1,7 @@
 /**
- * Claims the folder for an application's stores: one process at a time may use it, and one cluster. A small
- * database in the folder ensures both: the host lets only one process open it, and it names the cluster.
+ * Locks an application's state directory, like `StateDirectory` in Kafka Streams. Only one process at a time may use
+ * the directory, and only for one cluster. A small database in it enforces both rules: the operating system lets only
+ * one process open it, and it stores the cluster ID.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -10,7 +11,7 @@ import { type RowMemory } from './disk-state.ts'
 
 const clusterKey = utf8('cluster')
 
-/** The databases of an application's tasks: how to open them, their folder, and the memory for their rows. */
+/** Where an application's task databases are, how to open them, and the memory budget for their rows. */
 export interface StateFolder extends KeyValueStores {
   readonly folder: string
   readonly memory: RowMemory
@@ -22,7 +23,7 @@ interface FolderOptions {
   readonly cachedBytesMax: number
 }
 
-/** Undefined when the stores are in memory. */
+/** Returns undefined if the stores are in memory. */
 export function stateFolderOf(
   stores: KeyValueStores | undefined,
   { stateDir, applicationId, cachedBytesMax }: FolderOptions,
@@ -33,8 +34,8 @@ export function stateFolderOf(
 }
 
 /**
- * Claims the folder until the result is closed. Throws `INVALID_ARGUMENT` if another process has it, or
- * another cluster's stores are in it.
+ * Locks the directory until the result is closed. Throws `INVALID_ARGUMENT` if another process holds the lock, or if
+ * the directory belongs to another cluster.
  */
 export async function claimStateFolder(
   stores: Pick<KeyValueStores, 'open'>,

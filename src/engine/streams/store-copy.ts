@@ -1,7 +1,7 @@
 /**
- * The stores of a task as their changelogs have them: what a task begins with. A process that does not run
- * the task may keep such a copy up to date, so that the task goes on there at once when its own process is
- * gone.
+ * Restores a task's stores from their changelogs, like `StoreChangelogReader` in Kafka Streams. Every active task
+ * starts from a finished restorer. A standby task keeps one running, so that it can take over immediately when the
+ * task's owner fails.
  */
 import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
@@ -20,16 +20,16 @@ import { memoryState, type TaskState } from './task-state.ts'
 
 const earliest = { type: 'earliest' } as const
 
-/** Where the changelogs of a task end. */
+/** The end offset of each of a task's changelogs. */
 export type ChangelogEnds = ReadonlyMap<StoreSpec, number>
 
-/** Sums over the changelogs of a task. */
+/** The restored offsets and the end offsets, each summed over a task's changelogs. */
 export interface StoreProgress {
   readonly offset: number
   readonly end: number
 }
 
-/** The stores of one task, and how far they are in their changelogs. */
+/** The stores of one task, and their positions in their changelogs. */
 export class StoreCopy {
   readonly planned: PlannedTask
   readonly #host: TaskHost
@@ -64,7 +64,7 @@ export class StoreCopy {
     this.#freshness = new CatchUp(readers, Math.min(host.wallMs(), state.checkpointAtMs))
   }
 
-  /** Opens what this process has of the stores, and begins to read the rest. */
+  /** Opens the task's local state and starts fetching each changelog from its checkpoint. */
   static async open(planned: PlannedTask, host: TaskHost, signal: AbortSignal): Promise<StoreCopy> {
     const ends = await changelogEnds(planned, host, signal)
     const state = await openState(planned, host, ends)
@@ -80,14 +80,14 @@ export class StoreCopy {
   }
 
   /**
-   * True once the copy has been behind for so long that the changelogs may have dropped tombstones which it has not
-   * read. It saves nothing from then on, so its checkpoint is too old as well, and the next copy begins empty.
+   * True once restoration has been behind for so long that compaction may have removed tombstones that it has not read.
+   * Nothing is saved from then on, so the checkpoint expires too and the next restorer starts empty.
    */
   get isOutdated(): boolean {
     return this.#freshness.isOutdated
   }
 
-  /** Keeps the stores up to date until `signal` aborts, or the copy is outdated. */
+  /** Keeps the stores up to date until `signal` aborts or the restorer is outdated. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#take()
@@ -96,20 +96,20 @@ export class StoreCopy {
     }
   }
 
-  /** Takes what the changelogs hold by now, and gives the stores: the copy is over. */
+  /** Restores up to the current end offsets and returns the stores. The restorer cannot be used afterward. */
   async finish(signal: AbortSignal): Promise<TaskState> {
     if (await this.#catchUp(signal)) return this.#state
     await this.close()
     return (await StoreCopy.open(this.planned, this.#host, signal)).finish(signal)
   }
 
-  /** Makes the stores ready for their task. False when the copy is outdated. */
+  /** Catches up and prepares the stores for their task. Returns false if the restorer is outdated. */
   async #catchUp(signal: AbortSignal): Promise<boolean> {
     try {
       const ends = await changelogEnds(this.planned, this.#host, signal)
       const isBehind = (): boolean =>
         [...this.#inputs].some(([store, { reader }]) => {
-          reader.peek() // passes over batches without records
+          reader.peek() // skips batches without records
           return (reader.position ?? -1) < (ends.get(store) ?? 0)
         })
       for (;;) {
@@ -120,7 +120,7 @@ export class StoreCopy {
         if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
       }
       this.#stopReading()
-      // A newer process may have written rows by a schema that this one has not met.
+      // A newer process may have written rows with a schema that this one has not loaded.
       const { schemas } = this.#host.plan
       if (schemas !== undefined) await schemas.learnOwn(signal)
       await this.#state.prepare()
@@ -131,7 +131,7 @@ export class StoreCopy {
     }
   }
 
-  /** How far it is in its changelogs, and where they end, as sums of offsets; undefined until the leaders have said. */
+  /** The restoration progress, or undefined until every leader has reported its high watermark. */
   get progress(): StoreProgress | undefined {
     let offset = 0
     let end = 0
@@ -144,7 +144,7 @@ export class StoreCopy {
     return { offset, end }
   }
 
-  /** Nobody wants it any more. */
+  /** Stops restoring and closes the stores. */
   async close(): Promise<void> {
     this.#stopReading()
     await this.#state.close()
@@ -158,7 +158,7 @@ export class StoreCopy {
     return [...this.#inputs.values()].some((input) => input.isWaiting())
   }
 
-  /** Takes the changes that have arrived. */
+  /** Applies the changelog records that have been fetched. */
   async #take(): Promise<void> {
     const failure = this.#host.restoring.fetcher.takeFailure()
     if (failure !== undefined) throw failure
@@ -182,7 +182,7 @@ export class StoreCopy {
     await this.#state.save(this.#positions(), this.#freshness.completeAtMs)
   }
 
-  /** Looks at the first record that says what its store held. */
+  /** Checks the store's format against the first record that has a format header. */
   #check(store: StoreSpec, record: FailedRecord): void {
     if (this.#checked.has(store)) return
     const held = holderOf(record)
@@ -195,7 +195,7 @@ export class StoreCopy {
   }
 }
 
-/** Asks where the changelogs of a task end. */
+/** Fetches the end offsets of a task's changelogs. */
 export async function changelogEnds(
   { changelogs, partition }: PlannedTask,
   host: TaskHost,

@@ -1,6 +1,7 @@
 /**
- * Knows how far this process's stores are in their changelogs, also the stores on its disk whose tasks run
- * elsewhere. The coordinator hears it and gives tasks to the processes that have their stores.
+ * Tracks the changelog offsets of this process's stores, including stores on disk whose tasks run elsewhere. Heartbeats
+ * report these task offsets (KIP-1071), so that the coordinator can assign each task to a process that already has its
+ * state.
  */
 import { type TaskOffset } from '../../core/api/streams-groups.ts'
 import { partitionIndex } from '../../base/id.ts'
@@ -10,26 +11,26 @@ import { storedOffset } from './disk-state.ts'
 import { type ChangelogEnds, type StoreProgress } from './store-copy.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 
-/** Databases that are looked at together when the process starts. */
+/** The number of databases that are opened concurrently at startup. */
 const openCountMax = 8
 
-/** The offsets that a heartbeat tells. */
+/** The offsets that a heartbeat reports. */
 export interface ToldOffsets {
   readonly taskOffsets: readonly TaskOffset[]
   readonly taskEndOffsets: readonly TaskOffset[]
 }
 
-/** Tasks are known by their place in the plan. */
+/** Tasks are identified by their index in the plan. */
 export class StorePositions {
   readonly #tasks: readonly PlannedTask[]
-  /** How far the stores of each task are, as the sum of the offsets in its changelogs. */
+  /** The sum of each task's changelog offsets. */
   readonly #offsets = new Map<number, number>()
 
   constructor(tasks: readonly PlannedTask[]) {
     this.#tasks = tasks
   }
 
-  /** Looks which stores are on the disk from the last time. To be called before any task begins. */
+  /** Reads the checkpoints that an earlier run left on disk. Call this before any task starts. */
   async load(
     { open, folder }: { readonly open: KeyValueStores['open']; readonly folder: string },
     wallMs: () => number,
@@ -42,23 +43,23 @@ export class StorePositions {
     })
   }
 
-  /** The stores of a task include its changelogs up to these offsets. */
+  /** Records that a task's stores are complete up to these changelog offsets. */
   reached(task: number, ends: Iterable<number>): void {
     if ((this.#tasks[task]?.changelogs.size ?? 0) > 0) this.#offsets.set(task, sumOf(ends))
   }
 
-  /** True when the changelogs of a task end elsewhere than its stores are known to reach. False without `ends`. */
+  /** True if a task's changelog end offsets differ from its tracked offsets. False if `ends` is undefined. */
   isBehind(task: number, ends: ChangelogEnds | undefined): boolean {
     if (ends === undefined || ends.size === 0) return false
     return sumOf(ends.values()) !== (this.#offsets.get(task) ?? 0)
   }
 
-  /** The stores of a task are gone from here. */
+  /** Forgets a task whose stores no longer exist in this process. */
   forget(task: number): void {
     this.#offsets.delete(task)
   }
 
-  /** With the copies that are being filled. */
+  /** Returns the offsets for a heartbeat, including the progress of the standby tasks. */
   told(copies: ReadonlyMap<number, StoreProgress | undefined>): ToldOffsets {
     const offsets = new Map(this.#offsets)
     const ends = new Map<number, number>()

@@ -1,4 +1,7 @@
-/** Looks into the store of one task, and writes what it finds as text for other processes. */
+/**
+ * Runs an interactive query against the store of one task. Also encodes queries and results as JSON, so that they can
+ * be sent between processes.
+ */
 import { compareBytes } from '../../base/bytes.ts'
 import { type Windowed } from '../../base/serde.ts'
 import { bytesFromText, textFromBytes } from '../../core/topology/stores/order-text.ts'
@@ -12,27 +15,30 @@ import { StorageFault } from '../ports/fault.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 import { type TaskState } from './task-state.ts'
 
-/** Rows that are asked for: keys as bytes, times both included. */
+/** A query for rows. Keys are serialized, and all ranges are inclusive. */
 export interface StoreQuery {
-  /** Reads this key alone; absent: all keys, or those from `fromKey` to `toKey`. */
+  /** The key to look up. If absent, the query scans all keys, or those from `fromKey` to `toKey`. */
   readonly key?: Uint8Array
   readonly fromKey?: Uint8Array
   readonly toKey?: Uint8Array
-  /** When windows start. */
+  /** The range of window start times. */
   readonly fromMs: number
   readonly toMs: number
 }
 
-/** A task that has the store. */
+/** A task whose stores can be queried. */
 export interface StoreHolder {
   readonly task: Task
   readonly state: TaskState
 }
 
-/** A store that others than its operator may read. */
+/** A store that is not internal to its operator. */
 export type ReadableStore = StoreSpec & { readonly serdes: StoreSerdes }
 
-/** Finds rows of a store: a single key as it is now, several as of the last commit. Undefined when the task ends here meanwhile. */
+/**
+ * Runs a query. A key lookup sees the current state, and a scan sees the last commit. Returns undefined if the task is
+ * closed during the query.
+ */
 export async function findRows(
   holder: StoreHolder,
   spec: ReadableStore,
@@ -67,13 +73,13 @@ async function rowsOf(
   return found
 }
 
-/** The bytes of a row's key, without its window. */
+/** Serializes a row's key, without its window. */
 export function keyBytes(spec: ReadableStore, row: StoreRow): Uint8Array {
   const key = windowOf(spec, row)?.key ?? row.key
   return spec.serdes.key.serialize(key) ?? new Uint8Array(0)
 }
 
-/** `store` and a query as text. */
+/** Encodes a store name and a query as JSON. */
 export function writeQuery(store: string, { key, fromKey, toKey, ...times }: StoreQuery): string {
   const texts = [key, fromKey, toKey].map((bytes) =>
     bytes === undefined ? null : textFromBytes(bytes),
@@ -83,7 +89,7 @@ export function writeQuery(store: string, { key, fromKey, toKey, ...times }: Sto
 
 function readQuery(text: string): { readonly store: string; readonly query: StoreQuery } {
   type Written = [string, string | null, string | null, string | null, number, number]
-  const [store, key, fromKey, toKey, fromMs, toMs] = JSON.parse(text) as Written // by `writeQuery`
+  const [store, key, fromKey, toKey, fromMs, toMs] = JSON.parse(text) as Written // written by `encodeQuery`
   return {
     store,
     query: {
@@ -96,7 +102,10 @@ function readQuery(text: string): { readonly store: string; readonly query: Stor
   }
 }
 
-/** The rows that another process asks a task for, as text; undefined when the task or its store is not there. */
+/**
+ * Runs an encoded query from another process and returns the encoded rows. Returns undefined if this process does not
+ * have the task or its store.
+ */
 export async function answerQuery(
   holder: (StoreHolder & { readonly planned: Pick<PlannedTask, 'changelogs'> }) | undefined,
   text: string,
@@ -104,7 +113,7 @@ export async function answerQuery(
   const { store, query } = readQuery(text)
   const spec = [...(holder?.planned.changelogs.keys() ?? [])].find(({ name }) => name === store)
   if (holder === undefined || spec?.serdes === undefined) return undefined
-  const readable = spec as ReadableStore // it has serdes
+  const readable = spec as ReadableStore // checked above: the store has serdes
   const rows = await findRows(holder, readable, query)
   return rows && writeRows(readable, rows)
 }
@@ -142,7 +151,10 @@ export function readRows({ serdes }: ReadableStore, text: string): readonly Stor
   })
 }
 
-/** The key of a row in a store of windows, which are the stores that forget. */
+/**
+ * Returns a row's windowed key, or undefined for an unwindowed store. Among queryable stores, only window stores have a
+ * retention.
+ */
 function windowOf(
   { retentionMs }: ReadableStore,
   { key }: StoreRow,

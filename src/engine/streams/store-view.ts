@@ -1,4 +1,7 @@
-/** Queries: reads the stores of an application's tasks, in whatever process they run. */
+/**
+ * Interactive queries. Routes each query to the tasks that own the store, whether they run in this process or in
+ * another one.
+ */
 import { compareBytes } from '../../base/bytes.ts'
 import { partitionOfKey } from '../../core/client/murmur2.ts'
 import { type StoreRow, type StoreSpec } from '../../core/topology/stores/store.ts'
@@ -31,21 +34,20 @@ export interface StoreView<K, V> {
   readonly all: () => Promise<readonly StoreRow[]>
 }
 
-/** Where the tasks of an application are. */
+/** Locates the tasks of an application. */
 export interface StorePlaces {
   readonly planned: () => readonly PlannedTask[]
-  /** The stores of a task that runs in this process, by the task's index in the plan. */
+  /** Returns the task with this index in the plan, if it runs in this process. */
   readonly here: (task: number) => StoreHolder | undefined
-  /** The global tables, which every process has. */
+  /** Returns the global tables, which every process has. */
   readonly globals: () => StoreHolder | undefined
   readonly ask: (task: number, query: string) => Promise<string>
 }
 
 const anyTime = { fromMs: 0, toMs: Number.MAX_SAFE_INTEGER }
-/** Tasks of other processes that are asked at a time. */
+/** The maximum number of tasks that are queried concurrently. */
 const askedCountMax = 16
 
-/** The view of one store. */
 export function viewOf(store: StoreSpec, places: StorePlaces): StoreView<unknown, unknown> {
   if (!isReadable(store)) {
     throw new TopologyError(
@@ -98,7 +100,7 @@ async function findEverywhere(
   }
   const { key } = query
   if (key === undefined) return findIn(having)
-  // The partition that the key leads to has it, unless the topic was written with partitions of somebody's own choice.
+  // Try the key's default partition first. A source topic may have been written with a custom partitioner.
   const likely = having.filter(
     ([, { partition }]) => partition === partitionOfKey(key, having.length),
   )

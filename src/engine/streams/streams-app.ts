@@ -1,4 +1,7 @@
-/** Runs a topology on a cluster. This is the class that users see. */
+/**
+ * `StreamsApp`, the public class that runs a topology on a cluster, like `KafkaStreams`. It validates the options and
+ * delegates to an `AppRunner`.
+ */
 import { type Windowed } from '../../base/serde.ts'
 import { type GlobalKTable, type KTable } from '../../core/topology/builder/faces.ts'
 import { streamsDefaults } from '../../core/config/client-defaults.ts'
@@ -129,7 +132,7 @@ export class StreamsApp {
     try {
       await this.#runner.start(this.#ending.reject)
     } catch (cause) {
-      this.finished.catch(() => undefined) // the caller of `start` gets this error
+      this.finished.catch(() => undefined) // the caller of `start` receives this error
       this.#ending.reject(cause)
       throw cause
     }
@@ -138,6 +141,7 @@ export class StreamsApp {
 
 /** A `URL`: `new URL('./topology.ts', import.meta.url)`. */
 export interface ModuleUrl {
+  /** The URL of the module, as a string. */
   readonly href: string
 }
 
@@ -186,7 +190,7 @@ function runnerOf(
   })
 }
 
-/** Names a store: by its name, or by an operator or table that has one. */
+/** Identifies a store by its name, its handle or the table that it materializes. */
 type StoreOwner =
   | string
   | Pick<StoreSpec, 'name'>

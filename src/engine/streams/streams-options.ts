@@ -1,4 +1,4 @@
-/** The options of an application, and what it tells about records that fail. */
+/** The public options of `StreamsApp`, and the types of the events and failures that it reports. */
 import { type ConsumedRecord } from '../client/consumed-record.ts'
 import { type NamedTopic } from '../client/topic-handle.ts'
 import { type Admin } from '../client/admin.ts'
@@ -25,6 +25,7 @@ export interface StreamsFailure {
   readonly phase: 'read' | 'process' | 'write'
   /** Name of the operator, as in `describe()`. */
   readonly operator: string
+  /** The underlying error, such as the value that a serde or an operator function threw. */
   readonly error: unknown
   /** The input record. `undefined` if the operator was triggered by time instead of by a record. */
   readonly record: FailedRecord | undefined
@@ -40,6 +41,7 @@ export type FailureAnswer = 'fail' | 'skip' | { readonly deadLetter: NamedTopic 
 
 /** A change in this process's task assignment. */
 export interface StreamsEvent {
+  /** The event type. */
   readonly type: 'tasks-moved'
   /** IDs of the tasks newly assigned to this process, as subtopology and partition: `0_3`. */
   readonly taken: readonly string[]
@@ -104,9 +106,9 @@ export interface StreamsOptions {
   readonly onError?: FailureAnswer | ((failure: StreamsFailure) => FailureAnswer)
 }
 
-/** The options as `StreamsApp` hands them on to a thread. */
+/** The options that `StreamsApp` passes to a worker thread. */
 export interface ProcessStreamsOptions extends StreamsOptions {
-  /** The threads of one process have the same, so that none of them keeps copies for another. Default: one of its own. */
+  /** Shared by all threads of a process, so that no thread is a standby for another. Default: a random ID. */
   readonly processId?: string
 }
 

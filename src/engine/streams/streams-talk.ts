@@ -1,4 +1,7 @@
-/** The protocol of streams groups (KIP-1071), as the processes of an application speak it. */
+/**
+ * The member side of the streams rebalance protocol (KIP-1071). It builds StreamsGroupHeartbeat requests for
+ * `Membership`, and translates the assignments in the responses to task indexes.
+ */
 import { partitionIndex, type PartitionIndex } from '../../base/id.ts'
 import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
 import {
@@ -18,26 +21,26 @@ import { type ToldOffsets } from './store-positions.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 import { betweenTasksConfig, changelogConfig } from './task-plan.ts'
 
-/** The tasks of one process, by their place in the plan. */
+/** The tasks assigned to one member, as indexes in the plan. */
 export interface TaskShare {
   readonly active: ReadonlySet<number>
-  /** Tasks whose stores are copied here. */
+  /** The standby tasks, including the warm-up tasks. */
   readonly copied: ReadonlySet<number>
-  /** Those of them that come here once their copies have caught up. */
+  /** The warm-up tasks: standbys that become active here once they have caught up. */
   readonly warming: ReadonlySet<number>
 }
 
-/** Holds the tasks of a process. */
+/** Receives a member's assignments and reports the tasks that it owns. */
 export interface TaskHolder {
-  /** The tasks that run here, may at any moment, or are not let go of yet. */
+  /** Returns the active tasks: those that are assigned, and those that are revoked but not yet released. */
   readonly owned: () => ReadonlySet<number>
   readonly share: (tasks: TaskShare, recoveryLagMax: number) => void
   readonly lost: (why: Refusal) => void
-  /** The remarks of the coordinator in each answer. */
+  /** Receives the statuses in each heartbeat response. */
   readonly heard: (statuses: readonly StreamsStatus[]) => void
 }
 
-/** How a process introduces itself. */
+/** The member's metadata for its heartbeats. */
 export interface ProcessOptions {
   readonly topology: TopologySpec
   readonly tasks: readonly PlannedTask[]
@@ -52,7 +55,7 @@ export class StreamsTalk implements MemberTalk {
   readonly #holder: TaskHolder
   readonly #options: ProcessOptions
   readonly #places: ReadonlyMap<string, number>
-  /** Copies are let go of as soon as the coordinator says so: nobody waits for them. */
+  /** Standby tasks are reported as released as soon as they are revoked, because no other member waits for them. */
   #copies: Omit<TaskSets, 'active'> = { standby: [], warmup: [] }
   #toldOffsets = ''
   #hasShare = false
@@ -88,7 +91,7 @@ export class StreamsTalk implements MemberTalk {
     const { assignment, statuses, recoveryLagMax, ...answer } = outcome.value
     const take = (): boolean => {
       this.#holder.heard(statuses)
-      // The coordinator may hear a moment later than this process of the topics that the application has just made.
+      // The coordinator may learn of newly created internal topics slightly later than this process.
       const isEarly = !this.#hasShare && statuses.some(({ type }) => type.startsWith('missing-'))
       if (assignment !== undefined && !isEarly) this.#take(assignment, recoveryLagMax)
       return !isEarly
@@ -112,7 +115,7 @@ export class StreamsTalk implements MemberTalk {
     this.#holder.share(share, recoveryLagMax)
   }
 
-  /** Tasks that this process does not know came with a topic that has grown: they run when it is started anew. */
+  /** Ignores unknown tasks. They belong to partitions added since startup, and run after this process restarts. */
   #placesOf(lists: readonly TaskList[]): ReadonlySet<number> {
     const places = lists.flatMap(({ subtopologyId, partitions }) =>
       partitions.flatMap((partition) => this.#places.get(`${subtopologyId}_${partition}`) ?? []),

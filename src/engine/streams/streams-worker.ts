@@ -1,9 +1,12 @@
 /**
- * Runs the tasks that this process got, one after the other. One loop does everything, so no record is
- * processed while a commit is under way.
+ * The processing loop of one group member, like `StreamThread` in Kafka Streams. It starts and closes tasks as the
+ * assignment changes, runs them in turn, and commits. Because a single loop does all of this, no record is processed
+ * during a commit.
  *
- * Invariants: offsets are committed only after, or together with, all records that tasks wrote up to them; a
- * task is given up only after its commit; a task that may run elsewhere commits nothing.
+ * Invariants:
+ * - Offsets are committed only after, or together with, all records that the tasks wrote up to those offsets.
+ * - A task is released only after its commit.
+ * - A task that may already be running elsewhere commits nothing.
  */
 import { present } from '../../base/assert.ts'
 import { copyOf } from '../../base/copy-of.ts'
@@ -35,23 +38,23 @@ import { TaskMail } from './task-mail.ts'
 import { type TaskPlan } from './planned-tasks.ts'
 import { abortOthers, TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
 
-/** Steps of one task, of up to 256 records each, before it is the turn of the next task. */
+/** The number of steps, of up to 256 records each, that one task runs before the next task's turn. */
 const turnStepCountMax = 16
-const sliceMsMax = 20 // then heartbeats, timers and signals have their turn
-/** Readers of changelogs and of questions mostly wait: their fetches stay at the leaders for longer than those of tasks. */
+const sliceMsMax = 20 // then the loop yields to heartbeats, timers and signals
+/** Changelog and query readers are mostly idle, so they long-poll for longer than input readers do. */
 const patient = { ...consumerDefaults, fetchWaitMsMax: 5000 } as const
-/** Records of tasks wait up to 50 ms for others while a request is under way: with 5 ms brokers work a third more. */
+/** Records linger for up to 50 ms while a request is in flight. With 5 ms, the brokers do a third more work. */
 const writing = { ...producerDefaults, lingerMs: 50 } as const
-/** How late the calls of processors may be while no record arrives. */
+/** The longest sleep while no records arrive, and so the maximum delay of a wall-clock punctuation. */
 const idleMsMax = 100
 /**
- * A transaction is aborted when its process has been silent for so long. Until then, the new owner of its
+ * The coordinator aborts the transaction of an unresponsive process after this long. Until then, the new owner of its
  * tasks waits.
  */
 const transactionTimeoutMs = 10_000
-/** The application gives up when no transaction has committed for so long. */
+/** The application fails if no transaction has committed for this long. */
 const undoneMsMax = 120_000
-/** Pause between two looks at which records of the application's own topics can be deleted. */
+/** The interval between checkpoints, and between purges of processed records from repartition topics. */
 const forgetIntervalMs = 30_000
 
 export interface WorkerParts {
@@ -59,21 +62,21 @@ export interface WorkerParts {
   readonly topology: Topology
   readonly plan: TaskPlan
   readonly options: Required<ProcessStreamsOptions>
-  /** While it says true, no record is processed. */
+  /** No records are processed while this returns true. */
   readonly isPaused: () => boolean
 }
 
-/** The tasks of one process. */
+/** Runs the tasks of one group member. */
 export class StreamsWorker {
-  /** Rings when tasks have begun or ended here, and when the group has none for this process. */
+  /** Notified when a task starts or closes here, and when the group has no task for this member. */
   readonly changed = new Bell()
   readonly #parts: WorkerParts
   readonly #cluster: ClusterView
   readonly #lifecycle: Lifecycle
-  /** Absent with exactly-once. */
+  /** Undefined with exactly-once. */
   readonly #plain: PlainWriter | undefined
   readonly #outputs: Outputs
-  /** Present with exactly-once. */
+  /** Set only with exactly-once. */
   readonly #transactions: TransactionalWriter | undefined
   readonly #turns: Turns
   readonly #reading: Reading
@@ -86,10 +89,10 @@ export class StreamsWorker {
   readonly #standbys: Standbys
   readonly #positions: StorePositions
   readonly #stores: StateFolder | undefined
-  /** Tasks whose copies have caught up, as the group was told. */
+  /** The warm-up tasks that have been reported to the coordinator as caught up. */
   readonly #announced = new Set<number>()
   readonly #mail: TaskMail
-  /** These two carry queries of stores between the processes. */
+  /** This reader and producer carry interactive queries between processes. */
   readonly #mailReading: Reading
   readonly #mailProducer: Producer
   #globals: GlobalTables | undefined
@@ -162,17 +165,17 @@ export class StreamsWorker {
     })
   }
 
-  /** The tasks that run here at present. */
+  /** Returns the active tasks. */
   tasks(): readonly RunningTask[] {
     return [...this.#tasks.values()]
   }
 
-  /** A task that runs here, by its place in the plan. */
+  /** Returns the active task with this index in the plan, if it runs here. */
   task(index: number): RunningTask | undefined {
     return this.#tasks.get(index)
   }
 
-  /** The global tables, once they are filled. */
+  /** The global tables, once they are loaded. */
   get globals(): StoreHolder | undefined {
     return this.#globals
   }
@@ -182,7 +185,7 @@ export class StreamsWorker {
     return this.#mail.ask(task, query)
   }
 
-  /** How each task is doing here, standbys included. */
+  /** Returns the metrics of the active, restoring and standby tasks. */
   metrics(): readonly TaskMetrics[] {
     const idle = { recordCount: 0, droppedCount: 0, failedCount: 0 }
     return [
@@ -197,7 +200,7 @@ export class StreamsWorker {
     ].sort((one, other) => (one.task < other.task ? -1 : 1))
   }
 
-  /** True when every task that the group gave to this process runs. */
+  /** True once every task that is assigned to this member is running. */
   isSettled(): boolean {
     const { wanted } = this.#group
     const { tasks } = this.#parts.plan
@@ -206,10 +209,7 @@ export class StreamsWorker {
     )
   }
 
-  /**
-   * Runs the tasks until `signal` aborts, then commits and leaves the group. Rejects with any other error
-   * that stopped it.
-   */
+  /** Runs the tasks until `signal` aborts, then commits and leaves the group. Rejects if an error stops it first. */
   async run(signal: AbortSignal): Promise<void> {
     const stopMember = new AbortController()
     try {
@@ -228,10 +228,10 @@ export class StreamsWorker {
     }
   }
 
-  /** Closes everything. Errors in sending were reported before, or belong to records that are not committed. */
+  /** Closes everything. Send errors are ignored: they were already reported, or affect only uncommitted records. */
   async #end(stopMember: AbortController): Promise<void> {
     for (const abort of this.#starting.values()) abort.abort()
-    await this.#plain?.close().catch(() => undefined) // while heartbeats tell whether it may write
+    await this.#plain?.close().catch(() => undefined) // heartbeats must still run, to confirm that it may write
     stopMember.abort()
     await this.#transactions?.abort()
     for (const task of this.#tasks.values()) await task.close()
@@ -266,7 +266,7 @@ export class StreamsWorker {
         await this.#beginAnew(cause)
       }
       if (this.#isReady()) {
-        await sleep(clock, 0) // lets sockets and heartbeats have their turn
+        await sleep(clock, 0) // yields to socket I/O and heartbeats
         continue
       }
       const ms = Math.min(idleMsMax, Math.max(0, commitAtMs - clock.nowMs()))
@@ -282,7 +282,7 @@ export class StreamsWorker {
     this.#globals = await GlobalTables.fill(topology.globals, plan.globalTopics, how)
   }
 
-  /** Tasks hold on to the global tables that they started with, so all of them restart. */
+  /** Reloads the global tables. Tasks keep a reference to the tables that they started with, so all of them restart. */
   async #reloadGlobals(signal: AbortSignal): Promise<void> {
     this.#globals?.close()
     await this.#loadGlobals(signal).catch((cause: unknown) => {
@@ -308,7 +308,10 @@ export class StreamsWorker {
     return !this.#parts.isPaused() && [...this.#tasks.values()].some((task) => task.isReady())
   }
 
-  /** The stores have changes that were never committed, so all tasks are restored, and process their records again. */
+  /**
+   * Recovers from a failed transaction. The stores hold uncommitted changes, so all tasks are closed, then restored,
+   * and reprocess their input. Rethrows any other error.
+   */
   async #beginAnew(cause: unknown): Promise<void> {
     const { clock, telemetry } = this.#cluster.ports
     if (!(cause instanceof TransactionUndone)) throw cause
@@ -320,7 +323,7 @@ export class StreamsWorker {
     for (const index of [...this.#tasks.keys()]) await this.#endTask(index)
   }
 
-  /** Begins and ends tasks until they are those that the group wants here. */
+  /** Starts and closes tasks to match the current assignment. */
   async #follow({ restartsAll = false } = {}): Promise<void> {
     const { wanted, lossCount } = this.#group
     const isLost = lossCount !== this.#seenLossCount
@@ -330,7 +333,8 @@ export class StreamsWorker {
     for (const [index, abort] of this.#starting) {
       if (endsAll || wanted?.has(index) !== true) abort.abort()
     }
-    // A transaction may be open though no task is left: the loss cut short the commit before the last one ended.
+    // A transaction may be open although no task is left, if fencing interrupted the commit before the last task
+    // closed.
     if (isLost) await this.#transactions?.abort()
     else if (leaving.length > 0) await this.#commit({ isWhole: true })
     for (const index of leaving) await this.#endTask(index)
@@ -351,7 +355,7 @@ export class StreamsWorker {
     this.#mail.listen(this.#tasks.keys())
   }
 
-  /** Tasks that are to come here do so once the group hears that their copies have caught up. */
+  /** Sends a heartbeat as soon as a warm-up task has caught up, so that the coordinator can make it active. */
   #announceCopies(): void {
     const { warming, recoveryLagMax } = this.#group
     for (const task of this.#announced) if (!warming.has(task)) this.#announced.delete(task)
@@ -374,7 +378,7 @@ export class StreamsWorker {
     this.changed.ring()
   }
 
-  /** Restores a task in the background, while others run. */
+  /** Restores and starts a task in the background, while the other tasks keep running. */
   #beginTask(index: number): void {
     const planned = this.#parts.plan.tasks[index]
     if (planned === undefined) return
@@ -385,7 +389,7 @@ export class StreamsWorker {
     this.#lifecycle.spawn('restore-task', async () => {
       try {
         const committed = await this.#group.committed(planned, signal)
-        // Before the stores are opened: that deletes local rows which are ahead of their changelog.
+        // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
         const changelogs = await checkChangelogs(planned, committed, this.#host(), signal)
         const copy = (await this.#standbys.take(index)) ?? (await this.#openCopy(index, signal))
         const task = await RunningTask.begin(copy, changelogs, this.#host(), signal)
@@ -406,9 +410,10 @@ export class StreamsWorker {
   }
 
   async #commit(how: { readonly isWhole: boolean }): Promise<void> {
-    const working = [...this.#tasks] // more tasks may begin meanwhile
-    // Without a transaction a crash may keep some of the records and not others: so results come before the stores
-    // that no longer make them, and the stores before the times by which they refuse records.
+    const working = [...this.#tasks] // a snapshot: more tasks may start during the commit
+    // Without a transaction, a crash may preserve only some records. Output therefore precedes the store rows that
+    // would keep it from being emitted again, and those rows precede the stream times that would reject the input as
+    // late.
     if (this.#transactions === undefined) await this.#outputs.flushResults()
     if (this.#isLost()) return
     for (const [, task] of working) task.commit()
@@ -419,7 +424,8 @@ export class StreamsWorker {
     const known = await Promise.all(ends)
     if (this.#isLost()) return
     const isHeard = await this.#group.commit(this.#transactions)
-    // The ends may include rows of a new owner, unless the group still had this process after they were asked for.
+    // The end offsets may include a new owner's rows, unless this member was still in the group after they were
+    // fetched.
     const isGrown = working.some(([index], at) => this.#positions.isBehind(index, known[at]))
     const isOwn = isHeard || !isGrown || this.#stores === undefined || (await this.#group.confirm())
     if (this.#isLost()) return
@@ -486,7 +492,7 @@ export class StreamsWorker {
     return `${this.#parts.options.applicationId}-${memberId}`
   }
 
-  /** Aborts the open transactions of members that are gone: readers wait for the end of each, or for its timeout. */
+  /** Aborts the open transactions of departed members. Otherwise, consumers would be blocked until those time out. */
   async #endTransactions(memberIds: readonly string[]): Promise<void> {
     if (this.#transactions === undefined) return
     const ids = memberIds.map((memberId) => this.#transactionalIdOf(memberId))

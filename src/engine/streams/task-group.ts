@@ -1,9 +1,10 @@
 /**
- * Decides which tasks run in this process, and where they go on. The processes of an application are a streams
- * group: its coordinator shares out the tasks. Where brokers lack that, or processes of an older version are
- * in the group, they are a consumer group, which shares out the partitions of an empty topic, one for each
- * task. Either way a task has one owner, and moves only after its old owner has given it up. The group's
- * committed offsets are those of the topics that tasks read.
+ * An application process's membership in its group: which tasks it owns, and their committed offsets.
+ *
+ * The processes normally form a streams group (KIP-1071), whose coordinator assigns the tasks. With older brokers or
+ * older processes, they form a consumer group instead, which assigns the partitions of the tasks topic, one per task.
+ * Either way, a task has one owner and moves only after that owner has released it. The group's committed offsets are
+ * those of the tasks' source topics.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { type DescribedMember } from '../../core/api/consumer-groups.ts'
@@ -32,46 +33,46 @@ import {
 import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
 import { type TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
 
-/** How long the group waits for a member that has to give up a task. */
+/** How long the group waits for a member to release a revoked task. */
 const rebalanceTimeoutMs = 60_000
-/** How long a commit may take before the application gives up: as long as sending a record may. */
+/** The application fails if a commit takes longer than this. Equal to the producer's delivery timeout. */
 const commitTimeoutMs = 120_000
 const leaveTimeoutMs = 10_000
-/** The tasks wait so long for `confirm`; then their stores go without a new checkpoint. */
+/** How long the tasks wait for `confirm`. After a timeout, their stores skip this checkpoint. */
 const confirmTimeoutMs = 1000
 
-/** The functions that a `TaskGroup` calls when the group changes. */
+/** The callbacks that a `TaskGroup` invokes when the group changes. */
 export interface TaskGroupHost {
-  /** The partitions that the tasks of this process read. */
+  /** Returns the input partitions of this member's tasks. */
   readonly partitions: () => Iterable<GroupPartition>
-  /** Tasks came here or went elsewhere, and why. */
+  /** Called when tasks were assigned to or revoked from this member. */
   readonly moved: (move: TaskMove) => void
-  /** The other processes have all tasks, and none is on its way here. */
+  /** Called when other members have all the tasks, and none is about to move here. */
   readonly spare: () => void
-  /** The group goes on without this process: its tasks may run elsewhere. */
+  /** Called when this member was fenced. Its tasks may already be running elsewhere. */
   readonly lost: () => void
-  /** Members are gone: what they left undone may be in the way of others. */
+  /** Called when members have left. Their open transactions may block the remaining members. */
   readonly left: (memberIds: readonly string[]) => void
-  /** Something keeps tasks from running; the sentence names it. */
+  /** Called with a coordinator status that explains why tasks cannot run. */
   readonly hindered: (status: StreamsStatus) => void
 }
 
-/** The application and the process that a `TaskGroup` serves. */
+/** Identifies the application and the process. */
 export interface TaskGroupOptions extends Omit<ProcessOptions, 'rebalanceTimeoutMs'> {
   readonly applicationId: string
   readonly tasksTopic: TaskTopic
 }
 
-/** Tasks by their place in the plan, and what made them move. */
+/** The tasks that were assigned (`taken`) and revoked (`given`), as indexes in the plan, and the reason. */
 export interface TaskMove {
   readonly taken: readonly number[]
   readonly given: readonly number[]
   readonly why: string
 }
 
-/** The membership of one process. Tasks are known by their place in the plan. */
+/** One member of the application's group. Tasks are identified by their index in the plan. */
 export class TaskGroup implements TaskHolder {
-  /** Rings after each change. */
+  /** Notified after each change of the assignment. */
   readonly changed = new Bell()
   readonly #cluster: ClusterView
   readonly #topic: TaskTopic
@@ -85,7 +86,7 @@ export class TaskGroup implements TaskHolder {
   #standbys: ReadonlySet<number> = new Set()
   #warming: ReadonlySet<number> = new Set()
   #recoveryLagMax = 0
-  /** Whether the coordinator also says who keeps copies; members of a consumer group find that out themselves. */
+  /** True if the coordinator assigns standby tasks too. Members of a consumer group compute those themselves. */
   #isTold = false
   #hindrance = ''
   #lossCount = 0
@@ -115,50 +116,46 @@ export class TaskGroup implements TaskHolder {
     this.#commits = new Commits(this.#parts)
   }
 
-  /** The tasks that this process should run; undefined until the group has answered. */
+  /** The active tasks assigned to this member. Undefined until the first assignment. */
   get wanted(): ReadonlySet<number> | undefined {
     return this.#wanted
   }
 
-  /** The tasks of others that this process would take over if their own were gone. */
+  /** The standby tasks, which this member would take over if their owners failed. */
   get standbys(): ReadonlySet<number> {
     return this.#standbys
   }
 
-  /** The standbys that come here for good once they lack no more records than `recoveryLagMax`. */
+  /** The standby tasks that become active here once their lag is at most `recoveryLagMax`. */
   get warming(): ReadonlySet<number> {
     return this.#warming
   }
 
-  /** See `warming`. */
+  /** The maximum lag at which a warm-up task has caught up, like `acceptable.recovery.lag` in Kafka Streams. */
   get recoveryLagMax(): number {
     return this.#recoveryLagMax
   }
 
-  /** The id by which the group knows this process. */
   get memberId(): string {
     return this.#membership.id
   }
 
-  /**
-   * Grows when the group went on without this process: its tasks may run elsewhere, and nothing of them may
-   * be committed.
-   */
+  /** Incremented each time this member is fenced. Its tasks may then be running elsewhere, and must not commit. */
   get lossCount(): number {
     return this.#lossCount
   }
 
-  /** Tells a producer whether this process is still in the group; see `lost`. */
+  /** Lets a producer check that this member is still in the group before it writes. See `lost`. */
   get right(): RightToWrite {
     return this.#membership
   }
 
-  /** Takes part in the group until `signal` aborts. Rejects when the group refuses this process. */
+  /** Sends heartbeats until `signal` aborts. Rejects if the coordinator rejects this member. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#membership.run(signal)
   }
 
-  /** Follows who is in the group and what each has, until `signal` aborts. */
+  /** Describes the group after each rebalance and notifies the listener, until `signal` aborts. */
   async watch(signal: AbortSignal, standbyCount: number): Promise<void> {
     let seen:
       | { readonly epoch: number; readonly wanted: ReadonlySet<number> | undefined }
@@ -166,7 +163,7 @@ export class TaskGroup implements TaskHolder {
     let before: readonly DescribedMember[] = []
     let why = ''
     for (;;) {
-      // Tasks that another member lets go of late come without a new epoch.
+      // Tasks that another member releases late arrive without an epoch change.
       const isNew = (): boolean => {
         const claim = this.#membership.claim()
         return (
@@ -192,7 +189,7 @@ export class TaskGroup implements TaskHolder {
     }
   }
 
-  /** Undefined when `signal` aborted. */
+  /** Returns undefined if `signal` aborts. */
   async #members(signal: AbortSignal): Promise<readonly DescribedMember[] | undefined> {
     const request = { groupIds: [this.#calls.key] }
     try {
@@ -216,36 +213,36 @@ export class TaskGroup implements TaskHolder {
     return heirsOf({ topics, members: input }, { topic, depth }).get(this.memberId) ?? new Set()
   }
 
-  /** Says that tasks were let go of; the others take over. */
+  /** Releases all tasks and leaves the group, so that the other members take over. */
   async leave(): Promise<void> {
     this.#held.clear()
     this.#wanted = new Set()
     try {
       await this.#membership.leave(leaveTimeoutMs)
     } catch (cause) {
-      this.#cluster.ports.telemetry.log('warn', 'group-not-left', { cause }) // the group will end this member's session
+      this.#cluster.ports.telemetry.log('warn', 'group-not-left', { cause }) // the session will expire instead
     }
   }
 
-  /** Tells the coordinator at once how far the copies are. */
+  /** Sends a heartbeat promptly, to report the progress of the standby tasks. */
   reportSoon(): void {
     this.#membership.reportSoon()
   }
 
-  /** Keeps a task for this process until `letGo`, even if the group wants it elsewhere. */
+  /** Keeps ownership of a task until `release`, even if the task is revoked. */
   hold(task: number): void {
     this.#held.add(task)
   }
 
-  /** Gives a task up, so that another process may run it. */
+  /** Releases a task, so that another member can run it. */
   letGo(task: number): void {
     this.#held.delete(task)
     this.#membership.reportSoon()
   }
 
   /**
-   * The committed offsets of a task. A transaction that is about to commit some of them is waited for: the previous
-   * owner of the task may have begun it.
+   * Fetches a task's committed offsets. Waits for any pending transactional commit of those offsets, which the task's
+   * previous owner may have started.
    */
   async committed(task: PlannedTask, signal: AbortSignal): Promise<readonly InputOffset[]> {
     const { clock } = this.#parts.ports
@@ -256,8 +253,8 @@ export class TaskGroup implements TaskHolder {
   }
 
   /**
-   * Commits the positions of all partitions, with the open transaction if there are `transactions`. Resolves with
-   * true when the group has taken offsets; with false when none were new, or the partitions belong to other processes.
+   * Commits the positions of all partitions, within the open transaction if `transactions` is set. Resolves to true if
+   * the coordinator accepted offsets, and to false if there were none to commit or the partitions were lost.
    */
   async commit(transactions: TransactionalWriter | undefined): Promise<boolean> {
     if (transactions?.isOpen === true && this.forTransaction().isEmpty()) this.#repeatOffset()
@@ -267,8 +264,8 @@ export class TaskGroup implements TaskHolder {
   }
 
   /**
-   * Makes the transaction commit one offset again that has not moved. The group refuses a process that it has given
-   * up only when that sends offsets, and processors that are called by the clock write without reading.
+   * Adds one unchanged offset to the transaction. The coordinator can fence a zombie only when it commits offsets, and
+   * wall-clock punctuations write records without consuming any.
    */
   #repeatOffset(): void {
     const known = [...this.#parts.partitions()].find((each) => each.committable() !== undefined)
@@ -279,23 +276,26 @@ export class TaskGroup implements TaskHolder {
     known.committed = undefined
   }
 
-  /** Sends a heartbeat at once. True when the group answers it in time; `lossCount` tells if it had given this process up. */
+  /**
+   * Sends a heartbeat immediately. Returns true if the coordinator responds in time. Check `lossCount` afterward to see
+   * whether this member was fenced.
+   */
   async confirm(): Promise<boolean> {
     const late = new AbortController()
     const timer = this.#cluster.ports.clock.after(confirmTimeoutMs, () => {
       late.abort()
     })
-    this.#membership.reportAll() // the answer to a full report does not wait for news
+    this.#membership.reportAll() // the coordinator responds to a full heartbeat without long polling
     await this.#membership.confirm(late.signal)
     timer.cancel()
     return !late.signal.aborted
   }
 
-  /** The positions of all partitions for a transaction, which commits them together with the written records. */
+  /** Returns the positions of all partitions, for a transaction to commit together with the output records. */
   forTransaction(): TransactionalOffsets {
-    // Records of a task that was lost meanwhile must not be committed without their offsets.
+    // The records of a task that was lost in the meantime must not be committed without their offsets.
     const isRobbed = this.#isRobbed()
-    // If the transaction fails, all tasks begin anew, so no reader has to be moved.
+    // If the transaction fails, all tasks restart, so no reader needs to be rewound.
     return new TransactionalOffsets({
       ...this.#parts,
       isRobbed,
@@ -327,7 +327,7 @@ export class TaskGroup implements TaskHolder {
     for (const status of statuses) this.#told.hindered(status)
   }
 
-  /** In a consumer group tasks are partitions of the tasks topic. */
+  /** In a consumer group, each task is a partition of the tasks topic. */
   #partitionHost(): MemberHost {
     return {
       owned: () => {
@@ -362,7 +362,7 @@ function has(members: readonly DescribedMember[], id: string): boolean {
   return members.some(({ memberId }) => memberId === id)
 }
 
-/** True when the tasks are shared out, and a member is to get none of them. */
+/** True if the tasks have been assigned and this member's target assignment is empty. */
 function isSpare(members: readonly DescribedMember[], id: string): boolean {
   const getting = members.filter(({ target, streams }) => {
     const { active = [], warmup = [] } = streams?.targetTasks ?? {}
@@ -371,7 +371,7 @@ function isSpare(members: readonly DescribedMember[], id: string): boolean {
   return getting.length > 0 && !has(getting, id)
 }
 
-/** A sentence on what changed in the group; undefined when nothing did that moves tasks. */
+/** Describes the group change that moved tasks. Returns undefined if there was no such change. */
 function reasonOf(
   before: readonly DescribedMember[],
   members: readonly DescribedMember[],

@@ -1,4 +1,4 @@
-/** The parts that a task uses of the process that runs it, and the state that it reports. */
+/** `TaskContext`, the services that a `StreamThread` provides to its tasks, and the public `TaskMetrics` type. */
 import { streamsDefaults } from '../../core/config/client-defaults.ts'
 import { type Task } from '../../core/topology/task.ts'
 import { type Admin } from '../client/admin.ts'
@@ -15,40 +15,40 @@ import {
 } from './streams-options.ts'
 import { type TaskPlan } from './planned-tasks.ts'
 
-/** The parts that all tasks of a process share. */
+/** The services and settings that all tasks of a thread share. */
 export interface TaskHost {
   readonly applicationId: string
   readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks'>
   readonly admin: Admin
   /** True with exactly-once. */
   readonly isTransactional: boolean
-  /** Reads what tasks work on. */
+  /** Fetches input records. */
   readonly reading: Reading
-  /** Reads changelogs, and no more than them. */
+  /** Fetches changelog records only. */
   readonly restoring: Reading
   readonly outputs: Outputs
-  /** Absent: stores are in memory. */
+  /** Undefined if the stores are in memory. */
   readonly stores: StateFolder | undefined
   readonly globals: Task | undefined
-  /** How many decoded rows each store keeps beside their bytes. */
+  /** The maximum number of deserialized rows that each store caches. */
   readonly rowsMax: number
-  /** Whether tasks go on after a record that failed: `onError` may say so. */
+  /** True if `onError` may let tasks continue after a failed record. */
   readonly isForgiving: boolean
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly wallMs: () => number
-  /** Where readers of a partition find its end. */
+  /** Fetches the end offset of a partition, as consumers see it. */
   readonly endOf: (topic: string, partition: number, signal: AbortSignal) => Promise<number>
   /**
-   * The ids of tasks that write their stores after each record. A row became too large for its changelog there,
-   * and only so the record is known that is to blame.
+   * The IDs of the tasks that flush their stores after every record. A row of such a task could not be written, and
+   * flushing each time is the only way to identify the record that causes it.
    */
   readonly careful: Set<string>
-  /** Is told of a record that made an operator fail; throws when the application is to stop. */
+  /** Handles a record that made an operator fail. Throws if the application must stop. */
   readonly failed: (error: unknown, record: FailedRecord | undefined) => void
 }
 
-/** Completes the parts that the worker owns with those that follow from the application's options. */
+/** Combines the thread's shared services with those derived from the application's options. */
 export function taskHostOf(
   app: {
     readonly client: StreamsClient

@@ -1,8 +1,8 @@
 /**
- * Questions between the processes of an application, which do not know each other's addresses. A question
- * about a task goes to the task's partition of the tasks topic, where the process that runs it reads; the
- * answer goes to a partition that the asker reads. A question that nobody answers is asked again: the task
- * may be on its way to another process.
+ * Carries interactive queries between an application's processes, which do not know each other's addresses. A request
+ * is written to the task's partition of the tasks topic, which the task's owner reads. The response is written to a
+ * partition that the requester reads. A request without a response is retried, because the task may be moving to
+ * another process.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { textOf, utf8 } from '../../base/bytes.ts'
@@ -17,10 +17,10 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type TaskTopic } from './planned-tasks.ts'
 
-/** How long a question waits before it is asked again, and before nobody is asked any more. */
+/** The timeout of one attempt, and the overall timeout of a query. */
 const attemptMs = 1500
 const patienceMs = 10_000
-/** Characters of an answer in one record. */
+/** The maximum number of response characters per record. */
 const pieceLengthMax = 200_000
 
 interface AskedQuery {
@@ -30,7 +30,7 @@ interface AskedQuery {
   readonly query: string
 }
 
-/** A piece of an answer; the last one says so. */
+/** One chunk of a response. `answer` is the ID of the request, which has it as `ask`. */
 interface AnswerPiece {
   readonly answer: string
   readonly text: string
@@ -48,17 +48,17 @@ export interface MailParts {
   readonly reading: Reading
   readonly tasksTopic: TaskTopic
   readonly lifecycle: Lifecycle
-  /** Answers a question about a task; undefined when the task does not run here. */
+  /** Serves a query for a task. Returns undefined if the task does not run here. */
   readonly answer: (task: number, query: string) => Promise<string | undefined>
 }
 
-/** The letter box of one process. */
+/** Sends and serves the queries of one group member. */
 export class TaskMail {
   readonly #parts: MailParts
   readonly #inputs = new Map<number, PartitionInput>()
   readonly #waiting = new Map<string, CollectedAnswer>()
   readonly #answered = new Bell()
-  /** Where answers come to this process. */
+  /** The randomly chosen partition on which this member receives responses. */
   readonly #own: number
 
   constructor(parts: MailParts) {
@@ -68,7 +68,7 @@ export class TaskMail {
     lifecycle.spawn('task-mail', async (signal) => this.#read(signal))
   }
 
-  /** Answers questions about these tasks from now on. */
+  /** Serves queries for exactly these tasks from now on. */
   listen(tasks: Iterable<number>): void {
     const wanted = new Set(tasks)
     if (this.#inputs.has(this.#own)) wanted.add(this.#own)
@@ -80,7 +80,9 @@ export class TaskMail {
     }
   }
 
-  /** The answer of the process that runs the task. Rejects with `REQUEST_TIMED_OUT` when no process runs it. */
+  /**
+   * Sends a query to the task's owner and returns the response. Rejects with `REQUEST_TIMED_OUT` if there is no owner.
+   */
   async ask(task: number, query: string): Promise<string> {
     const { cluster, reading, lifecycle, tasksTopic } = this.#parts
     const { clock, entropy } = cluster.ports
@@ -135,7 +137,7 @@ export class TaskMail {
 
   #take(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) return
-    const message = JSON.parse(textOf(bytes)) as AskedQuery | AnswerPiece // only `#send` writes there
+    const message = JSON.parse(textOf(bytes)) as AskedQuery | AnswerPiece // only `#send` writes to this topic
     if ('ask' in message) {
       this.#parts.lifecycle.spawn('answer-question', async () => this.#answer(message))
       return

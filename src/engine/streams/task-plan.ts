@@ -1,6 +1,6 @@
 /**
- * Plans the tasks of a topology from the topics of a cluster. All processes of an application get the same
- * list. Missing topics of the application itself are made.
+ * Plans a topology's tasks from the topics in the cluster, and creates the missing internal topics, like
+ * `InternalTopicManager` in Kafka Streams. All processes of an application compute the same task list.
  */
 import { planPartitions } from '../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
@@ -14,16 +14,16 @@ import { limitsOf } from './topic-limits.ts'
 import { ChangelogTopicCheck } from './changelog-checks.ts'
 import { type PlannedTask, type PlanParts, type TaskPlan, type TaskTopic } from './planned-tasks.ts'
 
-/** Settings of topics between tasks: records are deleted when they are processed, however old their timestamps are. */
+/** The configuration of repartition topics. Records are purged once processed, never because of their timestamps. */
 export const betweenTasksConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
-/** Changelogs keep windows for a day longer than stores do, since an application may be stopped for a while. */
+/** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
 const extraRetentionMs = 86_400_000
-/** Topics whose settings are asked for at a time. */
+/** The maximum number of topic configurations that are described concurrently. */
 const askedCountMax = 8
 
 /**
- * Checks the topics, makes missing ones of the application itself, and lists the tasks. The client goes on to
- * keep the topics' metadata.
+ * Validates the topics, creates the missing internal topics and lists the tasks. The client keeps the metadata of these
+ * topics up to date afterward.
  */
 export async function planTasks(topology: Topology, parts: PlanParts): Promise<TaskPlan> {
   const { applicationId } = parts
@@ -36,7 +36,7 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
   const ofUser = (side: 'sourceTopics' | 'sinkTopics'): readonly string[] =>
     [...new Set(all.flatMap((part) => part[side]))].filter((name) => !internal.has(name))
   const named = { topics: ofUser('sourceTopics'), sinks: ofUser('sinkTopics') }
-  // Transactional ids end in a member id, which is not known yet.
+  // Transactional IDs end in a member ID, which is not known yet.
   const used = { group: applicationId, deadLetter: parts.deadLetter, transactionalId: undefined }
   await requireRights(parts.cluster, { ...named, ...used }, parts.deadline.signal)
   for (const name of new Set([...named.topics, ...named.sinks])) {
@@ -64,8 +64,8 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
       tasks.push({ id: `${part.id}_${partition}`, part, partition, topics: own, changelogs })
     }
   }
-  // The assignor gives neighbours to one process. So each process gets some tasks of every subtopology, instead of
-  // one process all that have stores.
+  // The assignor gives adjacent tasks to the same member. With this order, each member gets some tasks of every
+  // subtopology, instead of one member getting all the stateful ones.
   tasks.sort((one, other) =>
     one.partition === other.partition
       ? one.part.id - other.part.id
@@ -85,14 +85,11 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
   return { tasks, tasksTopic, globalTopics: globals ? topicsOf(globals) : [], fullNameOf, limits }
 }
 
-/**
- * Makes the topic by which tasks are shared out. It gets more partitions as the topology grows; those beyond
- * the tasks are not used.
- */
+/** Creates the tasks topic, or adds partitions to it if the topology has grown. Surplus partitions have no task. */
 async function makeTasksTopic(taskCount: number, parts: PlanParts): Promise<TaskTopic> {
   const { admin, applicationId } = parts
   const name = `${applicationId}-tasks`
-  // Questions and answers (`task-mail.ts`) mean nothing after a minute.
+  // Query requests and responses (`query-channel.ts`) are useless after a minute.
   const config = { 'retention.ms': '600000' }
   await admin.createTopic(name, { partitions: taskCount, ifNotExists: true, config })
   const topic = await findTopic(name, name, parts)
@@ -118,7 +115,7 @@ async function makeChangelog(
   return withPartitionCount(check.check(store, name, existing), partitionCount, parts)
 }
 
-/** Settings of the changelog of a store. */
+/** Returns the topic configuration of a store's changelog. */
 export function changelogConfig({ retentionMs }: StoreSpec): Readonly<Record<string, string>> {
   if (retentionMs === undefined || !Number.isFinite(retentionMs)) {
     return { 'cleanup.policy': 'compact' }

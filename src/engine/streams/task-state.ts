@@ -1,33 +1,36 @@
-/** Keeps the rows of a task's stores: in memory, or in a database of the task (`disk-state.ts`). */
+/**
+ * `TaskState`, the storage behind a task's stores, and its in-memory implementation. `disk-state.ts` has the persistent
+ * one.
+ */
 import { MemoryRows, type Rows } from '../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 
 export type RowVisitor = (key: Uint8Array, value: Uint8Array) => void
 
-/** The stores of one task. */
+/** The rows and checkpoints of one task's stores. */
 export interface TaskState {
   readonly rows: (store: StoreSpec) => Rows
-  /** The offset up to which the rows include the changelog; undefined: they include none of it. */
+  /** Returns the changelog offset up to which the rows are complete, or undefined if there is no checkpoint. */
   readonly checkpoint: (store: StoreSpec) => number | undefined
   /** The wall-clock time as of which the oldest checkpoint is complete; Infinity without one. */
   readonly checkpointAtMs: number
-  /** The kind of data in the store that saved the rows; undefined when there are none, or nobody said it. */
+  /** Returns the format of the store that saved the rows. Undefined if there are none or no format was recorded. */
   readonly held: (store: StoreSpec) => string | undefined
   /**
-   * Marks the rows that were put as committed. With `ends`, they include the changelogs up to these offsets, and so
-   * every record written before `completeAtMs` (default: now).
+   * Marks the rows written so far as committed. With `ends`, it also records a checkpoint: the rows include the
+   * changelogs up to these offsets, and so every record written before `completeAtMs` (default: now).
    */
   readonly save: (ends?: ReadonlyMap<StoreSpec, number>, completeAtMs?: number) => Promise<void>
-  /** To be called after the last row was restored and before the task opens its stores. */
+  /** Call this after restoration has finished and before the task opens its stores. */
   readonly prepare: () => Promise<void>
-  /** True when the rows take more memory than they may: `save` frees it. */
+  /** True if the rows exceed their memory budget. `save` frees the memory. */
   readonly isFull: () => boolean
-  /** Calls `each` with all rows of a store, for queries. */
+  /** Calls `visitor` for every row of a store, for interactive queries. */
   readonly visit: (store: StoreSpec, each: RowVisitor) => Promise<void>
   readonly close: () => Promise<void>
 }
 
-/** Stores in memory, which end with the process. */
+/** Returns in-memory state, which is lost when the task closes. */
 export function memoryState(stores: readonly StoreSpec[]): TaskState {
   const all = new Map(stores.map((store) => [store, new MemoryRows()]))
   const rowsOf = (store: StoreSpec): MemoryRows => all.get(store) ?? new MemoryRows()

@@ -1,27 +1,30 @@
-/** The limits of topics, known before a record is sent, since its operator is to blame for one that its topic would refuse. */
+/**
+ * Checks output records against their topic's size and timestamp limits before they are sent. A record that the broker
+ * would reject can then be attributed to its operator and handled by `onError`.
+ */
 import { type BytesRecord, type OutputRecord } from '../../core/topology/record.ts'
 import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 
-/** Bytes of a batch with one record, besides key, value and headers. */
+/** The size of a single-record batch, excluding the key, value and headers. */
 export const batchBytes = 90
 
-/** A record beyond them is refused by its topic. */
+/** A topic rejects records that exceed these limits. */
 export interface TopicLimits {
   readonly recordBytesMax: number
-  /** How far its time may lie ahead. */
+  /** How far in the future a timestamp may be. */
   readonly aheadMsMax: number
-  /** How far its time may lie back. */
+  /** How far in the past a timestamp may be. */
   readonly behindMsMax: number
 }
 
-/** Asks for the limits of a topic. */
+/** Reads the limits from a topic's configuration. */
 export async function limitsOf(
   name: string,
   admin: Pick<Admin, 'describeConfig'>,
 ): Promise<TopicLimits> {
   const entries = await admin.describeConfig({ type: 'topic', name })
-  // The times of records do not count where the broker gives them its own.
+  // With LogAppendTime, the broker overwrites the timestamp, so an old one is harmless.
   const hasOwnTimes = entries.some(({ value }) => value === 'LogAppendTime')
   const valueOf = (wanted: string): number => {
     const value = Number(entries.find(({ key }) => key === wanted)?.value)
@@ -34,7 +37,7 @@ export async function limitsOf(
   }
 }
 
-/** The size of a batch with this record alone, or a little more. */
+/** Returns an upper estimate of the size of a batch that holds only this record. */
 export function batchBytesOf({
   key,
   value,
@@ -47,7 +50,7 @@ export function batchBytesOf({
   return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes + batchBytes
 }
 
-/** Throws if the topic would refuse the record: its operator is to blame, and the user may skip the record. */
+/** Throws if the topic would reject the record, so that its operator fails and `onError` can skip it. */
 export function checkFits(
   record: OutputRecord,
   topic: string,

@@ -1,7 +1,6 @@
 /**
- * Exactly once: the records that a process writes between two commits, and the offsets up to which its tasks
- * have read, are one transaction. If it fails, none of them counts, and the tasks begin anew from the last
- * commit.
+ * Writes a thread's records for exactly-once processing. The records written between two commits and the tasks' input
+ * offsets form one transaction. If it fails, none of them takes effect, and the tasks restart from the last commit.
  */
 import { type Admin } from '../client/admin.ts'
 import { type Producer } from '../client/producer.ts'
@@ -11,7 +10,7 @@ import { type OffsetSource, type Transaction } from '../client/transaction.ts'
 import { isFencedPermanently } from '../client/transactional-identity.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 
-/** Thrown when a transaction did not commit, or cannot: the stores of the tasks have changes that do not count. */
+/** Thrown when a transaction did not or cannot commit. The tasks' stores then hold changes that must be discarded. */
 export class TransactionUndone extends Error {
   override readonly name = 'TransactionUndone'
 }
@@ -24,7 +23,7 @@ interface OpenTransaction {
   readonly ended: Promise<void>
 }
 
-/** Writes the records of one process, in one transaction after the other. */
+/** Writes records in consecutive transactions, each begun by its first write. */
 export class TransactionalWriter {
   readonly isAtomic = true
   readonly #producer: Producer
@@ -34,12 +33,12 @@ export class TransactionalWriter {
     this.#producer = producer
   }
 
-  /** True when records were written since the last commit. */
+  /** True if records were written since the last commit. */
   get isOpen(): boolean {
     return this.#open !== undefined
   }
 
-  /** As `Producer.sendMany`, in the open transaction or, if there is none, in a new one. */
+  /** Like `Producer.sendMany`. Begins a transaction if none is open. */
   async sendMany(
     topic: BytesTopic,
     records: readonly ProducerRecord<Uint8Array, Uint8Array | undefined>[],
@@ -50,7 +49,7 @@ export class TransactionalWriter {
     })
   }
 
-  /** Does nothing, since the commit waits for the records. */
+  /** Does nothing, because the commit waits for the records. */
   async flush(): Promise<void> {
     await Promise.resolve()
   }
@@ -60,7 +59,7 @@ export class TransactionalWriter {
     if (this.#open === undefined && offsets.forTransaction().isEmpty()) return
     await this.#orUndone(async () => {
       const open = (this.#open ??= await this.#begin())
-      // One that could not begin throws here, and has to be aborted like any other.
+      // A transaction that failed to begin throws here, and must be aborted like any other.
       open.transaction.commitOffsets(offsets)
       this.#open = undefined
       open.commit()
@@ -68,15 +67,15 @@ export class TransactionalWriter {
     })
   }
 
-  /** Aborts the open transaction: nothing that was written since the last commit counts. */
+  /** Aborts the open transaction, which discards everything written since the last commit. */
   async abort(): Promise<void> {
     const open = this.#open
     this.#open = undefined
     open?.abort(new TransactionUndone('its tasks ended without a commit'))
-    await open?.ended.catch(() => undefined) // the error is the one given above
+    await open?.ended.catch(() => undefined) // it rejects with the error passed above
   }
 
-  /** Closes the producer, after the open transaction has ended. */
+  /** Closes the producer once the open transaction has ended. */
   async close(): Promise<void> {
     await this.#producer.close()
   }
@@ -87,7 +86,7 @@ export class TransactionalWriter {
     } catch (cause) {
       const transaction = this.#open?.transaction
       await this.abort()
-      // Restoring the tasks cannot help: this producer never commits again.
+      // Restoring the tasks cannot help a permanently fenced producer, which will never commit again.
       const failure = transaction?.interruption ?? cause
       if (isFencedPermanently(failure)) throw failure
       throw new TransactionUndone('a transaction did not commit', { cause })
@@ -97,7 +96,7 @@ export class TransactionalWriter {
   async #begin(): Promise<OpenTransaction> {
     return new Promise((resolve, reject) => {
       const ended = this.#producer.transaction(async (transaction) => {
-        await Promise.resolve() // makes sure that `ended` is set
+        await Promise.resolve() // ensures that `ended` has been assigned
         await new Promise<void>((commit, abort) => {
           resolve({ transaction, commit, abort, ended })
         })
@@ -107,7 +106,7 @@ export class TransactionalWriter {
   }
 }
 
-/** Aborts the open transactions of other processes. One that cannot be aborted ends by its timeout. */
+/** Aborts the open transactions of other processes. A transaction that cannot be aborted is left to time out. */
 export async function abortOthers(
   transactionalIds: readonly string[],
   admin: Admin,

@@ -161,7 +161,10 @@ export class ByteMap {
     const length = entryBytes(key.length, value.length)
     let block = this.#blocks.at(-1)
     if (block === undefined || this.#end + length > block.length) {
-      assert(this.#blocks.length < blockCountMax, 'an in-memory store has reached its limit of 32 GiB: set stateDir')
+      assert(
+        this.#blocks.length < blockCountMax,
+        'an in-memory store has reached its limit of 32 GiB: set stateDir',
+      )
       // Small maps get small blocks, and an oversized entry gets a dedicated block.
       const usual = Math.min(blockBytes, Math.max(4096, this.#bytes))
       block = new Uint8Array(Math.max(usual, length))

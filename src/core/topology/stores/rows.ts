@@ -49,7 +49,10 @@ export class RowRefusedError extends Error {
   override readonly name = 'RowRefusedError'
 
   constructor(cause: unknown) {
-    super(cause instanceof Error ? cause.message : 'the serde of a store failed to serialize a row', { cause })
+    super(
+      cause instanceof Error ? cause.message : 'the serde of a store failed to serialize a row',
+      { cause },
+    )
   }
 }
 

@@ -12,7 +12,7 @@ import {
 const orders = topic('orders', { key: serde.string, value: serde.string })
 const items = topic('items', { key: serde.string, value: serde.string })
 
-test("an async function is rejected when its operator is added", () => {
+test('an async function is rejected when its operator is added', () => {
   const stream = new StreamsBuilder().stream(orders)
   const look = async (): Promise<boolean> => Promise.resolve(true)
   expect(() => stream.filter(look as never, { name: 'known' })).toThrow(
@@ -20,7 +20,7 @@ test("an async function is rejected when its operator is added", () => {
   )
 })
 
-test("a function that returns a promise fails on the first record", () => {
+test('a function that returns a promise fails on the first record', () => {
   const builder = new StreamsBuilder()
   const look = (value: string): unknown => Promise.resolve(value)
   builder.stream(orders).mapValues(look, { name: 'enrich' })
@@ -30,7 +30,7 @@ test("a function that returns a promise fails on the first record", () => {
   }).toThrow('enrich could not process a record: its function returned a promise')
 })
 
-test("an aggregate that the serde cannot represent fails on the first record", () => {
+test('an aggregate that the serde cannot represent fails on the first record', () => {
   const builder = new StreamsBuilder()
   const options = { store: 'seen', value: serde.json<Set<string>>() }
   const grouped = builder.stream(orders).groupByKey()
@@ -45,7 +45,7 @@ test("an aggregate that the serde cannot represent fails on the first record", (
   }).toThrow('seen could not write a record: the value is a Set, which JSON cannot represent')
 })
 
-test("two operators cannot use the same store name", () => {
+test('two operators cannot use the same store name', () => {
   const builder = new StreamsBuilder()
   builder.stream(orders).groupByKey().count({ store: 'counts', name: 'one' })
   builder.stream(items).groupByKey().count({ store: 'counts', name: 'other' })
@@ -76,7 +76,7 @@ const withoutStore: Readonly<Record<string, (builder: StreamsBuilder) => unknown
 }
 
 test.each(Object.entries(withoutStore))(
-  "%s without a store name is rejected with an example of one",
+  '%s without a store name is rejected with an example of one',
   (kind, make) => {
     expect(() => make(new StreamsBuilder())).toThrow(
       `${kind}-1 is stateful, but its store has no name: pass a stable name, as in { store: 'orders-${kind}' }`,
@@ -84,7 +84,7 @@ test.each(Object.entries(withoutStore))(
   },
 )
 
-test("a table that is materialized for a lookup must have serdes at build time", () => {
+test('a table that is materialized for a lookup must have serdes at build time', () => {
   const builder = new StreamsBuilder()
   const lengths = builder.stream(items).mapValues((value) => value.length)
   const table = lengths.toTable({ name: 'lengths' })
@@ -92,7 +92,7 @@ test("a table that is materialized for a lookup must have serdes at build time",
   expect(() => builder.build()).toThrow('lengths has no serde for its values')
 })
 
-test("an invalid function, stream, window, store or topic is rejected with the operator name", () => {
+test('an invalid function, stream, window, store or topic is rejected with the operator name', () => {
   const builder = new StreamsBuilder()
   const stream = builder.stream(orders)
   const grouped = stream.groupByKey()
@@ -121,7 +121,7 @@ test("an invalid function, stream, window, store or topic is rejected with the o
   }).toThrow('route could not write a record: its function returned "bills", which is not a topic')
 })
 
-test("an aggregation without a value serde is rejected", () => {
+test('an aggregation without a value serde is rejected', () => {
   const lengths = new StreamsBuilder().stream(orders).mapValues((value) => value.length)
   const grouped = lengths.groupBy((length) => String(length))
   expect(() => grouped.reduce((one, other) => one + other, { store: 'sums' })).toThrow(
@@ -129,7 +129,7 @@ test("an aggregation without a value serde is rejected", () => {
   )
 })
 
-test("a cycle of processors is rejected", () => {
+test('a cycle of processors is rejected', () => {
   const builder = new StreamsBuilder()
   const pass = () => () => undefined
   builder.addSource('in', orders)
@@ -138,13 +138,13 @@ test("a cycle of processors is rejected", () => {
   expect(() => builder.build()).toThrow('the topology has a cycle: one → two → one')
 })
 
-test("an unknown parent node is rejected by name", () => {
+test('an unknown parent node is rejected by name', () => {
   const builder = new StreamsBuilder().addSource('in', orders)
   builder.addSink('out', items, { from: 'inn' })
   expect(() => builder.build()).toThrow('out has the parent inn, but no operator has that name')
 })
 
-test("co-partitioned topics must have the same explicit partition count", () => {
+test('co-partitioned topics must have the same explicit partition count', () => {
   const builder = new StreamsBuilder()
   const left = builder.stream(orders).repartition({ name: 'left', partitions: 4 })
   const right = builder.stream(items).repartition({ name: 'right', partitions: 6 })
@@ -154,7 +154,7 @@ test("co-partitioned topics must have the same explicit partition count", () => 
   )
 })
 
-test("invalid window and suppression settings are rejected", () => {
+test('invalid window and suppression settings are rejected', () => {
   expect(() => windows.tumbling({ sizeMs: 0, graceMs: 0 })).toThrow('sizeMs 0')
   expect(() => windows.hopping({ sizeMs: 5, advanceMs: 10, graceMs: 0 })).toThrow('leaves gaps')
   expect(() => windows.tumbling({ sizeMs: 5 } as never)).toThrow('graceMs')
@@ -164,7 +164,7 @@ test("invalid window and suppression settings are rejected", () => {
   )
 })
 
-test("a join after a key change requires a name for its repartition topic", () => {
+test('a join after a key change requires a name for its repartition topic', () => {
   const builder = new StreamsBuilder()
   const table = builder.table(items)
   const stream = builder.stream(orders).selectKey((value) => value.slice(0, 1))
@@ -173,7 +173,7 @@ test("a join after a key change requires a name for its repartition topic", () =
   expect(() => join(stream)).toThrow('requires a name for its repartition topic')
 })
 
-test("a null value fails with the source name and the reason if the serde is not nullable", () => {
+test('a null value fails with the source name and the reason if the serde is not nullable', () => {
   const builder = new StreamsBuilder()
   builder.stream(orders, { name: 'incoming' })
   const driver = new TopologyTestDriver(builder.build())
@@ -182,7 +182,7 @@ test("a null value fails with the source name and the reason if the serde is not
   }).toThrow('incoming could not read a record: the key or value is null')
 })
 
-test("the test driver rejects an unknown topic or store by name", () => {
+test('the test driver rejects an unknown topic or store by name', () => {
   const builder = new StreamsBuilder()
   builder.stream(orders)
   const driver = new TopologyTestDriver(builder.build())
@@ -197,7 +197,11 @@ const asObject = (value: string): never => ({ key: 'k', value }) as never
 
 test.each<[string, (stream: Orders) => unknown, string]>([
   ['map', (stream) => stream.map(asObject), 'must return [key, value]'],
-  ['map to a string', (stream) => stream.map((value) => value as never), 'must return [key, value]'],
+  [
+    'map to a string',
+    (stream) => stream.map((value) => value as never),
+    'must return [key, value]',
+  ],
   [
     'flatMap',
     (stream) => stream.flatMap((value) => [value, value] as never),
@@ -221,7 +225,7 @@ test.each<[string, (stream: Orders) => unknown, string]>([
     'forward takes { key, value }',
   ],
 ])(
-  "%s: a malformed result fails instead of being forwarded as a tombstone or in pieces",
+  '%s: a malformed result fails instead of being forwarded as a tombstone or in pieces',
   (_, add, words) => {
     const builder = new StreamsBuilder()
     add(builder.stream(orders))
@@ -270,7 +274,7 @@ test.each<[string, (builder: StreamsBuilder) => { to: (sink: never) => void }]>(
     (builder) =>
       builder.stream(parcels).leftJoin(builder.globalTable(items), both, { key: ({ to }) => to }),
   ],
-])("%s: a JSON null counts as a missing key if the serde cannot serialize null", (name, add) => {
+])('%s: a JSON null counts as a missing key if the serde cannot serialize null', (name, add) => {
   const resultsWith = (none: null | undefined): unknown => {
     const builder = new StreamsBuilder()
     add(builder).to(topic('out', { key: serde.string, value: serde.json() }) as never)
@@ -283,7 +287,7 @@ test.each<[string, (builder: StreamsBuilder) => { to: (sink: never) => void }]>(
   expect(resultsWith(null)).toEqual(resultsWith(undefined))
 })
 
-test("null is a valid key if the serde can serialize it", () => {
+test('null is a valid key if the serde can serialize it', () => {
   const builder = new StreamsBuilder()
   const table = builder
     .stream(orders)

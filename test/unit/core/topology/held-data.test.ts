@@ -91,15 +91,18 @@ function heldBy(kind: string, key = serde.string): string {
   return spec?.holds ?? expect.fail(`${kind} does not declare a store format`)
 }
 
-test.each(Object.keys(kinds))("the format of %s is incompatible with every other kind", (kind) => {
+test.each(Object.keys(kinds))('the format of %s is incompatible with every other kind', (kind) => {
   const fitting = Object.keys(kinds).filter((other) => fitsHeld(heldBy(kind), heldBy(other)))
   expect(fitting).toEqual([kind])
 })
 
-test.each(Object.keys(kinds))("the format of %s is incompatible with another key format", (kind) => {
-  expect(fitsHeld(heldBy(kind), heldBy(kind, serde.json<string>()))).toBe(false)
-  expect(fitsHeld(heldBy(kind), heldBy(kind, { ...serde.string }))).toBe(true)
-})
+test.each(Object.keys(kinds))(
+  'the format of %s is incompatible with another key format',
+  (kind) => {
+    expect(fitsHeld(heldBy(kind), heldBy(kind, serde.json<string>()))).toBe(false)
+    expect(fitsHeld(heldBy(kind), heldBy(kind, { ...serde.string }))).toBe(true)
+  },
+)
 
 test.each([
   ['rows with int64', ['a count']],
@@ -108,14 +111,17 @@ test.each([
     'windows of 60000 ms in rows of 60000 ms with int64',
     ['minutes', 'minutes with an offset', 'hopping minutes'],
   ],
-])("the older format \"%s\" is compatible with any key format and window alignment", (held, fitting) => {
-  expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(fitting)
-})
+])(
+  'the older format "%s" is compatible with any key format and window alignment',
+  (held, fitting) => {
+    expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(fitting)
+  },
+)
 
 test.each([
   ['by key', { store, value }],
   ['by foreign key', { ...byValue, value }],
-])("a table join %s has the format of a plain table", (_, options) => {
+])('a table join %s has the format of a plain table', (_, options) => {
   const builder = new StreamsBuilder()
   builder.table(texts).join(partners(builder, serde.string), () => 1, options)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
@@ -123,7 +129,7 @@ test.each([
   expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(['a count'])
 })
 
-test("a different grace period or a custom serde keeps the format compatible", () => {
+test('a different grace period or a custom serde keeps the format compatible', () => {
   const held = (graceMs: number, serdeOf = serde.int64): string | undefined => {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(texts).groupByKey().windowedBy(minute(60_000, graceMs))

@@ -92,7 +92,7 @@ test.each([
   ['left join by foreign key', [key]],
   ['join of a history by foreign key', [key, foreignKey, late]],
   ['repartition', [key]],
-])("%s drops records because: %s", (name, expected) => {
+])('%s drops records because: %s', (name, expected) => {
   const builder = new StreamsBuilder()
   // The versioned table reads the topic itself.
   operators[name]?.(
@@ -109,7 +109,7 @@ test.each([
   expect([...told].sort()).toEqual([...expected].sort())
 })
 
-test("a timestamp that a processor forwards is validated like a source timestamp", () => {
+test('a timestamp that a processor forwards is validated like a source timestamp', () => {
   const builder = new StreamsBuilder()
   const seen: number[] = []
   builder

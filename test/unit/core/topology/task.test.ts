@@ -37,7 +37,7 @@ function record(key: string, timestampMs: number) {
   return { key: bytes, value: bytes, timestampMs, headers: [] }
 }
 
-test("a reopened window store keeps its counts, drops late records and emits final results", () => {
+test('a reopened window store keeps its counts, drops late records and emits final results', () => {
   const builder = new StreamsBuilder()
   builder
     .stream(words)
@@ -60,7 +60,7 @@ test("a reopened window store keeps its counts, drops late records and emits fin
   expect(second.written.map(({ value }) => serde.int64.deserialize(value))).toEqual([2])
 })
 
-test("wall-clock punctuations keep their interval when the clock steps backward", () => {
+test('wall-clock punctuations keep their interval when the clock steps backward', () => {
   const minuteMs = 60_000
   const calls: number[] = []
   const called = (startMs?: number): readonly number[] => {
@@ -87,7 +87,7 @@ test("wall-clock punctuations keep their interval when the clock steps backward"
   expect(called(90 * minuteMs)).toEqual([100, 110, 120, 70, 80])
 })
 
-test("each subtopology runs as a separate task", () => {
+test('each subtopology runs as a separate task', () => {
   const builder = new StreamsBuilder()
   builder
     .stream(words)
@@ -113,7 +113,7 @@ test("each subtopology runs as a separate task", () => {
   ])
 })
 
-test("a repartition topic takes its partition count from its co-partitioned topics, or else from upstream", () => {
+test('a repartition topic takes its partition count from its co-partitioned topics, or else from upstream', () => {
   const builder = new StreamsBuilder()
   const people = builder.table(topic('people', { key: serde.string, value: serde.string }))
   const keyed = builder.stream(words).selectKey((word) => word.slice(0, 1))
@@ -136,7 +136,7 @@ test("a repartition topic takes its partition count from its co-partitioned topi
   )
 })
 
-test("a crash during a commit loses no record from a session", () => {
+test('a crash during a commit loses no record from a session', () => {
   const topology = countedSessions()
   const keys = ['a', 'b', 'c', 'd', 'e'] // more keys than the store caches
   let committed: readonly Row[] = []
@@ -159,7 +159,7 @@ test("a crash during a commit loses no record from a session", () => {
 })
 
 // Regression test for seed 179823886304542 of the streams scenario.
-test("every window emits its final result after a crash between any two changelog records", () => {
+test('every window emits its final result after a crash between any two changelog records', () => {
   const builder = new StreamsBuilder()
   const out = topic('out', {
     key: serde.windowed(serde.string, { sizeMs: 10 }),
@@ -193,7 +193,7 @@ test("every window emits its final result after a crash between any two changelo
 })
 
 // Regression test for seeds 24188082366, 24188082378 and 24188082438 of the streams scenario.
-test("a session that survived a crash accepts reprocessed records even if the stream time was lost", () => {
+test('a session that survived a crash accepts reprocessed records even if the stream time was lost', () => {
   const topology = countedSessions()
   const written: Row[] = []
   const first = start(topology, 0, new Map([['counts', rowsOf([], written)]]))
@@ -228,7 +228,7 @@ test.each([
     repeated: ['b 11', 'a 9', 'b 19', 'c 100'],
     finals: ['a 0 10', 'b 10 20'],
   },
-])("whichever rows of two stores survive a crash, suppress emits one result for $name", (row) => {
+])('whichever rows of two stores survive a crash, suppress emits one result for $name', (row) => {
   const builder = new StreamsBuilder()
   const grouped = builder.stream(words).groupByKey()
   const { window } = row
@@ -268,7 +268,7 @@ test.each([
   },
   { window: windows.session({ gapMs: 10, graceMs: 0 }), first: 'b 9', finals: ['a 0 9', 'b 9 19'] },
 ])(
-  "wherever a crash interrupts the changelogs, suppress after a join emits each $window.type window once",
+  'wherever a crash interrupts the changelogs, suppress after a join emits each $window.type window once',
   (row) => {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(words).groupByKey()
@@ -318,7 +318,7 @@ test.each([
   },
 )
 
-test("wherever the suppress changelog ends, a reprocessed change counts once toward maxRecords", () => {
+test('wherever the suppress changelog ends, a reprocessed change counts once toward maxRecords', () => {
   const builder = new StreamsBuilder()
   builder
     .table(words, { store: 'words' })

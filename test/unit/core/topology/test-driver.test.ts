@@ -20,7 +20,7 @@ const orders = topic('orders', { key: serde.string, value: serde.json<Order>() }
 const texts = topic('texts', { key: serde.string, value: serde.string })
 const numbers = topic('numbers', { key: serde.string, value: serde.int64 })
 
-test("a filtered, windowed count gives correct results and infers its types", () => {
+test('a filtered, windowed count gives correct results and infers its types', () => {
   const builder = new StreamsBuilder()
   const perMinute = builder
     .stream(orders)
@@ -46,7 +46,7 @@ test("a filtered, windowed count gives correct results and infers its types", ()
   expect(driver.store('per-minute').all()).toEqual([{ key: window, value: 2, timestampMs: 3000 }])
 })
 
-test("a topology describes its subtopologies and repartition topics as text and Mermaid", () => {
+test('a topology describes its subtopologies and repartition topics as text and Mermaid', () => {
   const builder = new StreamsBuilder()
   builder
     .stream(orders, { name: 'orders' })
@@ -82,7 +82,7 @@ const joins: Readonly<Record<string, (one: Numbers, other: Numbers) => Numbers>>
 }
 
 test.each(Object.entries(joins))(
-  "%s deletes its result when both sides derive from the same deleted row",
+  '%s deletes its result when both sides derive from the same deleted row',
   (_, join) => {
     const builder = new StreamsBuilder()
     const all = builder.table(numbers, { store: 'all' })
@@ -102,7 +102,7 @@ test.each(Object.entries(joins))(
   },
 )
 
-test("by default, a daily window is still queryable after the next one starts", () => {
+test('by default, a daily window is still queryable after the next one starts', () => {
   const dayMs = 86_400_000
   const builder = new StreamsBuilder()
   const days = windows.tumbling({ sizeMs: dayMs, graceMs: 0 })
@@ -112,7 +112,7 @@ test("by default, a daily window is still queryable after the next one starts", 
   expect(driver.store('days').get('a', 7 * dayMs)).toBe(1)
 })
 
-test("an offset of four days aligns weekly windows to Mondays", () => {
+test('an offset of four days aligns weekly windows to Mondays', () => {
   const dayMs = 86_400_000
   const builder = new StreamsBuilder()
   const week = { sizeMs: 7 * dayMs, offsetMs: 4 * dayMs, graceMs: dayMs }
@@ -139,7 +139,7 @@ test("an offset of four days aligns weekly windows to Mondays", () => {
   expect(startsOf('days')[0]).toBe('2026-03-16T01: 2')
 })
 
-test("a foreign-key join needs no type annotations", () => {
+test('a foreign-key join needs no type annotations', () => {
   const builder = new StreamsBuilder()
   const cities = builder.table(texts)
   const options = { store: 'by-city', value: serde.string }
@@ -153,7 +153,7 @@ test("a foreign-key join needs no type annotations", () => {
   expect(driver.store(joined).get('1')).toBe('2 Oslo')
 })
 
-test("mutating an aggregate in place does not affect values that were already emitted", () => {
+test('mutating an aggregate in place does not affect values that were already emitted', () => {
   const builder = new StreamsBuilder()
   const list = serde.json<string[]>()
   const city = topic('cities', { key: serde.string, value: serde.string })
@@ -176,7 +176,7 @@ test("mutating an aggregate in place does not affect values that were already em
   expect(['1', '2', '3'].map((length) => lengths.get(length))).toEqual([0, 0, 1])
 })
 
-test("an infinite loop fails with an error that lists its topics", () => {
+test('an infinite loop fails with an error that lists its topics', () => {
   const builder = new StreamsBuilder()
   const [pings, pongs, log] = [topic('pings', texts), topic('pongs', texts), topic('log', texts)]
   builder.stream(pings).to(pongs)
@@ -192,7 +192,7 @@ test("an infinite loop fails with an error that lists its topics", () => {
   )
 })
 
-test("a finite loop or a large fan-out is not treated as an infinite loop", () => {
+test('a finite loop or a large fan-out is not treated as an infinite loop', () => {
   const letters = topic('letters', texts)
   const builder = new StreamsBuilder()
   builder

@@ -1,4 +1,4 @@
-/** One record that an application cannot deal with costs only itself, whatever its size, its time and its error. */
+/** A poison record affects only itself, whatever its size, its timestamp or the error that it causes. */
 import { expect, test } from 'vitest'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
@@ -10,98 +10,103 @@ import { startCluster } from '../client/start-cluster.ts'
 
 const limitBytes = 20_000
 
-/** What the function throws for the bad record, and the record's own value and time. */
+/** For each bad record: the value that the function throws, and the record's value and timestamp offset. */
 const badRecords: Readonly<
   Record<string, { readonly thrown?: unknown; readonly value?: string; readonly aheadMs?: number }>
 > = {
   'an error with two million characters': { thrown: new Error('x'.repeat(2_000_000)) },
-  'a thing without text': { thrown: Object.create(null) },
-  'nothing at all': { thrown: undefined },
+  'a thrown object without toString': { thrown: Object.create(null) },
+  'a thrown undefined': { thrown: undefined },
   'a value that is not JSON': { value: 'not JSON' },
-  'a record as large as its topic takes': { value: JSON.stringify('y'.repeat(limitBytes - 100)) },
-  'a record of tomorrow': { aheadMs: 86_400_000 },
+  'a record near the size limit of its topic': {
+    value: JSON.stringify('y'.repeat(limitBytes - 100)),
+  },
+  'a record one day in the future': { aheadMs: 86_400_000 },
 }
 
-test.each(['at-least-once', 'exactly-once'] as const)('%s', async (guarantee) => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  const input = topic('in', { key: serde.string, value: serde.json<string>() })
-  const output = topic('out', { key: serde.string, value: serde.string })
-  for (const [index, [name, { thrown, value = '"bad"', aheadMs = 0 }]] of Object.entries(
-    badRecords,
-  ).entries()) {
-    const config = { 'max.message.bytes': String(limitBytes) }
-    const anyTime = { ...config, 'message.timestamp.after.max.ms': '999999999' }
-    await client.admin.createTopic('in', { partitions: 1, config: anyTime })
-    for (const each of ['out', 'dead'])
-      await client.admin.createTopic(each, { partitions: 1, config })
-    const producer = client.producer()
-    const timestampMs = cluster.nowMs() + aheadMs
-    for (let number = 0; number < 10; number++) {
-      const bad = { key: 'bad', value, timestampMs }
-      await producer.send('in', number === 3 ? bad : { key: `${number}`, value: '"good"' })
+test.each(['at-least-once', 'exactly-once'] as const)(
+  '%s: a bad record is dead-lettered and is not reprocessed after a restart',
+  async (guarantee) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    const input = topic('in', { key: serde.string, value: serde.json<string>() })
+    const output = topic('out', { key: serde.string, value: serde.string })
+    for (const [index, [name, { thrown, value = '"bad"', aheadMs = 0 }]] of Object.entries(
+      badRecords,
+    ).entries()) {
+      const config = { 'max.message.bytes': String(limitBytes) }
+      const anyTime = { ...config, 'message.timestamp.after.max.ms': '999999999' }
+      await client.admin.createTopic('in', { partitions: 1, config: anyTime })
+      for (const each of ['out', 'dead'])
+        await client.admin.createTopic(each, { partitions: 1, config })
+      const producer = client.producer()
+      const timestampMs = cluster.nowMs() + aheadMs
+      for (let number = 0; number < 10; number++) {
+        const bad = { key: 'bad', value, timestampMs }
+        await producer.send('in', number === 3 ? bad : { key: `${number}`, value: '"good"' })
+      }
+      let badCount = 0
+      const builder = new StreamsBuilder()
+      builder
+        .stream(input)
+        .mapValues((text, key) => {
+          if (key !== 'bad') return text
+          badCount += 1
+          throw thrown
+        })
+        .to(output)
+      const answer = { deadLetter: 'dead' }
+      const options = {
+        applicationId: `app-${index}`,
+        guarantee,
+        onError: index % 2 === 0 ? answer : (): FailureAnswer => answer,
+      }
+      const run = async (): Promise<StreamsApp> => {
+        const app = new StreamsApp(client, builder.build(), options)
+        app.finished.catch(() => undefined)
+        await app.start()
+        return app
+      }
+      const first = await run()
+      const good = client.consumer({ from: 'earliest' }).subscribe(output)
+      for (let count = 0; count < 9; count++) await good.next()
+      for await (const { headers } of client.consumer({ from: 'earliest' }).subscribe('dead')) {
+        const offset = headers.find((header) => header.name === 'dead-letter-offset')?.value
+        expect([name, offset && textOf(offset)]).toEqual([name, '3'])
+        break
+      }
+      await first.close()
+      const before = badCount
+      const second = await run()
+      await producer.send('in', { key: 'last', value: '"good"' })
+      expect(await good.next()).toMatchObject({ value: { key: 'last' } })
+      await second.close()
+      expect(badCount).toBe(before)
+      for (const each of ['in', 'out', 'dead']) await client.admin.deleteTopic(each)
     }
-    let badCount = 0
-    const builder = new StreamsBuilder()
-    builder
-      .stream(input)
-      .mapValues((text, key) => {
-        if (key !== 'bad') return text
-        badCount += 1
-        throw thrown
-      })
-      .to(output)
-    const answer = { deadLetter: 'dead' }
-    const options = {
-      applicationId: `app-${index}`,
-      guarantee,
-      onError: index % 2 === 0 ? answer : (): FailureAnswer => answer,
-    }
-    const run = async (): Promise<StreamsApp> => {
-      const app = new StreamsApp(client, builder.build(), options)
-      app.finished.catch(() => undefined)
-      await app.start()
-      return app
-    }
-    const first = await run()
-    const good = client.consumer({ from: 'earliest' }).subscribe(output)
-    for (let count = 0; count < 9; count++) await good.next()
-    for await (const { headers } of client.consumer({ from: 'earliest' }).subscribe('dead')) {
-      const offset = headers.find((header) => header.name === 'dead-letter-offset')?.value
-      expect([name, offset && textOf(offset)]).toEqual([name, '3'])
-      break
-    }
-    await first.close()
-    const before = badCount
-    const second = await run()
-    await producer.send('in', { key: 'last', value: '"good"' })
-    expect(await good.next()).toMatchObject({ value: { key: 'last' } })
-    await second.close()
-    expect(badCount).toBe(before)
-    for (const each of ['in', 'out', 'dead']) await client.admin.deleteTopic(each)
-  }
-})
+  },
+)
 
 const texts = { key: serde.string, value: serde.json<string>() }
 const [source, side, sink] = [topic('in', texts), topic('side', texts), topic('out', texts)]
 
-/** Gives its text back, unless it is the bad one. */
+/** Returns its argument, or throws if it is `bad`. */
 function picky(text: string | undefined): string {
   if (text === 'bad') throw new Error('declined')
   return text ?? ''
 }
 
-/** A stream of any types: all of them are written as JSON. */
+/** A stream of any key and value types. All of them are written as JSON. */
 interface Ending {
   readonly to: (topic: never) => void
 }
 
-/** Topologies that give one record for each record of `in`, and fail at `bad` in one place each. */
+/** Topologies that emit one record per record of `in`. Each fails on `bad` at a different point. */
 const places: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
-  'the time of the event': (builder) =>
+  'a timestamp extractor': (builder) =>
     builder.stream(source, { timestamp: (text) => nowMs() - picky(text).length }),
   'a filter': (builder) => builder.stream(source).filter((text) => picky(text) !== ''),
-  'a new key': (builder) =>
+  'a key selector': (builder) =>
     builder
       .stream(source)
       .groupBy(picky, { key: serde.string })
@@ -117,7 +122,7 @@ const places: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
         { store: 's', value: texts.value },
       )
       .toStream(),
-  // Its result has gone on before its row is written.
+  // The result is forwarded before the row fails to serialize.
   'a row that cannot be written': (builder) =>
     builder
       .stream(source)
@@ -132,7 +137,7 @@ const places: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
   'a table': (builder) => builder.table(source, { store: 's' }).mapValues(picky).toStream(),
   'a join': (builder) =>
     builder.stream(source).leftJoin(builder.table(side, { store: 's' }), picky),
-  'the key into a global table': (builder) =>
+  'the key selector of a global table join': (builder) =>
     builder.stream(source).leftJoin(builder.globalTable(side), (text) => text, { key: picky }),
   'a result that cannot be written': (builder) =>
     builder.stream(source).mapValues((text) => (text === 'bad' ? (new Set() as never) : text)),
@@ -147,7 +152,7 @@ const pickySerde = {
   serialize: (text: string) => texts.value.serialize(picky(text)),
 }
 
-test('wherever in a topology a record fails, the others pass', async () => {
+test('the other records are processed wherever in the topology one record fails', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   nowMs = () => cluster.nowMs()
@@ -156,7 +161,7 @@ test('wherever in a topology a record fails, the others pass', async () => {
   for (const [key, value] of ['a', 'bad', 'b'].entries())
     await client.producer().send(source, { key: `${key}`, value })
   for (const [index, [name, build]] of Object.entries(places).entries()) {
-    // Letters older than the topic takes get the present time.
+    // A dead-letter record that is too old for its topic gets the current time.
     const config = { 'message.timestamp.before.max.ms': '5000' }
     await client.admin.createTopic('dead', { partitions: 1, config })
     const anHour = { 'message.timestamp.before.max.ms': '3600000' }

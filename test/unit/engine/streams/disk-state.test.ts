@@ -1,4 +1,7 @@
-/** The stores of a task in a database: with the changelog from its checkpoint on, the database has all committed rows. */
+/**
+ * Persistent task state: the database, plus the changelog from its checkpoint onward, always contains every committed
+ * row.
+ */
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,7 +22,7 @@ const store = tableStore('s', serde.string, serde.string)
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAA')
 const at = (offset: number) => new Map([[store, offset]])
 
-/** A folder with the database of one task. Its disk takes `batchesLeft` more batches. */
+/** Creates a directory for one task's database. Its disk fails after `batchesLeft` more batches. */
 async function newFolder() {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-disk-state-'))
   const path = join(parent, 'task')
@@ -63,7 +66,7 @@ async function all(state: TaskState): Promise<ReadonlyMap<string, string | undef
 }
 
 test.each([3000, 12_000, 1e9])(
-  'with %d bytes of memory rows equal a plain map, also after writes that failed',
+  'with %d bytes of memory, the rows match a Map model, including after failed writes',
   async (bytesMax) => {
     await using folder = await newFolder()
     const random = seededRandom(bytesMax)
@@ -102,7 +105,7 @@ test.each([3000, 12_000, 1e9])(
   },
 )
 
-test('a row that changes in each commit is written once for a checkpoint', async () => {
+test('a row that changes in every commit is written once per checkpoint', async () => {
   await using folder = await newFolder()
   const state = await folder.open(0)
   await state.prepare()
@@ -114,7 +117,7 @@ test('a row that changes in each commit is written once for a checkpoint', async
   await state.close()
 })
 
-test('any number of rows is committed at once; their checkpoint is written in parts, the last when the task ends', async () => {
+test('the rows of a large checkpoint are written incrementally, and the rest when the task closes', async () => {
   await using folder = await newFolder()
   const count = 140_000
   const state = await folder.open(0)
@@ -129,7 +132,7 @@ test('any number of rows is committed at once; their checkpoint is written in pa
   await again.close()
 })
 
-test('a deleted range is gone from the memory and from the database', async () => {
+test('a range deletion removes rows from both the cache and the database', async () => {
   await using folder = await newFolder()
   const state = await folder.open(0)
   await state.prepare()
@@ -147,7 +150,7 @@ test('a deleted range is gone from the memory and from the database', async () =
   await state.close()
 })
 
-test('rows and checkpoints of earlier versions are read', async () => {
+test('rows and checkpoints from earlier versions are readable', async () => {
   await using folder = await newFolder()
   const old = await levelStores().open(folder.path, { create: true })
   const rows = { '\0s': JSON.stringify({ topicId: id, offset: 7, savedAtMs: 0 }), '\x01s\0a': 'x' }
@@ -159,7 +162,7 @@ test('rows and checkpoints of earlier versions are read', async () => {
   await state.close()
 })
 
-test('a checkpoint beyond the end of its changelog never counts again, since its rows are dropped', async () => {
+test('a checkpoint beyond the changelog end is permanently discarded with its rows', async () => {
   await using folder = await newFolder()
   const state = await folder.open(0)
   put(state, 'a', 'x')
@@ -175,9 +178,9 @@ test('a checkpoint beyond the end of its changelog never counts again, since its
 test.each([
   ['.ldb', ['streams-stores-damaged']],
   ['CURRENT', []],
-])('a database that has lost its file %s begins anew', async (ending, events) => {
+])('a database that has lost its %s file is recreated empty', async (ending, events) => {
   await using folder = await newFolder()
-  // Each opening moves the rows from LevelDB's log to a table.
+  // Each open moves the rows from LevelDB's log to a table file.
   for (const [offset, key] of ['a', 'b'].entries()) {
     const state = await folder.open(offset)
     put(state, key, 'x')

@@ -1,4 +1,7 @@
-/** Time is the time of the event, and what is left out says so. */
+/**
+ * Event-time processing: results do not depend on the order in which topics were written, and dropped records are
+ * logged.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -19,7 +22,7 @@ const hourMs = 3_600_000
 const visits = (name: string) => topic(name, { key: serde.string, value: serde.json<Visit>() })
 const byEvent = { timestamp: ({ at }: Visit) => at }
 
-/** All orders in which so many clicks (c) and buys (b) can be loaded. */
+/** Returns all interleavings of this many clicks (c) and buys (b). */
 function loadOrders(clicks: number, buys: number): readonly string[] {
   if (clicks === 0 || buys === 0) return ['c'.repeat(clicks) + 'b'.repeat(buys)]
   return [
@@ -30,53 +33,56 @@ function loadOrders(clicks: number, buys: number): readonly string[] {
 
 const hourCount = 2
 
-test.each(loadOrders(hourCount, hourCount))('the same events meet, loaded as %s', async (order) => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  const producer = client.producer()
-  const hours = { clicks: 0, buys: 0 }
-  for (const name of Object.keys(hours)) await client.admin.createTopic(name, { partitions: 1 })
-  for (const letter of order) {
-    const name = letter === 'c' ? 'clicks' : 'buys'
-    await producer.send(visits(name), { key: 'ann', value: { at: ++hours[name] * hourMs } })
-  }
-  const builder = new StreamsBuilder()
-  const buys = builder.stream(visits('buys'), byEvent)
-  const users = builder.table(visits('clicks'), { ...byEvent, store: 'users' })
-  const seen: string[] = []
-  const within = { store: 'pairs', withinMs: 60_000, graceMs: 0 }
-  const clicks = users.toStream()
-  buys
-    .join(clicks, (buy, click) => `${buy.at} ${click.at}`, within)
-    .foreach((pair) => seen.push(pair))
-  buys.join(users, (buy, user) => `${buy.at - user.at}`).foreach((pair) => seen.push(pair))
-  // Without grace, a window drops each record that comes after one of a later hour.
-  const hour = windows.tumbling({ sizeMs: hourMs, graceMs: 0 })
-  buys.merge(clicks).groupByKey().windowedBy(hour).count({ store: 'merged' })
-  const add = (count: number): number => count + 1
-  buys
-    .groupByKey()
-    .cogroup(add)
-    .cogroup(clicks.groupByKey(), add)
-    .windowedBy(hour)
-    .aggregate(() => 0, { store: 'cogrouped', value: serde.int64 })
-  const app = new StreamsApp(client, builder.build(), { applicationId: 'pairs' })
-  await app.start()
-  await cluster.waitUntil(() => app.metrics()[0]?.recordCount === order.length)
-  const pairs = Array.from(
-    { length: hourCount },
-    (_, hour) => `${(hour + 1) * hourMs} ${(hour + 1) * hourMs}`,
-  )
-  expect(seen.filter((pair) => pair.includes(' '))).toEqual(pairs)
-  expect(new Set(seen.filter((pair) => !pair.includes(' ')))).not.toContain(String(-hourMs))
-  for (const store of ['merged', 'cogrouped'])
-    expect(await app.store(store).get('ann', hourCount * hourMs), store).toBe(2)
-  expect(app.metrics()[0]?.droppedCount).toBe(0)
-  await app.close()
-})
+test.each(loadOrders(hourCount, hourCount))(
+  'the same events are joined when they are written in the order %s',
+  async (order) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    const producer = client.producer()
+    const hours = { clicks: 0, buys: 0 }
+    for (const name of Object.keys(hours)) await client.admin.createTopic(name, { partitions: 1 })
+    for (const letter of order) {
+      const name = letter === 'c' ? 'clicks' : 'buys'
+      await producer.send(visits(name), { key: 'ann', value: { at: ++hours[name] * hourMs } })
+    }
+    const builder = new StreamsBuilder()
+    const buys = builder.stream(visits('buys'), byEvent)
+    const users = builder.table(visits('clicks'), { ...byEvent, store: 'users' })
+    const seen: string[] = []
+    const within = { store: 'pairs', withinMs: 60_000, graceMs: 0 }
+    const clicks = users.toStream()
+    buys
+      .join(clicks, (buy, click) => `${buy.at} ${click.at}`, within)
+      .foreach((pair) => seen.push(pair))
+    buys.join(users, (buy, user) => `${buy.at - user.at}`).foreach((pair) => seen.push(pair))
+    // Without a grace period, a window drops any record that is processed after one from a later hour.
+    const hour = windows.tumbling({ sizeMs: hourMs, graceMs: 0 })
+    buys.merge(clicks).groupByKey().windowedBy(hour).count({ store: 'merged' })
+    const add = (count: number): number => count + 1
+    buys
+      .groupByKey()
+      .cogroup(add)
+      .cogroup(clicks.groupByKey(), add)
+      .windowedBy(hour)
+      .aggregate(() => 0, { store: 'cogrouped', value: serde.int64 })
+    const app = new StreamsApp(client, builder.build(), { applicationId: 'pairs' })
+    await app.start()
+    await cluster.waitUntil(() => app.metrics()[0]?.recordCount === order.length)
+    const pairs = Array.from(
+      { length: hourCount },
+      (_, hour) => `${(hour + 1) * hourMs} ${(hour + 1) * hourMs}`,
+    )
+    expect(seen.filter((pair) => pair.includes(' '))).toEqual(pairs)
+    expect(new Set(seen.filter((pair) => !pair.includes(' ')))).not.toContain(String(-hourMs))
+    for (const store of ['merged', 'cogrouped'])
+      expect(await app.store(store).get('ann', hourCount * hourMs), store).toBe(2)
+    expect(app.metrics()[0]?.droppedCount).toBe(0)
+    await app.close()
+  },
+)
 
 test.each(['before the start', 'one by one'])(
-  'joined tables end with the same rows, loaded in any order %s',
+  'table joins converge to the same rows in any write order (%s)',
   async (when) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -114,9 +120,9 @@ test.each(['before the start', 'one by one'])(
       await cluster.advance(1000)
       await app.close()
       const row = { value: `${times.b} ${times.c}`, timestampMs: times.b }
-      // By foreign key, a partner that changes last gives the row its own time, even an older one: Kafka Streams does
-      // so (the golden case join-foreign-key-timestamps), and the guide says it under "When results come". Only the time
-      // depends on the order, and only where the partner is the older side and is processed last.
+      // In a foreign-key join, a right row that changes last gives the result its timestamp, even an older one. Kafka
+      // Streams does the same (golden case join-foreign-key-timestamps). Only the timestamp depends on the order, and
+      // only if the right row is older and is processed last.
       const timestampMs = when === 'one by one' && order.endsWith('c') ? times.c : times.b
       expect(rows, order).toEqual([
         row,
@@ -139,13 +145,13 @@ interface Event extends Visit {
   readonly key: string
 }
 
-/** All records of each stream, and the last row of each table by key and window. */
+/** All records of each stream, and the final row of each table per key and window. */
 interface Results {
   readonly records: string[]
   readonly rows: Record<string, unknown>
 }
 
-/** Joins of each kind, a merge and a cogroup, on the topics of one run. */
+/** Builds each kind of join, a merge and a cogroup over the topics of one run. */
 function joinsOf(run: string, { records, rows }: Results): StreamsBuilder {
   const builder = new StreamsBuilder()
   const streamOf = (source: Source) => builder.stream(visits(`${run}-${source}`), byEvent)
@@ -172,7 +178,7 @@ function joinsOf(run: string, { records, rows }: Results): StreamsBuilder {
   }
   for (const [name, table] of Object.entries(tables))
     table.toStream().process(() => ({ key, value, timestampMs }) => {
-      // The time of a row joined by foreign key depends on the side that came last: the guide's one exception.
+      // The timestamp of a foreign-key join result depends on which side was processed last, so it is not compared.
       rows[`${name} ${key}`] = name === 'foreign' ? value : { value, timestampMs }
     })
   const hours = windows.tumbling({ sizeMs: 3 * hourMs, graceMs: 0 })
@@ -193,7 +199,7 @@ function joinsOf(run: string, { records, rows }: Results): StreamsBuilder {
   return builder
 }
 
-/** Loads the events in the given order into topics of their own, and then runs an application over them. */
+/** Writes the events in the given order to new topics, then runs an application over them. */
 async function resultsOf(
   cluster: TestCluster,
   run: string,
@@ -214,7 +220,7 @@ async function resultsOf(
   return { ...results, records: results.records.toSorted() }
 }
 
-/** Events in the order of their times, which differ: a tie between two topics has no right order. */
+/** Events in timestamp order. Timestamps are distinct, because a tie between two topics has no defined order. */
 const histories = fc
   .array(
     fc.record({
@@ -226,13 +232,13 @@ const histories = fc
   )
   .map((events) => events.map((event, index) => ({ ...event, at: (index + 1) * hourMs })))
 
-test('the same random events give the same results, loaded in any order of topics', async () => {
+test('random events give the same results however their topics are interleaved', async () => {
   await using cluster = await startCluster(1)
   let runCount = 0
   const topicOrders = fc.shuffledSubarray([...sources], { minLength: sources.length })
   const property = fc.asyncProperty(histories, topicOrders, async (events, topicOrder) => {
     const of = (wanted: Source): Event[] => events.filter(({ source }) => source === wanted)
-    // The topics take turns at random, and each keeps the order of its own events.
+    // Interleave the topics at random, preserving the order within each topic.
     const waiting = new Map(sources.map((source) => [source, of(source)]))
     const mixed = events
       .toSorted((one, other) => one.turn - other.turn)
@@ -248,7 +254,7 @@ test('the same random events give the same results, loaded in any order of topic
   await fc.assert(property, { numRuns: 3, seed: 1, endOnFailure: true })
 })
 
-test('a cause to leave records out is told with the first, the tenth and the hundredth', () => {
+test('dropped records are logged at the 1st, 10th and 100th occurrence of each cause', () => {
   const told: unknown[] = []
   const leftOut = new LeftOut({ log: (_level, _event, fields) => told.push(fields?.['reason']) })
   for (let count = 0; count < 99; count++) leftOut.saw('sums', 'they have no key', undefined)
@@ -260,7 +266,7 @@ test('a cause to leave records out is told with the first, the tenth and the hun
   ])
 })
 
-test('one time in the future is left out, and windows take the others', async () => {
+test('a record far in the future is dropped and does not close the current window', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('clicks', { partitions: 1 })

@@ -1,4 +1,7 @@
-/** A join by foreign key asks the partition of the partner, and the answer finds back to the partition that asked. */
+/**
+ * A foreign-key join sends subscriptions to the right table's partition, and responses return to the subscribing
+ * partition.
+ */
 import { expect, test } from 'vitest'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
@@ -11,7 +14,7 @@ const orders = topic('orders', text)
 const customers = topic('customers', text)
 const bills = topic('bills', text)
 
-test('tables with different numbers of partitions are joined by a key that their rows name', async () => {
+test('a foreign-key join works between tables with different partition counts', async () => {
   await onTestCluster(1, async ({ newClient, until }) => {
     const client = newClient()
     const partitionCounts = { orders: 5, customers: 3, bills: 1 }
@@ -33,7 +36,7 @@ test('tables with different numbers of partitions are joined by a key that their
       const consumer = client.consumer({ from: 'earliest' })
       for await (const { key, value } of consumer.subscribe(bills)) newest.set(key ?? '', value)
     }
-    read().catch(() => undefined) // the client closes
+    read().catch(() => undefined) // ends when the client closes
     const producer = client.producer()
     const all = Array.from({ length: 20 }, (_, index) => [`o${index}`, `c${index % 4}`] as const)
     for (const [key, value] of all) await producer.send(orders, { key, value })

@@ -1,4 +1,4 @@
-/** A program that has changed is told so, where it would read a store as something else. */
+/** An application fails to start if its changed topology would misread an existing store. */
 import { expect, test } from 'vitest'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
@@ -10,7 +10,7 @@ import { startCluster } from '../client/start-cluster.ts'
 const clicks = topic('clicks', { key: serde.string, value: serde.string })
 
 test.each(['', '/state'])(
-  'windows of another length are refused, with stores in "%s"',
+  'a changed window size is rejected with stateDir "%s"',
   async (stateDir) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

@@ -1,4 +1,4 @@
-/** Stores stay right and small through restarts, standbys, queries and failing disks. */
+/** State stores stay correct and within their retention across restarts, standby failover, queries and disk faults. */
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -19,7 +19,7 @@ import { startCluster, transportBehind } from '../client/start-cluster.ts'
 const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
 const inFolder = { stateDir: '/state' }
 
-/** A cluster with the topic, and functions that write to it and start applications. */
+/** Starts a cluster with the input topic, and returns functions that write to it and start applications. */
 async function stage(brokerCount = 1) {
   const cluster = await startCluster(brokerCount, { settings: { 'log.cleaner.backoff.ms': 500 } })
   const client = cluster.client()
@@ -38,7 +38,7 @@ async function stage(brokerCount = 1) {
   return { cluster, client, send, start, [Symbol.asyncDispose]: async () => cluster.close() }
 }
 
-/** A client whose databases of tasks pass through `change`. */
+/** Returns a client that passes the database of task 0_0 to `change` when it is opened. */
 function clientWith(cluster: TestCluster, change: (database: KeyValueStore) => void): Client {
   const { clientPorts, cluster: brokers } = cluster.parts()
   const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)
@@ -72,14 +72,14 @@ async function valuesOf(app: StreamsApp): Promise<readonly unknown[]> {
   return (await app.store('rows').all()).map(({ value }) => value).sort()
 }
 
-test('a process for which no task is left starts all the same', async () => {
+test('a process starts even if no task is left for it', async () => {
   await using running = await stage()
   await using first = await running.start(table(), {})
   await using second = await running.start(table(), {})
   expect([first.taskIds(), second.taskIds()]).toEqual([['0_0'], []])
 })
 
-test.each([{}, inFolder])('a restart brings back no window that had expired: %o', async (where) => {
+test.each([{}, inFolder])('a restart does not restore an expired window: %o', async (where) => {
   await using running = await stage()
   const first = await running.start(countsBy('window'), where)
   await running.send(['a', 'x', 0], ['a', 'x', 1])
@@ -91,7 +91,7 @@ test.each([{}, inFolder])('a restart brings back no window that had expired: %o'
 })
 
 test.each(['window', 'session'] as const)(
-  'the rows of a %s are deleted when they are old, by its task and by the standby',
+  'expired %s rows are deleted from both the active task and the standby',
   async (window) => {
     await using running = await stage()
     const databases = new Map<number, KeyValueStore>()
@@ -120,11 +120,11 @@ test.each([
   { when: 'before', where: inFolder },
   { when: 'after', where: inFolder },
 ])(
-  'a standby that stood still for a day, and wakes $when it gets the task, keeps no deleted row: $where',
+  'a standby that stalls for a day and resumes $when it gets the task keeps no deleted row: $where',
   async ({ when, where }) => {
     await using running = await stage()
     const { cluster, client } = running
-    // The broker drops tombstones at once, and the day passes on the standby's clock alone.
+    // The broker removes tombstones immediately, and the day passes only on the standby's clock.
     const config = {
       'cleanup.policy': 'compact',
       'delete.retention.ms': '0',
@@ -138,7 +138,8 @@ test.each([
     const transport = transportBehind(ports.transport, async (api, ask) => {
       if (api === 'list-offsets') askedCount += 1
       const answer = await ask()
-      if (api === 'fetch' && isStill) throw new TransportFault('disconnected', 'the line was cut')
+      if (api === 'fetch' && isStill)
+        throw new TransportFault('disconnected', 'the connection was lost')
       return answer
     })
     const wallMs = (): number => ports.clock.wallMs() + passedHourCount * 3_600_000
@@ -150,7 +151,7 @@ test.each([
     await running.send(['a', 'deleted'], ['b', 'kept'])
     askedCount = 0
     for (passedHourCount of [10, 20]) await cluster.advance(6000)
-    expect(askedCount, 'a standby of an idle store is not read anew').toBe(0)
+    expect(askedCount, 'the standby of an idle store is not rebuilt').toBe(0)
     isStill = true
     await running.send(['a', undefined])
     for (let round = 0; round < 3; round++) await running.send(['c', 'new'])
@@ -165,7 +166,7 @@ test.each([
   },
 )
 
-test('a row that was deleted is in no query, though the database still has it', async () => {
+test('a query does not return a deleted row that is still in the database', async () => {
   await using running = await stage()
   const first = await running.start(table(), inFolder)
   await running.send(['a', '1'], ['b', '2'], ['c', '3'])
@@ -176,10 +177,10 @@ test('a row that was deleted is in no query, though the database still has it', 
   expect((await app.store('rows').range('a', 'd')).map(({ key }) => key)).toEqual(['a', 'c', 'd'])
 })
 
-test('a query writes no row, so it never meets one that cannot be written', async () => {
+test('a query never flushes a cached row, so it cannot fail on a write', async () => {
   await using running = await stage()
   const options = { cachedRowsMax: 2, commitIntervalMs: 60_000 }
-  // In a transaction a row goes to its changelog as soon as it is written.
+  // In a transaction, a row is sent to its changelog as soon as it is flushed.
   await using app = await running.start(table(), { ...options, guarantee: 'exactly-once' })
   await running.send(['a', '1'])
   for (const key of ['x', 'y', 'z']) await app.store('rows').get(key)
@@ -190,8 +191,12 @@ test('a query writes no row, so it never meets one that cannot be written', asyn
 
 test.each([
   { rows: 'few rows', keyBytes: 1, commitIntervalMs: 10_000 },
-  { rows: 'more rows than may wait for a commit', keyBytes: 500_000, commitIntervalMs: 600_000 },
-])('no result is lost when $rows have left the memory before a crash', async (row) => {
+  {
+    rows: 'more rows than the changelog buffer holds',
+    keyBytes: 500_000,
+    commitIntervalMs: 600_000,
+  },
+])('no output is lost when $rows are evicted from the cache before a crash', async (row) => {
   await using running = await stage(3)
   const { cluster, client } = running
   const out = topic('out', { key: serde.string, value: serde.nullable(serde.int64) })
@@ -211,7 +216,7 @@ test.each([
   const first = await running.start(topology, options)
   await running.send(['a', 'x', 0])
   await first.close()
-  // The changelog takes records, and the topic of the results does not.
+  // The changelog stays available while the output topic is offline.
   const leader = await cluster.leaderOf('out', 0)
   await cluster.kill(leader)
   await cluster.advance(5000)
@@ -237,7 +242,7 @@ test.each([
   expect(newest.get('a 0 9')).toBe(2)
 })
 
-test('changes that do not fit into the memory are committed before their time', async () => {
+test('changes that exceed cachedBytesMax trigger an early commit', async () => {
   await using running = await stage()
   const options = { ...inFolder, cachedRowsMax: 2, cachedBytesMax: 2048, commitIntervalMs: 60_000 }
   await using app = await running.start(table(), options)
@@ -245,10 +250,10 @@ test('changes that do not fit into the memory are committed before their time', 
   expect(await valuesOf(app)).toContain('x'.repeat(3000))
 })
 
-test('a disk that cannot be read stops the application, and no record is skipped for it', async () => {
+test('a disk read fault stops the application without skipping a record', async () => {
   await using running = await stage()
   const getNow = (): never => {
-    throw new StorageFault('corrupt', 'a table is damaged')
+    throw new StorageFault('corrupt', 'a table is corrupt')
   }
   const client = clientWith(running.cluster, (database) => Object.assign(database, { getNow }))
   const builder = new StreamsBuilder()
@@ -257,13 +262,13 @@ test('a disk that cannot be read stops the application, and no record is skipped
   const ending = app.finished.catch((cause: unknown) => String(cause))
   await running.send(['a', 'x'])
   await app.close().catch(() => undefined)
-  expect(await ending).toMatch(/a table is damaged/)
+  expect(await ending).toMatch(/a table is corrupt/)
   await using again = await running.start(builder.build(), {})
   await running.send()
   expect(await valuesOf(again)).toEqual([1])
 })
 
-test('a query whose database closes while it reads is asked again, and stops no process', async () => {
+test('a query whose database closes mid-scan is retried and stops no process', async () => {
   await using running = await stage()
   let isMoving = false
   const client = clientWith(running.cluster, (database) => {
@@ -286,7 +291,7 @@ test('a query whose database closes while it reads is asked again, and stops no 
   }
 })
 
-test('an application goes on when its input and its changelog begin behind where it stopped', async () => {
+test('an application resumes when its input and changelog start after its last position', async () => {
   await using running = await stage()
   const first = await running.start(countsBy('window'), inFolder)
   await running.send(['a', 'x', 0])
@@ -302,7 +307,7 @@ test('an application goes on when its input and its changelog begin behind where
   expect(await valuesOf(again)).toEqual([2])
 })
 
-test('a global table hears of changes and deletions that come after the start', async () => {
+test('a global table applies updates and tombstones that arrive after startup', async () => {
   await using running = await stage()
   await running.client.admin.createTopic('other', { partitions: 1 })
   await running.send(['a', '1'], ['b', '2'])
@@ -314,7 +319,7 @@ test('a global table hears of changes and deletions that come after the start', 
   expect(await valuesOf(app)).toEqual(['3', '4'])
 })
 
-test('a processor that deletes keys while it goes through its store meets none of them', async () => {
+test('a store iterator skips keys that the processor deletes during iteration', async () => {
   await using running = await stage()
   const builder = new StreamsBuilder()
   const rows = builder.store('rows', { key: serde.string, value: serde.int64 })

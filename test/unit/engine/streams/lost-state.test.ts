@@ -1,4 +1,4 @@
-/** An application resumes from its committed offsets only if its changelogs hold the state built up to them. */
+/** An application resumes from its committed offsets only if its changelogs still hold the state for those offsets. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
@@ -63,7 +63,7 @@ async function stage(options: Partial<StreamsOptions> = {}) {
     const outcome = await calls.ask('commit-offsets', { groupId: 'app', partitions }, deadline)
     expect(outcome).toEqual({ ok: true, value: { partitions: [{ topicId, partition: 0 }] } })
   }
-  /** Replaces a topic by one with another ID and `count` of its records, or filler where it has fewer. */
+  /** Recreates a topic with a new ID and `count` of its records, repeating the last one if it has too few. */
   const recreate = async (name: string, count: number, config = {}) => {
     await using consumer = client.consumer({ from: 'earliest' })
     const records = []
@@ -166,13 +166,13 @@ test.each<Case & { readonly says: string }>([
     change: async ({ truncate }) => truncate({ 'cleanup.policy': 'delete' }),
     says: 'below offset 1',
   },
-])('an application refuses to resume when its changelog $name', async (row) => {
+])('an application does not resume when its changelog $name', async (row) => {
   const { shape = 'count' } = row
   await using running = await stage(row.options)
   expect(await running.run(shape, 3)).toEqual([3])
   await row.change(running)
   const message = new RegExp(`store counts .*${row.says}.*sluice streams reset app$`)
-  // A refused start must not remove the evidence.
+  // A failed start must not hide the loss from the next start.
   for (const _ of [1, 2]) await expect(running.run(shape)).rejects.toThrow(message)
 })
 
@@ -204,7 +204,7 @@ test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>(
     values: [4],
   },
   {
-    name: 'rows expired by a retention that an operator set',
+    name: 'rows expired under a retention that an administrator set',
     change: async ({ truncate }) =>
       truncate({ 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' }),
     values: [4],

@@ -1,4 +1,7 @@
-/** Tasks that read several topics process the oldest record first, and wait for no topic that has nothing new. */
+/**
+ * A task with several input topics processes the oldest record first, but does not wait for a topic that has no new
+ * records.
+ */
 import { expect, test } from 'vitest'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
@@ -9,7 +12,7 @@ import { startCluster } from '../client/start-cluster.ts'
 const text = { key: serde.string, value: serde.string }
 const [busy, quiet, all] = [topic('busy', text), topic('quiet', text), topic('all', text)] as const
 
-test('a task that begins where one of its topics ends does not wait for that topic', async () => {
+test('a task that starts at the end of one of its topics does not wait for that topic', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const { name } of [busy, quiet, all]) await client.admin.createTopic(name, { partitions: 1 })
@@ -21,7 +24,7 @@ test('a task that begins where one of its topics ends does not wait for that top
     for await (const { value } of client.consumer({ from: 'earliest' }).subscribe(all))
       seen.push(value)
   }
-  read().catch(() => undefined) // the client closes
+  read().catch(() => undefined) // ends when the client closes
   const producer = client.producer()
   await producer.send(quiet, { key: 'k', value: 'one' })
   const first = new StreamsApp(client, topology, { applicationId: 'merging' })

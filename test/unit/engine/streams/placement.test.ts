@@ -1,4 +1,7 @@
-/** Which process of an application gets which task, and what older processes and brokers change about that. */
+/**
+ * Task assignment: state-aware placement, warm-up tasks, and the fallback to a consumer group with older processes or
+ * brokers.
+ */
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -15,17 +18,17 @@ async function typeOf(client: Pick<Client, 'admin'>): Promise<string> {
   return (await client.admin.groups.describe('words')).type
 }
 
-/** The tasks of an application that have stores. */
+/** Returns the IDs of an application's stateful tasks. */
 function storesOf(app: StreamsApp): readonly string[] {
   return app.taskIds().filter((id) => id.startsWith('1_'))
 }
 
-test('processes that start again get the tasks whose stores are on their disks', async () => {
+test('restarted processes get the tasks whose stores are on their disks', async () => {
   await onCluster(1, async ({ cluster, newClient, sleep, until }) => {
     const client = newClient()
     await newTopics(client)
     const newest = follow(client)
-    // Two: among more, the order in which they join may move stores as small as these.
+    // Only two processes: with more, the join order could move stores this small.
     const disks = [1, 2].map(() => cluster.clientPorts().stores)
     const start = async (disk: number): Promise<StreamsApp> => {
       const stores = disks[disk]
@@ -56,7 +59,7 @@ test('processes that start again get the tasks whose stores are on their disks',
   })
 })
 
-test('a process copies large stores before it takes their tasks over, and says why it got them', async () => {
+test('a process warms up large stores before taking over their tasks, and reports the reason', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('lines', { partitions: 2 })
@@ -73,7 +76,7 @@ test('a process copies large stores before it takes their tasks over, and says w
     first.metrics().every(({ lag }) => lag === 0) &&
     first.metrics().reduce((sum, { recordCount }) => sum + recordCount, 0) >= 24_024
   await cluster.waitUntil(isDone)
-  await cluster.advance(35_000) // every half a minute a process looks how far its changelogs are
+  await cluster.advance(35_000) // a process fetches its changelog end offsets every 30 seconds
   const reasons: string[] = []
   const second = new StreamsApp(cluster.client({ clientId: 'second' }), wordCount(), {
     ...options,
@@ -91,7 +94,7 @@ test('a process copies large stores before it takes their tasks over, and says w
   await first.close()
 })
 
-test('beside a process of an older version the others share tasks as it does, until all have stopped', async () => {
+test('processes form a consumer group with an older process until all of them have stopped', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -99,7 +102,7 @@ test('beside a process of an older version the others share tasks as it does, un
   const first = new StreamsApp(client, wordCount(), options)
   await first.start()
   await first.close()
-  // Older processes are consumers of this topic.
+  // An older process is a plain consumer of the tasks topic.
   const old = cluster.client().consumer({ group: 'words' })
   const reading = (async () => {
     for await (const record of old.subscribe('words-tasks')) expect(record).toBeDefined()
@@ -122,13 +125,13 @@ test('beside a process of an older version the others share tasks as it does, un
   await third.close()
 })
 
-/** As brokers that do not know the streams protocol answer. */
+/** Responds like a broker that does not support the streams protocol. */
 const likeOldBrokers: Between = async (api, ask) =>
   api === 'streams-group-heartbeat'
-    ? refuse('UNSUPPORTED_VERSION', 'the broker does not know it')
+    ? refuse('UNSUPPORTED_VERSION', 'the broker does not support this API')
     : ask()
 
-test('with older brokers the processes of an application are a consumer group', async () => {
+test('with older brokers, the processes form a consumer group', async () => {
   await using cluster = await startCluster(1)
   await using client = clientBehind(cluster, likeOldBrokers)
   await newTopics(client)

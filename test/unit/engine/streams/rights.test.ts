@@ -1,4 +1,7 @@
-/** An application hears at its start of all rights that it lacks on its users' topics and its group. */
+/**
+ * At startup, an application reports every ACL that it lacks on its source, sink and dead-letter topics and on its
+ * group.
+ */
 import { expect, test } from 'vitest'
 import { type CheckRightsRequest } from '../../../../src/core/api/security.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
@@ -9,7 +12,7 @@ import { clientBehind, startCluster } from '../client/start-cluster.ts'
 
 const texts = (name: string) => topic(name, { key: serde.string, value: serde.string })
 
-test('all missing rights are named at once', async () => {
+test('all missing ACLs are reported in one error', async () => {
   await using cluster = await startCluster(1)
   await using client = clientBehind(cluster, async (api, ask, request) => {
     if (api !== 'check-rights') return ask()

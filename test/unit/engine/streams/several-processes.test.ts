@@ -1,4 +1,4 @@
-/** Several processes of one application share its tasks and take over from each other. */
+/** Several processes of one application: task failover, queries across processes, and the fencing of zombies. */
 import { expect, test } from 'vitest'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
@@ -11,7 +11,7 @@ import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
 import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
 
-test('the tasks of a process that dies go on within about a second where others keep copies of their stores', async () => {
+test('with standby replicas, the tasks of a killed process fail over in about a second', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -26,7 +26,7 @@ test('the tasks of a process that dies go on within about a second where others 
   }
   const doomed = cluster.client({ clientId: 'doomed' })
   const first = new StreamsApp(doomed, wordCount(), options)
-  first.finished.catch(() => undefined) // it dies
+  first.finished.catch(() => undefined) // this process is killed
   const second = new StreamsApp(cluster.client({ clientId: 'heir' }), wordCount(), options)
   await Promise.all([first.start(), second.start()])
   await cluster.waitUntil(() => first.taskIds().length === 4 && second.taskIds().length === 4)
@@ -48,7 +48,7 @@ test('the tasks of a process that dies go on within about a second where others 
 const sales = topic('sales', { key: serde.string, value: serde.int64 })
 const rates = topic('rates', { key: serde.string, value: serde.int64 })
 
-test('a store is read from any process, by key, by range and by window', async () => {
+test('any process can query a store by key, by range and by window', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('sales', { partitions: 4 })
@@ -89,7 +89,7 @@ test('a store is read from any process, by key, by range and by window', async (
   for (const app of apps) await app.close()
 })
 
-test('a paused application keeps its tasks and processes nothing until it goes on', async () => {
+test('a paused application keeps its tasks and processes nothing until it resumes', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -106,8 +106,8 @@ test('a paused application keeps its tasks and processes nothing until it goes o
   await app.close()
 })
 
-// Found in the history of seed 5257178506 of the scenario streams.
-test('a process that the group has given up while it writes the rows of its stores writes no more of them', async () => {
+// Regression test for seed 5257178506 of the streams scenario.
+test('a process that is fenced while writing changelog records writes no more of them', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('sales', { partitions: 1 })
@@ -123,11 +123,11 @@ test('a process that the group has given up while it writes the rows of its stor
     if (api === 'produce' && phase === 'before') {
       enter('writing')
       await changed.until(() => phase !== 'writing')
-      throw new TransportFault('disconnected', 'the line was cut')
+      throw new TransportFault('disconnected', 'the connection was lost')
     }
     const hasNoTask = (): boolean => phase === 'given up' || phase === 'without tasks'
     if (api === 'produce' && hasNoTask()) lateCount += 1
-    // The process is a member again, and its producer may write. Its task does not begin without its offsets.
+    // The process has rejoined, so its producer may write. Its task cannot start until it has fetched its offsets.
     if (api === 'fetch-offsets' && hasNoTask()) {
       enter('without tasks')
       await changed.until(() => phase === 'back')
@@ -152,8 +152,8 @@ test('a process that the group has given up while it writes the rows of its stor
   await line.close()
 })
 
-// Seed 5257178506 of the scenario streams.
-test('a process that was cut off sends nothing again before the group has said that it is still in it', async () => {
+// Regression test for seed 5257178506 of the streams scenario.
+test('a partitioned process retries no write until the coordinator confirms its membership', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('sales', { partitions: 1 })
@@ -164,7 +164,7 @@ test('a process that was cut off sends nothing again before the group has said t
     if (api === 'produce') {
       sent[phase] += 1
       if (phase === 'before') phase = 'cut off'
-      if (phase === 'cut off') throw new TransportFault('disconnected', 'the line was cut')
+      if (phase === 'cut off') throw new TransportFault('disconnected', 'the connection was lost')
     }
     if (api === 'streams-group-heartbeat') await changed.until(() => phase !== 'cut off')
     return ask()
@@ -182,9 +182,9 @@ test('a process that was cut off sends nothing again before the group has said t
   await line.close()
 })
 
-// Seed 179825914707007 of the scenario streams.
+// Regression test for seed 179825914707007 of the streams scenario.
 test.each(['breaks', 'is silent for a session'] as const)(
-  'records that waited while the line to the group %s are not sent before the group has answered',
+  'records buffered while the coordinator connection %s are not sent until the coordinator responds',
   async (how) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -202,7 +202,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
       if (api !== 'streams-group-heartbeat' || phase === 'before') return ask()
       if (how === 'breaks' && !isBroken) {
         isBroken = true
-        throw new TransportFault('disconnected', 'the line was cut')
+        throw new TransportFault('disconnected', 'the connection was lost')
       }
       await changed.until(() => phase === 'back')
       return ask()
@@ -224,7 +224,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
   },
 )
 
-test('a process that ends by an error sends nothing more once the group has given it up', async () => {
+test('a process that is stopping after an error sends nothing once it is fenced', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['sales', 'copies']) await client.admin.createTopic(name, { partitions: 1 })
@@ -258,7 +258,7 @@ test('a process that ends by an error sends nothing more once the group has give
   await cluster.waitUntil(() => phase === 'waiting')
   await client.producer().send(sales, { key: 'oslo', value: 2 })
   await cluster.advance(6000)
-  expect(phase, 'its heartbeats go on while records wait').toBe('given up')
+  expect(phase, 'heartbeats continue while records are buffered').toBe('given up')
   phase = 'back'
   changed.ring()
   expect(await ending).toContain('two')
@@ -267,7 +267,7 @@ test('a process that ends by an error sends nothing more once the group has give
 })
 
 test.each(['at-least-once', 'exactly-once'] as const)(
-  'an idle process that the group has given up does not take the rows of others for its own: %s',
+  'an idle, fenced process does not checkpoint the changelog records of the new owner: %s',
   async (guarantee) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -302,7 +302,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
   },
 )
 
-test('a process that is given up while it hands over its last task commits none of its results later', async () => {
+test('a process that is fenced while releasing its last task never commits the output of that task', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('sales', { partitions: 1 })
@@ -347,7 +347,7 @@ test('a process that is given up while it hands over its last task commits none 
   expect(results).toEqual([1])
 })
 
-test('a process that the group has given up commits nothing that its processors wrote by the clock', async () => {
+test('a fenced process commits nothing that its wall-clock punctuations wrote', async () => {
   await using cluster = await startCluster(1, {
     settings: { 'group.consumer.session.timeout.ms': 6000 },
   })
@@ -396,7 +396,7 @@ function countedByMinute() {
   return { topology: builder.build(), byMinute }
 }
 
-test('a late heartbeat that is the first at a new coordinator gives no task away', async () => {
+test('a delayed heartbeat that reaches a new coordinator first does not release any task', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['sales', 'counts']) await client.admin.createTopic(name, { partitions: 4 })
@@ -410,7 +410,7 @@ test('a late heartbeat that is the first at a new coordinator gives no task away
     return ask()
   })
   const builder = new StreamsBuilder()
-  builder.stream(sales).to(counts) // tasks without stores move at once
+  builder.stream(sales).to(counts) // stateless tasks move without a warm-up
   const first = new StreamsApp(line, builder.build(), { applicationId: 'copy' })
   await first.start()
   await cluster.waitUntil(() => first.taskIds().length === 4)
@@ -421,7 +421,7 @@ test('a late heartbeat that is the first at a new coordinator gives no task away
   const started = second.start()
   const members = async () => (await client.admin.groups.describe('copy')).members
   await cluster.waitUntil(async () => (await members()).length === 2)
-  expect(await heartbeats[0]?.()).toMatchObject({ ok: true }) // the join, which owns nothing
+  expect(await heartbeats[0]?.()).toMatchObject({ ok: true }) // replays the join, which owns no tasks
   await cluster.advance(5000)
   expect([first.taskIds().length, second.taskIds().length]).toEqual([4, 0])
   isHeld = false

@@ -1,4 +1,4 @@
-/** Results stay right when a process is fenced, falls behind on compacted topics, or crashes within a commit. */
+/** Results stay correct when a process is fenced, falls behind on compacted topics, or crashes during a commit. */
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -66,7 +66,7 @@ test.each(['a punctuator', 'the start of a processor'])(
   },
 )
 
-/** A client whose wall clock can be moved, and whose fetches of one topic can be made to fail. */
+/** Returns a client whose wall clock can be advanced, and whose fetches from one topic can be made to fail. */
 function stallingClient(cluster: TestCluster) {
   const { clientPorts, cluster: brokers } = cluster.parts()
   const ports = clientPorts()
@@ -97,7 +97,7 @@ test.each([
   await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
   const client = cluster.client()
   const isGlobal = row.copy === 'global table'
-  // The broker drops tombstones at once, and the day passes on the clock of the stalled process alone.
+  // The broker removes tombstones immediately, and the day passes only on the stalled process's clock.
   const config = {
     'cleanup.policy': 'compact',
     'delete.retention.ms': '0',
@@ -148,7 +148,7 @@ type Events = KStream<string | undefined, string | undefined>
 const inSessions = (stream: Events, store: string) =>
   stream.groupByKey().windowedBy(sessions).count({ store })
 
-/** `before` is committed, the process crashes while it commits `repeated`, and `after` closes all windows. */
+/** `before` is committed, the process crashes while committing `repeated`, and a final record closes all windows. */
 test.each([
   {
     name: 'of sessions with untilMs',
@@ -194,7 +194,7 @@ test.each([
     repeated: ['a 9'],
     windows: ['a 0 9'],
   },
-])('at-least-once suppress $name sends the right windows after a crash', async (row) => {
+])('at-least-once suppress $name emits the correct windows after a crash', async (row) => {
   await using cluster = await startCluster(1, shortSessions)
   const client = cluster.client()
   const out = topic('out', { key: serde.string, value: serde.nullable(serde.int64) })
@@ -214,7 +214,8 @@ test.each([
     )
     await cluster.advance(2500)
   }
-  // The write to the buffer's changelog is rejected permanently, which stops the process. Other partitions take theirs.
+  // The write to the buffer's changelog fails permanently, which stops the process. Other partitions accept their
+  // writes.
   let rejectedId = ''
   const between: Between = async (api, ask, request) => {
     const { partitions } = request as { partitions: Partitions['partitions'][number][] }

@@ -1,3 +1,6 @@
+/**
+ * Runs `StreamsApp` against a test cluster: restarts, rebalances, exactly-once processing, joins and error handling.
+ */
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
@@ -10,7 +13,7 @@ import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
 
 const options = { applicationId: 'words' }
 
-test('words are counted across partitions, and a restart goes on with the counts', async () => {
+test('words are counted across partitions, and the counts survive a restart', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -29,13 +32,13 @@ test('words are counted across partitions, and a restart goes on with the counts
   await cluster.waitUntil(() => newest.get('a') === 4 && newest.get('c') === 2)
   await cluster.advance(31_000)
   const starts = await client.admin.listOffsets('words-words-repartition', { type: 'earliest' })
-  expect(starts.reduce((sum, { offset }) => sum + (offset ?? 0), 0)).toBeGreaterThan(0) // read, and gone
+  expect(starts.reduce((sum, { offset }) => sum + (offset ?? 0), 0)).toBeGreaterThan(0) // processed records were purged
   expect(newest.get('b')).toBe(2)
   expect(await again.store('words').get('a')).toBe(4)
   await again.close()
 })
 
-test('records are processed though the clock of the machine is set back by hours', async () => {
+test('records are processed after the host clock steps back by hours', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -56,7 +59,7 @@ test('records are processed though the clock of the machine is set back by hours
   await app.close()
 })
 
-test('two processes share the tasks, and one that leaves hands over its state', async () => {
+test('two processes share the tasks, and state moves when one of them leaves', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -79,13 +82,13 @@ test('two processes share the tasks, and one that leaves hands over its state', 
   await second.close()
 })
 
-test('stores in a folder go on where they were, and hear from the changelog what they missed', async () => {
+test('persistent stores resume from their checkpoints and restore the missed changelog records', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
   await write(client, ['a b a', 'b c'])
   const newest = follow(client)
-  const owner = cluster.client() // its disk has the folder
+  const owner = cluster.client() // its disk holds the state directory
   const kept = { ...options, stateDir: '/state' }
   const first = new StreamsApp(owner, wordCount(), kept)
   await first.start()
@@ -100,7 +103,7 @@ test('stores in a folder go on where they were, and hear from the changelog what
   await again.start()
   await write(client, ['a b'])
   await cluster.waitUntil(() => newest.get('a') === 4 && newest.get('b') === 3)
-  await cluster.advance(1100) // the rows are those of the last commit
+  await cluster.advance(1100) // a scan sees the last commit
   const rows = await again.store('words').all()
   expect(rows.map(({ key, value }) => [key, value]).sort()).toEqual([
     ['a', 4],
@@ -110,7 +113,7 @@ test('stores in a folder go on where they were, and hear from the changelog what
   await again.close()
 })
 
-test('exactly once: a process that dies and a broker that is killed make no word count twice', async () => {
+test('with exactly-once, no word is counted twice when a process and a broker are killed', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await newTopics(client)
@@ -125,7 +128,7 @@ test('exactly once: a process that dies and a broker that is killed make no word
   const exact = { ...options, commitIntervalMs: 3000, guarantee: 'exactly-once' } as const
   const doomed = cluster.client()
   const first = new StreamsApp(doomed, wordCount(), exact)
-  first.finished.catch(() => undefined) // it dies
+  first.finished.catch(() => undefined) // this process is killed
   await first.start()
   const second = new StreamsApp(cluster.client(), wordCount(), exact)
   await second.start()
@@ -150,7 +153,7 @@ const customers = topic('customers', { key: serde.string, value: serde.string })
 const rates = topic('rates', { key: serde.string, value: serde.int64 })
 const bills = topic('bills', { key: serde.string, value: serde.string })
 
-test('a stream finds the rows of a table and of a global table that were there before', async () => {
+test('a stream joins with the existing rows of a table and a global table', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const { name } of [orders, customers, bills]) {
@@ -180,7 +183,7 @@ test('a stream finds the rows of a table and of a global table that were there b
   await app.close()
 })
 
-test('a record that cannot be read stops the application, or goes to the dead letters as it came', async () => {
+test('a record that fails to deserialize stops the application or is dead-lettered unchanged', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['orders', 'bills', 'dead']) {
@@ -228,7 +231,7 @@ test('a record that cannot be read stops the application, or goes to the dead le
   await lenient.close()
 })
 
-test('a record that its topic would refuse is the user’s to decide about, by the name of the operator', async () => {
+test('a record that is too large for its topic reaches onError with the operator name', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
@@ -260,7 +263,7 @@ test('a record that its topic would refuse is the user’s to decide about, by t
 })
 
 test.each(['at-least-once', 'exactly-once'] as const)(
-  'the record that makes a row too large for its changelog is the user’s to decide about (%s)',
+  'the record that makes a row too large for its changelog reaches onError (%s)',
   async (guarantee) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -305,7 +308,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
   },
 )
 
-test('an answer to failures that is none, and a missing topic for dead letters, are refused at once', async () => {
+test('an invalid onError value or a missing dead-letter topic is rejected immediately', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await newTopics(client)
@@ -317,7 +320,7 @@ test('an answer to failures that is none, and a missing topic for dead letters, 
   await app.close()
 })
 
-test('an application whose topics are missing says so before anything runs', async () => {
+test('an application fails to start if one of its topics does not exist', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('lines', { partitions: 1 })

@@ -1,3 +1,4 @@
+/** `TransactionalWriter` recovers from a transaction that fails to begin. */
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
@@ -7,9 +8,9 @@ import {
 } from '../../../../src/engine/streams/transactional-writer.ts'
 import { clientBehind, startCluster } from '../client/start-cluster.ts'
 
-// Seed 179830492992485 of streams: the process never began a transaction again.
+// Regression test for seed 179830492992485 of the streams scenario, in which no later transaction ever began.
 test.each(['offsets', 'records'])(
-  'after a transaction that could not begin with its %s, the next one commits',
+  'after a transaction fails to begin with its %s, the next one commits',
   async (first) => {
     await using cluster = await startCluster(1)
     let isRefused = false

@@ -1,4 +1,4 @@
-/** The application that tests of streams run: it counts words. */
+/** The word count application that the Streams tests run, with functions to write its input and read its output. */
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { type Topology } from '../../../../src/core/topology/topology.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -16,7 +16,7 @@ interface WordsClient extends Pick<Client, 'admin' | 'producer'> {
   consumer(options: ConsumerOptions): Consumer
 }
 
-/** Counts words in a store called `words`. */
+/** Returns a topology that counts words in a store named `words`. */
 export function wordCount(): Topology {
   const builder = new StreamsBuilder()
   builder
@@ -29,7 +29,7 @@ export function wordCount(): Topology {
   return builder.build()
 }
 
-/** Writes lines, and waits until they are safe. */
+/** Writes lines and waits until they are acknowledged. */
 export async function write(client: WordsClient, texts: readonly string[]): Promise<void> {
   const producer = client.producer()
   for (const [index, value] of texts.entries()) {
@@ -38,7 +38,7 @@ export async function write(client: WordsClient, texts: readonly string[]): Prom
   await producer.close()
 }
 
-/** Keeps the newest count of each word until the client closes. */
+/** Tracks the latest count of each word until the client closes. */
 export function follow(client: WordsClient): Map<string, number> {
   const newest = new Map<string, number>()
   const consumer = client.consumer({ from: 'earliest' })
@@ -51,7 +51,7 @@ export function follow(client: WordsClient): Map<string, number> {
   return newest
 }
 
-/** Makes both topics. */
+/** Creates the input and output topics. */
 export async function newTopics(client: WordsClient): Promise<void> {
   await client.admin.createTopic('lines', { partitions: 4 })
   await client.admin.createTopic('counts', { partitions: 2 })
