@@ -1,11 +1,11 @@
 /**
- * `npm run sim`: seeds of the simulator. The last line is the verdict; the exit status is 1 when a
- * rule was broken, and then the seed and the command that replays it stand above.
+ * `npm run sim`: runs seeds of the deterministic simulator. The last line of output is the verdict. If an invariant is
+ * violated, the exit status is 1, and the seed and the command that replays it are printed above the verdict.
  *
- *   npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|transactions|streams|later|tiered|mirror]
- *   npm run sim -- --seed 17 --scenario cluster [--lines 60]
- *   npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
- *   npm run sim -- --mutants [--scenario transactions] [--name "a marker"] [--first-seed 1000 --seeds 300]
+ *     npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|transactions|streams|later|tiered|mirror|recovery]
+ *     npm run sim -- --seed 17 --scenario cluster [--lines 60]
+ *     npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
+ *     npm run sim -- --mutants [--scenario transactions] [--name "a marker"] [--first-seed 1000 --seeds 300]
  */
 import { parseArgs } from 'node:util'
 import { openSimHost } from '../src/edge/system/sim-host.ts'
@@ -21,17 +21,17 @@ interface Options {
   readonly firstSeed: number
   readonly scenario: string | undefined
   readonly mutants: boolean
-  /** Absent: the seeds of the range. Present: seeds never run before, begun within so many minutes. */
+  /** Set by `--fresh`: run new seeds, and start none after `minutes`. Otherwise the given seed range is run. */
   readonly fresh: { readonly minutes: number; readonly seedCount: number } | undefined
-  /** For planted bugs: seeds to look in, in place of their own. */
+  /** With `--mutants`: a seed range that replaces each mutant's own. */
   readonly otherSeeds: { readonly firstSeed: number; readonly seedCountMax: number } | undefined
-  /** Part of the names of the planted bugs to look for. */
+  /** With `--mutants`: selects the mutants whose name contains this string. */
   readonly name: string
-  /** How many of the newest log lines are shown with a violation. */
+  /** Number of most recent log lines to print with a violation. */
   readonly lineCount: number
 }
 
-/** A mistake in the command line. Its message is one sentence. */
+/** An invalid command line. The message is one sentence. */
 class UsageError extends Error {}
 
 process.exitCode = await main()
@@ -50,7 +50,7 @@ async function main(): Promise<number> {
   const names = scenarioNames.filter((name) => name === (options.scenario ?? name))
   if (names.length === 0) {
     console.error(
-      `sim: There is no scenario '${options.scenario ?? ''}': it is one of ${scenarioNames.join(', ')}.`,
+      `sim: Unknown scenario '${options.scenario ?? ''}'. Use one of ${scenarioNames.join(', ')}.`,
     )
     return 2
   }
@@ -104,9 +104,9 @@ function readOptions(): Options {
   const minutes = numberOf('--minutes', values.minutes)
   const seedCount = numberOf('--seeds', values.seeds)
   if (minutes !== undefined && values.fresh !== true)
-    throw new UsageError('--minutes goes with --fresh.')
+    throw new UsageError('--minutes requires --fresh.')
   if (values.fresh === true && (single ?? values['first-seed']) !== undefined)
-    throw new UsageError('--fresh chooses the seeds itself: leave out --seed and --first-seed.')
+    throw new UsageError('--fresh chooses its own seeds: omit --seed and --first-seed.')
   const firstSeed = single ?? numberOf('--first-seed', values['first-seed']) ?? 1
   return {
     fresh:
@@ -139,7 +139,7 @@ async function runScenario(
   return { verdict, line: lineOf(name, verdict, seconds) }
 }
 
-/** The verdict over several scenarios of which none broke a rule. */
+/** Combines the verdicts of scenarios that had no violation. */
 function merged(verdicts: readonly SeedsVerdict[]): SeedsVerdict {
   const counts: Record<string, number> = {}
   for (const verdict of verdicts)
@@ -208,5 +208,5 @@ async function runMutants({ scenario, name, otherSeeds }: Options): Promise<numb
 function numberOf(option: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined
   if (/^\d{1,15}$/.test(text)) return Number(text)
-  throw new UsageError(`${option} takes a whole number, not '${text}'.`)
+  throw new UsageError(`${option} must be an integer, not '${text}'.`)
 }

@@ -1,7 +1,7 @@
 /**
- * Runs seeds that nobody has run before, on all cores, and goes on after a failure. The seeds are counted up from
- * the present time in hundredths of a millisecond: no machine gets through them as fast as time passes, so the next
- * call begins behind them.
+ * `npm run sim -- --fresh`: runs seeds that have never been run before, on all cores, and continues after a failure.
+ * Seeds count up from the current time in hundredths of a millisecond. No machine runs seeds that fast, so the next
+ * invocation starts above the seeds of this one.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -10,11 +10,11 @@ import { type SeedAnswer, type SeedTask } from './seed-worker.ts'
 
 export interface FreshOptions {
   readonly scenarios: readonly Scenario[]
-  /** No seed begins later than this after the start. */
+  /** No seed starts after this many minutes. */
   readonly minutes: number
-  /** How many seeds each scenario gets at most. */
+  /** Maximum number of seeds per scenario. */
   readonly seedCount: number
-  /** No seed begins once it has aborted. */
+  /** No seed starts after this signal aborts. */
   readonly signal: AbortSignal
   readonly print: (line: string) => void
 }
@@ -25,17 +25,20 @@ interface Share {
   endedCount: number
   eventCount: number
   brokenCount: number
-  /** The time of one core that this scenario has had. */
+  /** Time spent on this scenario, summed over all workers. */
   ms: number
 }
 
-/** A seed takes seconds. One that takes this long hangs in a loop without an end. */
+/** A seed takes seconds. A seed that takes this long is stuck in an infinite loop. */
 const seedMsMax = 300_000
 
 /** A progress line is printed after this many seeds. */
 const progressSeedCount = 500
 
-/** Most objects of a seed die young, and the code of rare faults rests for many seeds: a larger heap and kept code save time. */
+/**
+ * V8 flags that save time: a larger heap, because most objects die young, and no bytecode flushing, because the code
+ * for rare faults stays unused for many seeds.
+ */
 const execArgv = [
   '--min-semi-space-size=32',
   '--max-semi-space-size=64',
@@ -44,7 +47,7 @@ const execArgv = [
   ...process.execArgv,
 ]
 
-/** Each scenario gets as much time as the others. Resolves to how many seeds broke a rule. */
+/** Gives every scenario an equal share of the time. Resolves to the number of seeds that violated an invariant. */
 export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   const { print, seedCount, minutes, signal } = options
   const startedAtMs = performance.now()
@@ -69,7 +72,7 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
       const answer = await ask(worker, { scenario, seed })
-      if (worker.signalCode === 'SIGINT') return // Ctrl-C reaches the workers too
+      if (worker.signalCode === 'SIGINT') return // Ctrl-C also reaches the workers.
       share.ms += performance.now() - beganAtMs
       share.endedCount += 1
       share.eventCount += answer.eventCount
@@ -99,7 +102,7 @@ function told(brokenCount: number): string {
   return brokenCount === 0 ? 'no violation' : `${brokenCount} broke a rule`
 }
 
-/** A worker that ends, or that has to be ended since its seed does not, is an answer too. */
+/** Runs one seed in a worker. A worker that exits, or that is killed because its seed hangs, counts as a failure. */
 async function ask(worker: ChildProcess, task: SeedTask): Promise<SeedAnswer> {
   return new Promise((resolve) => {
     const limit = setTimeout(() => worker.kill('SIGKILL'), seedMsMax)
@@ -110,7 +113,7 @@ async function ask(worker: ChildProcess, task: SeedTask): Promise<SeedAnswer> {
     }
     const ended = (code: number | null, signal: string | null): void => {
       const how = signal ?? `status ${String(code)}`
-      done({ eventCount: 0, broken: [`process: it ended with ${how} while the seed ran`] })
+      done({ eventCount: 0, broken: [`process: the worker exited with ${how} while running the seed`] })
     }
     worker.once('message', done).once('exit', ended)
     worker.send(task)

@@ -1,4 +1,4 @@
-/** A process of `npm run sim -- --fresh`: runs one seed for each message, and answers with what became of it. */
+/** Worker process of `npm run sim -- --fresh`. It runs one seed per IPC message and responds with the result. */
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 import { type Scenario, scenarios } from '../../src/sim/scenarios.ts'
@@ -10,12 +10,12 @@ export interface SeedTask {
 
 export interface SeedAnswer {
   readonly eventCount: number
-  /** The broken rules, each as `RULE: sentence`. Empty when all held. */
+  /** The violations, each as `INVARIANT: message`. Empty if the seed passed. */
   readonly broken: readonly string[]
 }
 
 const host = openSimHost()
-// Faults are errors by the thousand, and nobody reads their stacks. The replay of a seed has them.
+// Injected faults create thousands of errors whose stack traces are never read. A replay of the seed has the traces.
 Error.stackTraceLimit = 0
 
 process.on('message', (task: SeedTask) => {

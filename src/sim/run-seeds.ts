@@ -1,12 +1,12 @@
 /**
- * Runs seeds of one scenario one after the other and adds up the results. Every hundredth seed runs twice: if
- * its two histories differ, something outside had an effect on the simulation, and no seed could be repeated.
+ * Runs the seeds of one scenario in sequence and sums their results. Every hundredth seed runs twice as a determinism
+ * check: if the two traces differ, something outside the simulation affected it and seeds cannot be replayed.
  */
 import { type Violation } from './checker/history.ts'
 import { type SeedResult } from './seed-result.ts'
 import { type SimHost } from './sim-scheduler.ts'
 
-/** Runs one seed from beginning to end; rejects only when the simulation itself is broken. */
+/** Runs one seed. Violations are part of the result: the promise rejects only if the simulator itself fails. */
 export type RunSeed = (options: {
   readonly seed: number
   readonly host: SimHost
@@ -17,20 +17,20 @@ export interface SeedRange {
   readonly seedCount: number
 }
 
-/** The sum over all seeds. */
+/** Totals over a range of seeds. */
 export interface SeedsVerdict {
   readonly seedCount: number
   readonly eventCount: number
-  /** A hash over the traces of all seeds. */
+  /** Hash of the traces of all seeds. */
   readonly traceHash: string
   readonly counts: Readonly<Record<string, number>>
-  /** The first seed that broke a rule; the run ends with it. */
+  /** The first seed that violated an invariant. No later seed was run. */
   readonly broken?: SeedResult
 }
 
 const repeatEvery = 100
 
-/** Runs the seeds in order, up to the first that breaks a rule. */
+/** Runs the seeds in order, and stops at the first violation. */
 export async function runSeeds(
   runSeed: RunSeed,
   range: SeedRange,

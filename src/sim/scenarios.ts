@@ -1,4 +1,4 @@
-/** The scenarios of the simulator, by name, for `npm run sim` and the gate. Each is loaded when it is run. */
+/** The simulator's scenarios by name, for `npm run sim` and CI. Each scenario is loaded on demand. */
 import { type RunSeed } from './run-seeds.ts'
 
 export const scenarios = {
@@ -19,5 +19,5 @@ export const scenarios = {
 
 export type Scenario = keyof typeof scenarios
 
-/** The names, in the order in which they are run. */
+/** Scenario names, in run order. */
 export const scenarioNames = Object.keys(scenarios) as readonly Scenario[]

@@ -1,16 +1,16 @@
-/** The result of one seed, for every scenario of the simulator. */
+/** The result of one seed. Every scenario of the simulator returns this type. */
 import { type Violation } from './checker/history.ts'
 import { type SimLogLine } from './sim-telemetry.ts'
 
 export interface SeedResult {
   readonly seed: number
   readonly eventCount: number
-  /** Equal for equal histories: a replay of the seed must give it again. */
+  /** Identifies the history. A replay of the seed must produce the same hash. */
   readonly traceHash: string
-  /** Empty when all rules held. */
+  /** Empty if all invariants held. */
   readonly violations: readonly Violation[]
-  /** Counts of what happened, by name: `acknowledged`, `crashes`, … They are summed over all seeds. */
+  /** Event counters by name, such as `acknowledged` or `crashes`. They are summed over all seeds. */
   readonly counts: Readonly<Record<string, number>>
-  /** The newest log lines of the nodes, for the report of a violation. */
+  /** The most recent log lines of all nodes, for the violation report. */
   readonly log: readonly SimLogLine[]
 }

@@ -1,7 +1,6 @@
 /**
- * A whole cluster under one seed: nodes of `engine/node` on simulated machines and one simulated network. It
- * starts, kills and restarts nodes as a supervisor would. Checkers get the state of each node or, when it is
- * dead, its last one.
+ * A simulated cluster: real nodes from `engine/node` on simulated machines, joined by a simulated network. It starts,
+ * kills and restarts nodes as a process supervisor would. The scenarios, the testkit and many unit tests build on it.
  */
 import { Defect, present } from '../base/assert.ts'
 import { clusterId, directoryId, type DirectoryId, nodeId } from '../base/id.ts'
@@ -28,28 +27,28 @@ import { type SimLogLine, SimTelemetry } from './sim-telemetry.ts'
 import { type Timeline } from './timeline.ts'
 import { judge } from '../core/schema/judge.ts'
 
-/** One node of the cluster and its machine. */
+/** One node of the cluster and the machine it runs on. */
 export interface ClusterNode {
   readonly planned: PlannedNode
   readonly host: string
   readonly machine: SimMachine
   readonly settings: Settings
   readonly metadataDirectoryId: DirectoryId
-  /** How often the node was started. */
+  /** Number of times the node has been started. */
   life: number
-  /** Present while the node runs and has started. */
+  /** Set from the end of startup until the process ends. */
   node: Node | undefined
-  /** Whether it is to run: then it is started again when it fails. */
+  /** Whether the node is supposed to be running. If so, it is restarted when it fails. */
   isWanted: boolean
 }
 
 /**
- * Called at each start of a node, with the ports of its process: work that uses them is paused and killed
- * with the process.
+ * Called each time a node has started, with the ports of its process. Work that uses these ports is paused and killed
+ * together with the process.
  */
 export type StartedNode = (node: ClusterNode, parts: NodeParts, ports: Ports) => void
 
-/** Returns the ports of a node's next process, from those of the simulation. They end with the process. */
+/** Wraps or replaces the simulated ports of a node's new process. The ports end with the process. */
 export type PortsOfNode = (node: ClusterNode, process: SimProcess, ports: Ports) => Ports
 
 const clientPort = 7092
@@ -61,10 +60,10 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   readonly scheduler: T
   readonly network: SimNetwork
   readonly telemetry: SimTelemetry
-  /** The object store of nodes that have any `remote.log.storage.url`. */
+  /** The object store shared by all nodes that set `remote.log.storage.url`, whatever its value. */
   readonly objectStore: SimObjectStore
   readonly nodes: readonly ClusterNode[]
-  /** Virtual time, for code outside of all machines. */
+  /** Virtual clock for code that runs outside all machines. */
   readonly clock: Clock
   readonly clusterId: ReturnType<typeof clusterId>
   readonly #violate: (violation: Violation) => void
@@ -74,8 +73,8 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   #compactionCount = 0
 
   /**
-   * `violate` gets defects inside nodes, `onAnswer` every answer of a node, `onLine` every log line,
-   * `onStarted` every start; `portsOf` may give a node other ports.
+   * `violate` receives defects inside nodes, `onResponse` every response of a node, `onLog` every log line and
+   * `onStarted` every node start. `portsOf` may replace a node's ports.
    */
   constructor(
     scheduler: T,
@@ -131,26 +130,26 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     }))
   }
 
-  /** Addresses of the brokers, for a client. */
+  /** Broker addresses for bootstrapping a client. */
   bootstrap(): readonly { readonly host: string; readonly port: number }[] {
     return this.nodes
       .filter(({ planned }) => planned.roles.includes('broker'))
       .map(({ host }) => ({ host, port: clientPort }))
   }
 
-  /** How often compaction rewrote a log to fewer bytes. */
+  /** Number of compactions that made a log smaller. */
   compactionCount(): number {
     return this.#compactionCount
   }
 
-  /** Ports of a new client machine, which never fails. */
+  /** Returns the ports of a new client machine that never fails. */
   clientPorts(): Ports {
     return this.clientMachine().ports
   }
 
   /**
-   * A new machine with a process for a client, for whoever wants to break that as well. With `known`, a new
-   * process on that machine, which has the disk of the one before.
+   * Starts a client process on a new machine, and returns the machine so that the caller can inject faults into it.
+   * With `existing`, the process starts on that machine and sees the disk of the previous process.
    */
   clientMachine(known?: SimMachine): { readonly machine: SimMachine; readonly ports: Ports } {
     if (known !== undefined) return { machine: known, ports: this.#portsOn(known) }
@@ -159,7 +158,6 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     return { machine, ports: this.#portsOn(machine) }
   }
 
-  /** Formats every node. */
   async format(): Promise<void> {
     const initialControllers = this.nodes
       .filter(({ planned }) => planned.roles.includes('controller'))
@@ -180,12 +178,12 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     }
   }
 
-  /** Makes the disks of all nodes slower; clients have no disks. */
+  /** Multiplies the disk latency of all nodes. Client machines are not affected. */
   slowDisks(slowness: number): void {
     for (const { machine } of this.nodes) machine.disk.slowness = slowness
   }
 
-  /** Starts a node, and starts it again whenever it fails, until `stop`. */
+  /** Starts a node, and restarts it whenever it fails, until `stop` is called. */
   start(node: ClusterNode): void {
     node.isWanted = true
     if (node.machine.process() !== undefined) return
@@ -210,7 +208,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     }, failed)
   }
 
-  /** Ends a node's process at once. `kill` leaves the page cache, `power-loss` does not. */
+  /** Ends a node's process immediately. The page cache survives `kill`, but not `power-loss`. */
   stop(node: ClusterNode, how: 'kill' | 'power-loss'): void {
     node.isWanted = false
     node.node = undefined
@@ -221,7 +219,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     }
   }
 
-  /** The parts of a node; undefined while it does not run. */
+  /** Returns a node's components, or undefined while it is not running. */
   partsOf(node: ClusterNode): NodeParts | undefined {
     return node.node?.parts()
   }
@@ -258,12 +256,12 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   }
 }
 
-/** The name of a node's machine. */
+/** Returns the host name of a node's machine. */
 export function hostOf(nodeId: number): string {
   return `node-${nodeId}`
 }
 
-/** Errors with which nodes and clients may fail when the simulated hardware or network fails. */
+/** Whether a simulated disk or network fault can cause this error in a node or a client. */
 function isExpected(cause: unknown): boolean {
   return (
     cause instanceof StorageFault ||

@@ -1,6 +1,6 @@
 /**
- * The compressor port of a simulation. Each codec is a tag byte and runs of equal bytes (PackBits), without a
- * thread pool. Repeated bytes get shorter, which is all that the code around it needs.
+ * The compressor port of the simulator. Every codec is implemented as a tag byte followed by run-length encoding
+ * (PackBits), without a thread pool. Repeated bytes shrink, which is all that callers need.
  */
 import { type CompressionName } from '../core/record/compression.ts'
 import { type Compressor } from '../engine/ports/compressor.ts'
@@ -13,7 +13,7 @@ const tags: Readonly<Record<CompressionName, number>> = {
   lz4: 3,
   zstd: 4,
 }
-/** The longest run, or stretch of plain bytes, for one count. */
+/** Maximum length of a run or of a literal sequence. */
 const countMax = 128
 
 export function simCompressor(): Compressor {
@@ -50,9 +50,9 @@ function runAt(plain: Uint8Array, at: number): number {
   return end - at
 }
 
-/** The bytes of a packed block, whose tag must be `tag`; throws `StorageFault('corrupt')`. */
+/** Decompresses a block. Throws `StorageFault('corrupt')` if its tag is not `tag`. */
 function unpacked(tag: number, bytes: Uint8Array, plainBytesMax: number): Uint8Array {
-  if (bytes[0] !== tag) throw new StorageFault('corrupt', `a block of another codec than ${tag}`)
+  if (bytes[0] !== tag) throw new StorageFault('corrupt', `the block was not compressed with codec ${tag}`)
   const out: number[] = []
   let at = 1
   while (at < bytes.length && out.length <= plainBytesMax) {
@@ -65,6 +65,6 @@ function unpacked(tag: number, bytes: Uint8Array, plainBytesMax: number): Uint8A
       at += 2
     }
   }
-  if (out.length > plainBytesMax) throw new StorageFault('too-large', 'a block inflates too far')
+  if (out.length > plainBytesMax) throw new StorageFault('too-large', 'the decompressed block exceeds the size limit')
   return Uint8Array.from(out)
 }

@@ -1,9 +1,9 @@
 /**
- * One simulated connection: a client's end, a server's end, and the messages between them. Each end can break
- * by itself. A client that saw a reset may try again elsewhere while the server still works on the first
- * request: this is how duplicates and reordering between connections come about.
+ * One simulated connection: a client end, a server end, and the messages between them. The two ends break
+ * independently. A client that saw a reset may retry elsewhere while the server still processes the first request,
+ * which is how duplicates and reordering across connections arise.
  *
- * Invariants: a request is settled at most once; after its end broke, no message reaches it.
+ * Invariants: a request settles at most once, and no message reaches an end after that end has broken.
  */
 import { type ApiName, type Apis } from '../core/api/apis.ts'
 import { type Outcome, refuse } from '../core/api/error-code.ts'
@@ -19,7 +19,7 @@ import { type OrderedStream, type SimLinks } from './sim-links.ts'
 import { messageCopy } from './sim-message.ts'
 import { type SimProcess } from './sim-process.ts'
 
-/** A bound port. */
+/** A listener that is bound to a port. */
 export interface BoundListener {
   readonly host: string
   readonly process: SimProcess
@@ -28,24 +28,24 @@ export interface BoundListener {
   isAccepting: boolean
 }
 
-/** The functions of the network that a connection uses. */
+/** What a connection needs from the network. */
 export interface ConnectionSurroundings {
   readonly links: SimLinks
-  /** Decides for each message whether the connection is reset around it. */
+  /** Decides, for each message, whether the connection is reset while the message is in flight. */
   readonly isReset: () => boolean
-  /** How many ms later than the other one end learns of a break. */
+  /** Draws the delay between one end and the other noticing a break. */
   readonly breakLagMs: () => number
-  /** Called when a server has learnt that its connection to a client is gone. */
+  /** Called when a server notices that its connection to a client is gone. */
   readonly onBroken: (clientHost: string) => void
-  /** Called when a handler failed with another error than an expected fault. */
+  /** Called when a request handler throws. The network filters out expected faults. */
   readonly onDefect: (host: string, cause: unknown) => void
-  /** Called when a host has answered a request, before the answer leaves. */
+  /** Called when a server has produced a response, before the response is sent. */
   readonly onAnswer: (served: ServedRequest) => void
-  /** Folds a fact into the trace. */
+  /** Folds an event into the trace hash. */
   readonly trace: (fact: string) => void
 }
 
-/** A request and its answer, as the host that gave it saw them. */
+/** A request and its response, as the server saw them. */
 export interface ServedRequest {
   readonly host: string
   readonly api: ApiName
@@ -68,8 +68,7 @@ interface PendingRequest {
 }
 
 /**
- * The server's end outlives the client's for a while after a reset. At this share of that time, a message
- * that was under way arrives.
+ * The server end may outlive the client end after a reset. A message in flight arrives at this fraction of that delay.
  */
 const stragglerShare = 0.8
 
@@ -80,14 +79,14 @@ export class SimConnection {
   readonly #to: ConnectOptions
   readonly #pending = new Map<number, PendingRequest>()
   readonly #serving = new Map<number, AbortController>()
-  /** Aborted when the server's end is broken. */
+  /** Aborted when the server end breaks. */
   readonly #gone = new AbortController()
   readonly #lanes = new Map<string, OrderedStream>()
   #server: BoundListener | undefined
   #state: 'connecting' | 'open' | 'broken' = 'connecting'
   #isServerBroken = false
   #requestCount = 0
-  /** The server's answer to the Hello, once it came. */
+  /** The server's response to the Hello, once it has arrived. */
   answer: HelloAnswer | undefined
 
   constructor(
@@ -101,32 +100,31 @@ export class SimConnection {
     this.#to = to
   }
 
-  /** Whether the client's end can take more requests. */
+  /** Whether the client end accepts more requests. */
   get isUsable(): boolean {
     return this.#state !== 'broken'
   }
 
-  /** Whether the connection still waits for the server's Hello. */
+  /** Whether the connection is still waiting for the server's Hello response. */
   get isConnecting(): boolean {
     return this.#state === 'connecting'
   }
 
-  /** Requests without an answer yet. */
+  /** Number of requests for which the client is awaiting a response. */
   get pendingCount(): number {
     return this.#pending.size
   }
 
-  /** Requests that the server works on. */
+  /** Number of requests that the server is processing. */
   get servingCount(): number {
     return this.#serving.size
   }
 
-  /** Names of both ends. */
   get hosts(): { readonly client: string; readonly server: string } {
     return { client: this.#clientHost, server: this.#to.host }
   }
 
-  /** The lane of one kind of message in one direction. */
+  /** Returns the ordered stream for one message type in one direction. */
   lane(kind: string, direction: 'out' | 'back'): OrderedStream {
     const key = `${kind}/${direction}`
     let lane = this.#lanes.get(key)
@@ -139,7 +137,7 @@ export class SimConnection {
     return lane
   }
 
-  /** The server took the connection. */
+  /** Accepts the connection on the server, and sends the Hello response. */
   accept(server: BoundListener): void {
     this.#server = server
     server.connections.add(this)
@@ -152,7 +150,7 @@ export class SimConnection {
     this.#around.links.transmit(this.lane('hello', 'back'), () => {
       if (this.#state !== 'connecting') return
       this.#client.enter(() => {
-        // A paused client gets the Hello after a break that came meanwhile.
+        // The connection may have broken while the client was paused.
         if (!this.isConnecting) return
         this.#state = 'open'
         this.answer = answer
@@ -161,7 +159,9 @@ export class SimConnection {
     })
   }
 
-  /** Sends a request, when the connection is open; settles with its answer or a fault. */
+  /**
+   * Sends a request as soon as the connection is open. Resolves with the response, or rejects with a transport fault.
+   */
   async request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
@@ -185,7 +185,7 @@ export class SimConnection {
         })
       }
       const timer = this.#client.after(options.timeoutMs, () => {
-        fail(new TransportFault('timeout', `${api} to ${this.#to.host}: no answer`))
+        fail(new TransportFault('timeout', `${api} to ${this.#to.host}: no response`))
       })
       this.#pending.set(id, {
         api,
@@ -202,7 +202,7 @@ export class SimConnection {
     })
   }
 
-  /** The client's end breaks: all requests that wait for an answer fail. */
+  /** Breaks the client end. All pending requests fail. */
   breakClient(code: TransportFaultCode, why: string): void {
     if (this.#state === 'broken') return
     this.#state = 'broken'
@@ -211,7 +211,7 @@ export class SimConnection {
     })
   }
 
-  /** The server's end breaks: its requests are aborted, and their answers are lost. */
+  /** Breaks the server end. Requests in progress are aborted, and their responses are lost. */
   breakServer(): void {
     if (this.#isServerBroken) return
     this.#isServerBroken = true
@@ -226,7 +226,7 @@ export class SimConnection {
     })
   }
 
-  /** The connection is reset: one end learns of it now, the other some time later. */
+  /** Resets the connection. One end notices immediately, and the other after `lagMs`. */
   reset(lagMs = this.#around.breakLagMs()): void {
     const isClientFirst = lagMs % 2 < 1
     const why = `connection to ${this.#to.host} was reset`
@@ -242,7 +242,7 @@ export class SimConnection {
     if (this.#around.isReset()) {
       const lagMs = this.#around.breakLagMs()
       this.reset(lagMs)
-      // The server's kernel took the message before the reset, and its process reads it much later.
+      // The server's kernel received the message before the reset, and the process reads it much later.
       this.#client.scheduler.after(lagMs * stragglerShare, () => {
         this.#deliver(message)
       })
@@ -269,7 +269,7 @@ export class SimConnection {
     this.#serving.set(id, controller)
     const hello = this.#to.hello
     const context = {
-      // There are no logins here: a client whose id is `User:ann` counts as that user.
+      // The simulated network has no authentication: a client with the ID `User:ann` is treated as that principal.
       principal: hello.clientId.startsWith('User:') ? hello.clientId : anonymous,
       listener: server.options.endpoint.listener,
       clientId: hello.clientId,

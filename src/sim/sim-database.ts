@@ -1,36 +1,36 @@
 /**
- * The durable and the visible state of one simulated LevelDB 1.20 database, with its real failures:
+ * The durable and the visible state of one simulated LevelDB 1.20 database, with the failure modes of the real one:
  *
- * - an unsynced batch is visible at once and survives a process kill; after a power loss, the last unsynced
- *   batches may be gone;
- * - a synced batch makes all earlier ones durable too (they share one log file);
- * - after an append failed (disk full) every later record of the log is misaligned: such batches are visible,
- *   even acknowledged as synced, and gone after the next open;
- * - after a failed sync every later write is refused;
- * - a failed batch may come back when the database is opened again.
+ * - An unsynced batch is visible immediately and survives a process kill. A power loss may drop a suffix of the
+ *   unsynced batches.
+ * - A synced batch also makes all earlier batches durable, because they share one log file.
+ * - After a failed append (disk full), every later log record is misaligned. Such batches are visible, and even
+ *   acknowledged as synced, but are gone after the next open.
+ * - After a failed sync, every write is rejected.
+ * - A failed batch may reappear when the database is reopened.
  *
- * Invariants: `#base` has the rows that an open surely finds; `#log` has the batches after it, oldest first.
+ * Invariants: `#base` holds the rows that an open is certain to find. `#log` holds the later batches, oldest first.
  */
 import { type Random } from '../base/random.ts'
 import { type KeyValueEntry, type KeyValueOperation } from '../engine/ports/key-value-store.ts'
 
-/** Rows in key order; the key is its bytes as Latin-1 text, whose order is the order of the bytes. */
+/** One row. `sortKey` is the key decoded as Latin-1, so that string order equals byte order. */
 export interface SimRow {
   readonly order: string
   readonly entry: KeyValueEntry
 }
 
-/** A batch in the log. */
+/** A batch in LevelDB's write-ahead log. */
 export interface LoggedBatch {
   readonly operations: readonly KeyValueOperation[]
-  /** Only a finished batch was answered. Of the others, the next open may find the first ones. */
+  /** Only a finished batch was acknowledged. The next open may find a prefix of the others. */
   state: 'in-flight' | 'finished' | 'failed'
   isDurable: boolean
   /** The batch was acknowledged, but the next open cannot read it. */
   isMisaligned: boolean
 }
 
-/** Whether a batch succeeds, or how it fails. */
+/** Whether a batch succeeds and, if not, how it fails. */
 export type BatchFate = 'good' | 'append-fails' | 'sync-fails'
 
 const rowOverheadBytes = 16
@@ -44,22 +44,21 @@ export class SimDatabase {
   #refusesWrites = false
   #usedBytes = 0
 
-  /** True after a failed sync, until the database is opened again. */
+  /** True from a failed sync until the database is reopened. */
   get refusesWrites(): boolean {
     return this.#refusesWrites
   }
 
-  /** The rows that a reader sees now. */
+  /** The rows that are currently visible to readers. */
   get rows(): readonly SimRow[] {
     return this.#visible
   }
 
-  /** Bytes it takes on the disk. */
   usedBytes(): number {
     return this.#usedBytes
   }
 
-  /** A batch begins to be written to the log. */
+  /** Starts writing a batch to the log. */
   begin(operations: readonly KeyValueOperation[]): LoggedBatch {
     const batch: LoggedBatch = {
       operations: operations.map(copyOf),
@@ -71,7 +70,7 @@ export class SimDatabase {
     return batch
   }
 
-  /** The oldest batch under way is applied, or fails. */
+  /** Applies or fails the oldest batch in flight. */
   finish(batch: LoggedBatch, how: { readonly isSynced: boolean; readonly fate: BatchFate }): void {
     batch.isMisaligned = this.#isMisaligned
     batch.state = how.fate === 'good' ? 'finished' : 'failed'
@@ -87,7 +86,7 @@ export class SimDatabase {
     }
   }
 
-  /** Reads the log as an open does: the batches that it finds are durable from then on. */
+  /** Replays the log, as opening the database does. The recovered batches become durable. */
   recover(random: Random): void {
     let rows = this.#base
     for (const logged of this.#log) {
@@ -106,7 +105,7 @@ export class SimDatabase {
     )
   }
 
-  /** Power loss: the durable part of the log survives, and some of the first batches after it. */
+  /** Simulates a power loss. The durable part of the log survives, plus a random prefix of the rest. */
   powerLoss(random: Random): void {
     const durableCount = this.#log.findLastIndex((logged) => logged.isDurable) + 1
     const keptCount = durableCount + random.below(this.#log.length - durableCount + 1)
@@ -114,14 +113,14 @@ export class SimDatabase {
   }
 
   /**
-   * Damage in LevelDB's own log: the next open skips one batch without a word, the `index`th since the last
-   * open. False when there were not so many.
+   * Corrupts LevelDB's own log, so that the next open silently skips the `index`th batch since the last open. Returns
+   * false if there is no such batch.
    */
   loseBatch(index: number): boolean {
     return this.#log.splice(index, 1).length > 0
   }
 
-  /** Flips a bit in the value of one row; false when there is no such row. */
+  /** Flips one bit in the value of a row. Returns false if the row does not exist. */
   flipBit(key: Uint8Array, byteAt: number): boolean {
     const order = orderOf(key)
     const rotOne = (operation: KeyValueOperation): KeyValueOperation =>
@@ -144,14 +143,13 @@ export class SimDatabase {
   }
 }
 
-/** The sort key of a key. */
 export function orderOf(key: Uint8Array): string {
   let text = ''
   for (const byte of key) text += String.fromCharCode(byte)
   return text
 }
 
-/** Index of the first row not before `order`. */
+/** Returns the index of the first row whose key is not less than `sortKey`. */
 export function indexFrom(rows: readonly SimRow[], order: string): number {
   let low = 0
   let high = rows.length

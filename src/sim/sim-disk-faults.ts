@@ -1,18 +1,18 @@
-/** Faults that a simulated disk is told to have: the k-th write, sync or read fails, once or from then on. */
+/** Fault injection for a simulated disk: the k-th write, sync or read fails, either once or from then on. */
 import { type StorageFaultCode } from '../engine/ports/fault.ts'
 
-/** The operation that fails. A synced key-value batch is both a write and a sync. */
+/** The kind of operation that fails. A synced key-value batch counts as both a write and a sync. */
 export type DiskAct = 'write' | 'sync' | 'read'
 
-/** One fault to come. */
+/** A scheduled disk fault. */
 export interface DiskFault {
   readonly on: DiskAct
   readonly code: Extract<StorageFaultCode, 'no-space' | 'io'>
-  /** How many such operations still succeed. */
+  /** Number of matching operations that succeed before the fault. */
   readonly afterCount: number
-  /** Whether all later ones fail too, until `clear`. Default false. */
+  /** Whether all later operations also fail, until `clear` is called. Default: false. */
   readonly isLasting?: boolean
-  /** Only paths that begin with this are affected. Default: all. */
+  /** Restricts the fault to paths with this prefix. Default: all paths. */
   readonly pathPrefix?: string
 }
 
@@ -21,22 +21,21 @@ export class DiskFaults {
   #pending: { readonly fault: DiskFault; leftCount: number }[] = []
   readonly #counts = { write: 0, sync: 0, read: 0 }
 
-  /** How many operations of this kind there were. */
+  /** Returns the number of operations of this kind so far. */
   count(act: DiskAct): number {
     return this.#counts[act]
   }
 
-  /** Adds a fault to come. */
   inject(fault: DiskFault): void {
     this.#pending.push({ fault, leftCount: fault.afterCount })
   }
 
-  /** Forgets all faults to come. */
+  /** Cancels all scheduled faults. */
   clear(): void {
     this.#pending = []
   }
 
-  /** Counts one operation. Returns the code with which it fails; undefined when it succeeds. */
+  /** Counts one operation. Returns the code with which it fails, or undefined if it succeeds. */
   meet(act: DiskAct, path: string): DiskFault['code'] | undefined {
     this.#counts[act] += 1
     let code: DiskFault['code'] | undefined

@@ -1,11 +1,10 @@
 /**
- * The disk of one simulated machine: a tree of names over inodes. The durable state is kept apart from the
- * one that a running process sees. The disk outlives the processes that use it.
+ * The disk of one simulated machine: a directory tree over inodes. Durable state is tracked separately from the state
+ * that a running process sees. The disk outlives the processes that use it.
  *
  * Invariants:
- * - a name that was created, renamed or removed survives a power loss surely only after its directory was
- *   synced;
- * - only `powerLoss` takes away anything that a process could see.
+ * - A create, rename or removal is only guaranteed to survive a power loss after its directory has been synced.
+ * - Only `powerLoss` discards state that a process could see.
  */
 import { type Random } from '../base/random.ts'
 import { type SimDatabase } from './sim-database.ts'
@@ -13,13 +12,13 @@ import { DiskFaults } from './sim-disk-faults.ts'
 import { SimInode } from './sim-inode.ts'
 import { type SimProcess } from './sim-process.ts'
 
-/** The thing that a path names. */
+/** What a path refers to. */
 export type DiskEntry =
   | { readonly type: 'file'; readonly inode: SimInode }
   | { readonly type: 'directory' }
   | { readonly type: 'database'; readonly database: SimDatabase }
 
-/** Names of a tree, by absolute path. */
+/** The directory tree, keyed by absolute path. */
 export type Names = Map<string, DiskEntry>
 
 interface NameChange {
@@ -27,13 +26,13 @@ interface NameChange {
   readonly apply: (names: Names) => void
 }
 
-/** Bytes, names, locks and faults of one machine's disk. */
+/** The files, locks and faults of one machine's disk. */
 export class SimDisk {
   readonly faults = new DiskFaults()
   readonly random: Random
-  /** Writes that would exceed it fail with `no-space`. */
+  /** Writes that would exceed this capacity fail with `no-space`. */
   capacityBytes = Infinity
-  /** Multiplies how long everything takes. */
+  /** Multiplier for the latency of every operation. */
   slowness = 1
   readonly #locks = new Map<string, SimProcess>()
   #names: Names = new Map()
@@ -47,17 +46,17 @@ export class SimDisk {
     this.#bootNumber = random.below(0x40000000)
   }
 
-  /** Id of the present boot. */
+  /** Returns an ID that changes at every power loss. */
   bootId(): string {
     return `sim-boot-${this.#bootNumber}`
   }
 
-  /** The thing that `path` names now. */
+  /** Returns the entry that is currently at `path`. */
   find(path: string): DiskEntry | undefined {
     return path === '' || path === '/' ? { type: 'directory' } : this.#names.get(path)
   }
 
-  /** Sorted names in a directory. */
+  /** Returns the names in a directory, sorted. */
   list(directory: string): readonly string[] {
     const prefix = `${directory === '/' ? '' : directory}/`
     const names: string[] = []
@@ -67,24 +66,24 @@ export class SimDisk {
     return names.sort()
   }
 
-  /** All file paths, sorted. */
+  /** Returns the paths of all files, sorted. */
   filePaths(): readonly string[] {
     return [...this.#names].flatMap(([path, entry]) => (entry.type === 'file' ? [path] : [])).sort()
   }
 
-  /** A new empty file, without a name yet. */
+  /** Creates an empty file that is not yet linked into the tree. */
   newInode(): SimInode {
     this.#inodeCount += 1
     return new SimInode(this.#inodeCount)
   }
 
-  /** Changes names now. The change is durable once one of `directories` is synced. */
+  /** Changes the namespace immediately. The change becomes durable when one of `directories` is synced. */
   change(directories: readonly string[], apply: (names: Names) => void): void {
     apply(this.#names)
     this.#changes.push({ directories, apply })
   }
 
-  /** Makes the changes in a directory durable. */
+  /** Makes the pending namespace changes of a directory durable. */
   syncDirectory(directory: string): void {
     const kept: NameChange[] = []
     for (const change of this.#changes)
@@ -93,7 +92,7 @@ export class SimDisk {
     this.#changes = kept
   }
 
-  /** Takes a directory's lock for a process; false when a live process has it. */
+  /** Locks a directory for a process. Returns false if a live process holds the lock. */
   lock(directory: string, process: SimProcess): boolean {
     const holder = this.#locks.get(directory)
     if (holder?.isAlive === true) return false
@@ -101,12 +100,11 @@ export class SimDisk {
     return true
   }
 
-  /** Gives a lock back. */
   unlock(directory: string, process: SimProcess): void {
     if (this.#locks.get(directory) === process) this.#locks.delete(directory)
   }
 
-  /** Bytes in files and databases. */
+  /** Returns the total size of all files and databases. */
   usedBytes(): number {
     let bytes = 0
     for (const entry of this.#names.values()) {
@@ -116,12 +114,12 @@ export class SimDisk {
     return bytes
   }
 
-  /** Whether `bytes` more fit. */
+  /** Whether another `bytes` fit on the disk. */
   hasRoom(bytes: number): boolean {
     return this.capacityBytes === Infinity || this.usedBytes() + bytes <= this.capacityBytes
   }
 
-  /** How long an operation takes, in virtual ms. */
+  /** Draws the latency of an operation, in virtual milliseconds. */
   latencyMs(act: 'read' | 'write' | 'sync' | 'name'): number {
     const base = { read: 0.05, write: 0.02, sync: 0.2, name: 0.03 }[act]
     const isSlow = this.random.chance(0.01)
@@ -129,8 +127,8 @@ export class SimDisk {
   }
 
   /**
-   * The machine loses power: of all changes that were not durable, a part survives, drawn from the seed. The
-   * processes on it must have been killed. The next boot has another id.
+   * Simulates a power loss: a random subset of the changes that were not durable survives, and the boot ID changes. The
+   * caller must kill the machine's processes first.
    */
   powerLoss(): void {
     const { random } = this
@@ -151,21 +149,20 @@ export class SimDisk {
     }
   }
 
-  /** Removes a directory and everything below it, as when its volume is replaced by an empty one. */
+  /** Removes a directory and its contents, as if its volume had been replaced by an empty one. */
   wipe(directory: string): void {
     for (const names of [this.#names, this.#durableNames])
       for (const path of [...names.keys()])
         if (path === directory || path.startsWith(`${directory}/`)) names.delete(path)
   }
 
-  /** Flips one bit of a file for good. */
+  /** Permanently flips one bit of a file. */
   flipBit(path: string, position: number, bit = 0): void {
     const entry = this.find(path)
     if (entry?.type === 'file') entry.inode.flipBit(position, bit)
   }
 }
 
-/** The directory of a path. */
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')))
 }

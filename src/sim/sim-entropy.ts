@@ -1,9 +1,9 @@
-/** The entropy port under a seed. */
+/** The entropy port of the simulator. */
 import { type Random } from '../base/random.ts'
 import { uuidFromBytes } from '../base/uuid.ts'
 import { type Entropy } from '../engine/ports/entropy.ts'
 
-/** Random numbers and ids from one seeded stream. */
+/** Derives random numbers and UUIDs from one seeded stream. */
 export function simEntropy(random: Random): Entropy {
   return {
     random: random.next,

@@ -1,4 +1,4 @@
-/** The file store port of one simulated process, over the disk of its machine. */
+/** The file store port of one simulated process, backed by its machine's disk. Every operation takes virtual time. */
 import { StorageFault } from '../engine/ports/fault.ts'
 import {
   type DirectoryLock,
@@ -12,7 +12,7 @@ import { type SimProcess } from './sim-process.ts'
 
 type Act = Parameters<SimDisk['latencyMs']>[0]
 
-/** Calls `work` after the time that `act` takes and resolves with its result; never, if the process dies before. */
+/** Calls `work` after the operation's latency and resolves with its result. Never settles if the process dies first. */
 async function acting<T>(
   on: { readonly disk: SimDisk; readonly process: SimProcess },
   act: Act,
@@ -29,7 +29,6 @@ async function acting<T>(
   })
 }
 
-/** The files of a machine as one process uses them. */
 export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
   const on = { disk, process }
   return {
@@ -221,7 +220,7 @@ class SimFile implements File {
     if (code === undefined && hasRoom) this.#inode.grow(length)
     await acting(this.#on, 'write', () => {
       if (code !== undefined || !hasRoom)
-        throw new StorageFault(code ?? 'no-space', `no room for ${length} bytes in ${this.#path}`)
+        throw new StorageFault(code ?? 'no-space', `no space for ${length} bytes in ${this.#path}`)
     })
   }
 
@@ -230,7 +229,7 @@ class SimFile implements File {
     return Promise.resolve()
   }
 
-  /** Takes the bytes into the page cache, or only a part of them when the disk is full or failing. */
+  /** Writes into the page cache. If the disk is full or failing, only part of the write may take effect. */
   #startWrite(
     position: number,
     slices: readonly Uint8Array[],

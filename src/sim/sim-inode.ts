@@ -1,28 +1,28 @@
 /**
- * The bytes of one simulated file: those that reads see, and those that survive a power loss.
+ * The contents of one simulated file: the bytes that reads see, and the bytes that survive a power loss.
  *
  * Invariants:
- * - `#pages` has the bytes that reads see; `#durablePages` those that surely survive;
- * - a page shared by both is never written to: a write replaces it;
- * - what becomes durable is the present content of pages, as in a kernel, so an old write never replaces a later one;
- * - absent pages are zeros, so a preallocated file costs nothing.
+ * - `#pages` holds the bytes that reads see. `#durablePages` holds the bytes that are certain to survive.
+ * - A page that both maps share is never modified: a write replaces it (copy-on-write).
+ * - As in a kernel, a sync persists the current contents of a page, so an old write never overwrites a newer one.
+ * - Absent pages read as zeros, so a preallocated file uses no memory.
  */
 import { assert } from '../base/assert.ts'
 import { type Random } from '../base/random.ts'
 
 const pageBytes = 4096
 const sectorBytes = 512
-/** Pages are cut from larger pieces: memory of its own for each would cost more than all copying. */
+/** Pages are sliced from slabs, because one allocation per page would cost more than all the copying. */
 const pagesPerSlab = 16
 let slab = new Uint8Array(0)
 
-/** The place of a write that is not yet durable. */
+/** The byte range of a write that is not yet durable. */
 export interface PendingWrite {
   readonly position: number
   readonly length: number
 }
 
-/** One file, with or without a name. */
+/** One file, which may or may not be linked into the directory tree. */
 export class SimInode {
   readonly id: number
   #pages = new Map<number, Uint8Array>()
@@ -35,17 +35,17 @@ export class SimInode {
     this.id = id
   }
 
-  /** Size as a running process sees it. */
+  /** The size that a running process sees. */
   get size(): number {
     return this.#size
   }
 
-  /** Bytes as a running process sees them. */
+  /** Returns the bytes that a running process sees. */
   read(position: number, length: number): Uint8Array {
     return copyOut(this.#pages, position, Math.max(0, Math.min(length, this.#size - position)))
   }
 
-  /** Takes bytes into the page cache; they survive only after `settle`. */
+  /** Writes into the page cache. The bytes are only guaranteed to survive after `markDurable`. */
   write(position: number, slices: readonly Uint8Array[]): PendingWrite {
     let end = position
     for (const slice of slices) {
@@ -58,17 +58,17 @@ export class SimInode {
     return pending
   }
 
-  /** Grows the file to `length` bytes of zeros. */
+  /** Extends the file with zeros to `length` bytes. */
   grow(length: number): void {
     this.#size = Math.max(this.#size, length)
   }
 
-  /** The writes and the size that a sync makes durable if it starts now. */
+  /** Returns the writes and the size that a sync would make durable if it started now. */
   snapshot(): { readonly writes: readonly PendingWrite[]; readonly size: number } {
     return { writes: this.#pending.slice(), size: this.#size }
   }
 
-  /** Makes writes durable, and the size at least `size`. */
+  /** Makes the given writes durable, and raises the durable size to `size`. */
   settle(writes: readonly PendingWrite[], size: number): void {
     const done = new Set(writes)
     for (const write of this.#pending) if (done.has(write)) this.#harden(write)
@@ -77,15 +77,15 @@ export class SimInode {
   }
 
   /**
-   * After a failed sync the kernel marks the pages clean though they never reached the disk. Reads still show
-   * them, later syncs do not write them, and a power loss takes them.
+   * Models a failed fsync: the kernel marks the pages clean although they never reached the disk. Reads still return
+   * them, later syncs do not write them, and a power loss discards them.
    */
   forget(writes: readonly PendingWrite[]): void {
     const lost = new Set(writes)
     this.#pending = this.#pending.filter((write) => !lost.has(write))
   }
 
-  /** Power loss: of the writes that were not durable, whole ones survive, or parts of 512-byte sectors, or none. */
+  /** Simulates a power loss. Each pending write survives, is lost, or is torn at 512-byte sector boundaries. */
   crash(random: Random): void {
     const style = random.below(4)
     for (const write of this.#pending) {
@@ -101,16 +101,16 @@ export class SimInode {
     this.#pages = new Map(this.#durablePages)
   }
 
-  /** Cuts the file for good, at the start of a page. */
+  /** Durably truncates the file. `length` must be page-aligned. */
   cut(length: number): void {
-    assert(length % pageBytes === 0, 'a file is cut at the start of a page')
+    assert(length % pageBytes === 0, 'a file is truncated at a page boundary')
     for (const pages of [this.#pages, this.#durablePages])
       for (const page of [...pages.keys()]) if (page * pageBytes >= length) pages.delete(page)
     this.#size = Math.min(this.#size, length)
     this.#durableSize = Math.min(this.#durableSize, length)
   }
 
-  /** Flips one bit for good. */
+  /** Permanently flips one bit. */
   flipBit(position: number, bit: number): void {
     for (const pages of [this.#pages, this.#durablePages]) {
       const page = pageLike(pages.get(Math.floor(position / pageBytes)))
@@ -147,7 +147,7 @@ export class SimInode {
   }
 }
 
-/** A new page with the bytes of `model`, or with zeros. */
+/** Allocates a page that is a copy of `source`, or all zeros. */
 function pageLike(model: Uint8Array | undefined): Uint8Array {
   if (slab.length === 0) slab = new Uint8Array(pagesPerSlab * pageBytes)
   const page = slab.subarray(0, pageBytes)

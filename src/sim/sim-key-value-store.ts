@@ -1,6 +1,6 @@
 /**
- * The key-value port of one simulated process, on the databases of its machine's disk. Batches complete in
- * the order of their calls, since LevelDB has one log.
+ * The key-value port of one simulated process, backed by the databases on its machine's disk. Batches complete in call
+ * order, because LevelDB has a single log.
  */
 import { StorageFault } from '../engine/ports/fault.ts'
 import {
@@ -21,7 +21,6 @@ interface On {
   readonly process: SimProcess
 }
 
-/** The databases of a machine as one process opens them. */
 export function simKeyValueStores(disk: SimDisk, process: SimProcess): KeyValueStores {
   const on = { disk, process }
   return {
@@ -84,7 +83,7 @@ class SimKeyValueStore implements KeyValueStore {
   ): Promise<void> {
     const fate = this.#fateOf(operations, options.sync)
     if (this.#database.refusesWrites)
-      throw new StorageFault('io', `${this.#path} refuses writes after a failed sync`)
+      throw new StorageFault('io', `${this.#path} rejects writes after a failed sync`)
     this.#assertOpen()
     const batch = this.#database.begin(operations)
     await this.#inOrder(options.sync ? 'sync' : 'write', () => {

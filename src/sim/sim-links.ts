@@ -1,26 +1,25 @@
 /**
- * The links between simulated hosts. A message takes a random time; messages of one lane arrive in order, as
- * on one TCP stream. A direction that is cut holds messages back until it is healed, as TCP does by sending
- * them again.
+ * The links between simulated hosts. Each message takes a random time, and the messages of one lane arrive in order, as
+ * on a TCP stream. A direction that is cut holds messages back until it is healed, which models TCP retransmission.
  */
 import { type Random } from '../base/random.ts'
 import { tickMs } from './sim-scheduler.ts'
 import { type Timeline } from './timeline.ts'
 
-/** One ordered stream of messages in one direction; the links keep its latest arrival here. */
+/** An ordered stream of messages in one direction. `lastAtMs` is the arrival time of its latest message. */
 export interface OrderedStream {
   readonly from: string
   readonly to: string
   lastAtMs: number
 }
 
-/** How long messages take. */
+/** The distribution of message latency. */
 export interface LinkDelays {
-  /** Usual time of a message, in ms. It varies between half of it and one and a half times it. */
+  /** Typical latency in ms. The actual latency is between 0.5 and 1.5 times this value. */
   readonly usualMs: number
-  /** Share of messages that take longer. */
+  /** Fraction of messages that are slow. */
   readonly slowChance: number
-  /** How long those take at most, in ms. */
+  /** Maximum latency of a slow message, in ms. */
   readonly slowMsMax: number
 }
 
@@ -38,18 +37,18 @@ export class SimLinks {
     this.#random = scheduler.random.fork('links')
   }
 
-  /** Whether messages from one host to the other get through now. */
+  /** Whether messages currently pass in this direction. */
   isOpen(from: string, to: string): boolean {
     return !this.#held.has(`${from}>${to}`)
   }
 
-  /** Holds back all messages from one host to another. */
+  /** Partitions the network in one direction: messages are held back until `heal`. */
   cut(from: string, to: string): void {
     const key = `${from}>${to}`
     if (!this.#held.has(key)) this.#held.set(key, [])
   }
 
-  /** Lets messages through again, beginning with those that were held back. */
+  /** Restores one direction. Messages that were held back are delivered first. */
   heal(from: string, to: string): void {
     const key = `${from}>${to}`
     const held = this.#held.get(key)
@@ -58,7 +57,6 @@ export class SimLinks {
     for (const { lane, arrive } of held) this.transmit(lane, arrive)
   }
 
-  /** Heals every direction. */
   healAll(): void {
     for (const key of [...this.#held.keys()]) {
       const [from = '', to = ''] = key.split('>')
@@ -66,7 +64,7 @@ export class SimLinks {
     }
   }
 
-  /** Calls `arrive` when the message arrives, after earlier ones of its lane. */
+  /** Sends a message. `arrive` is called on delivery, after all earlier messages of the lane. */
   transmit(lane: OrderedStream, arrive: () => void): void {
     const nowMs = this.#scheduler.nowMs()
     const delayMs = Math.ceil(this.#delayMs(lane) / tickMs) * tickMs

@@ -1,6 +1,6 @@
 /**
- * One simulated machine: a disk that outlives the processes on it, and at most one process at a time. Each
- * process gets ports of its own. Transport and compressor come from the network and the cluster.
+ * One simulated machine: a disk that outlives its processes, and at most one process at a time. Each process gets its
+ * own ports. The transport comes from `SimNetwork` and the compressor from `SimCluster`.
  */
 import { assert } from '../base/assert.ts'
 import { type Random } from '../base/random.ts'
@@ -13,13 +13,13 @@ import { simClock, SimProcess } from './sim-process.ts'
 import { SimTelemetry } from './sim-telemetry.ts'
 import { type Timeline } from './timeline.ts'
 
-/** The ports that need no network. */
+/** The ports that do not need a network. */
 export type LocalPorts = Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
 
 export class SimMachine {
   readonly name: string
   readonly disk: SimDisk
-  /** How many ms its wall clock is ahead. A process sees at once when that changes. */
+  /** How far the machine's wall clock is ahead, in ms. A running process sees changes immediately. */
   wallSkewMs = 0
   readonly #scheduler: Timeline
   readonly #telemetry: SimTelemetry
@@ -27,7 +27,7 @@ export class SimMachine {
   #lifeCount = 0
   #process: SimProcess | undefined
 
-  /** Without `telemetry`, log lines are lost. */
+  /** Without `telemetry`, log lines are discarded. */
   constructor(scheduler: Timeline, name: string, telemetry = new SimTelemetry(scheduler)) {
     this.name = name
     this.#scheduler = scheduler
@@ -36,14 +36,14 @@ export class SimMachine {
     this.disk = new SimDisk(this.#random.fork('disk'))
   }
 
-  /** The process that runs on the machine; undefined when none does. */
+  /** Returns the running process, if there is one. */
   process(): SimProcess | undefined {
     return this.#process?.isAlive === true ? this.#process : undefined
   }
 
-  /** Starts a process. None may be running. */
+  /** Starts a process. No other process may be running on the machine. */
   start(): { readonly process: SimProcess; readonly ports: LocalPorts } {
-    assert(this.process() === undefined, `${this.name} runs already`)
+    assert(this.process() === undefined, `${this.name} is already running`)
     this.#lifeCount += 1
     const random = this.#random.fork(`life/${this.#lifeCount}`)
     const process = new SimProcess({ name: this.name, random, scheduler: this.#scheduler })
@@ -58,13 +58,13 @@ export class SimMachine {
     return { process, ports }
   }
 
-  /** Kills the process as `kill -9` does: its writes stay in the page cache. */
+  /** Kills the process, like `kill -9`. Its writes stay in the page cache. */
   kill(): void {
     this.#process?.kill()
     this.#process = undefined
   }
 
-  /** Power loss: kills the process, and a part of the writes that were not durable is lost, by the seed. */
+  /** Simulates a power loss: kills the process and discards a random part of the writes that were not durable. */
   powerOff(): void {
     this.kill()
     this.disk.powerLoss()

@@ -1,10 +1,10 @@
-/** Copies messages that cross the simulated network, so that neither end can change what the other has. */
+/** Copies messages that cross the simulated network, so that sender and receiver never share mutable state. */
 import { Defect } from '../base/assert.ts'
 
 /**
- * A deep copy of a message. A value that could not cross a real network (anything but plain objects, arrays,
- * bytes and primitives) is a defect. The copy is not frozen: V8 13.6 has ended a process in `Object.freeze`
- * of such copies.
+ * Returns a deep copy of a message. A value that could not cross a real network (anything but plain objects, arrays,
+ * bytes and primitives) is a defect. The copy is not frozen, because `Object.freeze` on such copies has crashed V8
+ * 13.6.
  */
 export function messageCopy<T>(message: T): T {
   return copyOf(message) as T
@@ -20,7 +20,7 @@ function copyOf(value: unknown): unknown {
   if (prototype !== Object.prototype && prototype !== null)
     throw new Defect(`an instance of ${value.constructor.name} cannot be sent`)
   const copy: Record<string, unknown> = {}
-  // A plain object has its own fields only, and V8 goes through them faster than it makes a list of them.
+  // A plain object has no inherited enumerable fields, and V8 runs `for...in` faster than it builds a list of keys.
   // eslint-disable-next-line guard-for-in -- see above
   for (const key in value) {
     const field = (value as Record<string, unknown>)[key]

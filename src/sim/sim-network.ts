@@ -1,7 +1,7 @@
 /**
- * The simulated network: hosts by name, ports, connections, and the faults of TCP. No stream is corrupted or
- * duplicated. A real network can delay a stream, hold it back, refuse and reset it; with a reset the request
- * may be lost, or the answer, or neither.
+ * The simulated network: named hosts, ports, connections, and the failure modes of TCP. A stream is never corrupted or
+ * duplicated, but it can be delayed, held back, refused or reset. A reset may lose the request, the response, or
+ * neither.
  */
 import { type Random } from '../base/random.ts'
 import { protocolVersions } from '../core/api/hello.ts'
@@ -32,9 +32,9 @@ const idleCheckMs = 1
 
 export class SimNetwork {
   readonly links: SimLinks
-  /** Share of messages around which the connection is reset. */
+  /** Fraction of messages during which the connection is reset. */
   resetChance = 0
-  /** When servers learnt that a connection to a client was gone, by the client's host. */
+  /** The times at which servers noticed a broken client connection, by client host. */
   readonly brokenAtMs = new Map<string, number[]>()
   readonly #scheduler: Timeline
   readonly #random: Random
@@ -44,7 +44,7 @@ export class SimNetwork {
   readonly #connections = new Set<SimConnection>()
   #nextPort = firstFreePort
 
-  /** `onDefect` gets errors of handlers that are not faults of the outside, `onAnswer` every answer of a host. */
+  /** `onDefect` receives handler errors other than I/O faults. `onResponse` receives every response of any host. */
   constructor(
     scheduler: Timeline,
     onDefect: (host: string, cause: unknown) => void,
@@ -73,7 +73,7 @@ export class SimNetwork {
     }
   }
 
-  /** The network ports of a process that starts on `host`. They end with the process. */
+  /** Returns the network ports of a process that starts on `host`. They are closed when the process ends. */
   portsOf(
     host: string,
     process: SimProcess,
@@ -92,7 +92,9 @@ export class SimNetwork {
     }
   }
 
-  /** The host lost power: connections to it are not refused but get no answer, until a process starts there. */
+  /**
+   * Marks a host as powered off. Until a process starts on it, connection attempts time out instead of being refused.
+   */
   powerOff(host: string): void {
     this.#hosts.set(host, { isOn: false })
   }
@@ -112,7 +114,7 @@ export class SimNetwork {
     for (const connection of [...this.#connections]) {
       const { client, server } = connection.hosts
       if (client !== host && server !== host) continue
-      // The kernel resets the connections of the dead process, as far as the links let it.
+      // The kernel resets the connections of the dead process, subject to the state of the links.
       const end = (): void => {
         connection.breakClient('disconnected', `${host} closed the connection`)
         connection.breakServer()
@@ -135,7 +137,7 @@ export class SimNetwork {
     return {
       request: async (api, request, how) => {
         if (isClosed) throw new TransportFault('closed', 'the channel is closed')
-        if (how.signal?.aborted === true) throw new TransportFault('cancelled', 'aborted before')
+        if (how.signal?.aborted === true) throw new TransportFault('cancelled', 'aborted before sending')
         peer = answered() ?? peer
         if (connection?.isUsable !== true) connection = this.#connect(from, options)
         return connection.request(api, request, how)
@@ -193,13 +195,13 @@ export class SimNetwork {
     if (!host.isOn) {
       client.after(synRetryMs, () => {
         if (connection.isConnecting && connection.pendingCount > 0) knock()
-        else connection.breakClient('disconnected', 'no answer')
+        else connection.breakClient('disconnected', 'no response')
       })
       return
     }
     const listener = this.#listeners.get(keyOf(options.host, options.port))
     if (listener?.isAccepting !== true) {
-      fail('refused', `nobody listens at ${options.host}:${options.port}`)
+      fail('refused', `nothing is listening on ${options.host}:${options.port}`)
       return
     }
     listener.process.enter(() => {
@@ -260,7 +262,7 @@ function keyOf(host: string, port: number): string {
   return `${host}:${port}`
 }
 
-/** Resolves when no connection of a listener has a request under way, or after `graceMs`. */
+/** Resolves when the listener has no request in progress, or after `graceMs`. */
 async function untilIdle(bound: BoundListener, graceMs: number): Promise<void> {
   const endAtMs = bound.process.scheduler.nowMs() + graceMs
   await new Promise<void>((resolve) => {

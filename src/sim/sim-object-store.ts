@@ -1,14 +1,17 @@
 /**
- * An object store under a seed, shared by all nodes of a cluster. It keeps what S3 promises: whole objects, conditional writes, and that an
- * answered write is seen by all. Everything else goes wrong while `faults` say so:
+ * A simulated object store, shared by all nodes of a cluster. It provides S3's guarantees: atomic objects, conditional
+ * writes and read-after-write consistency. Everything else can fail, as `faults` decides:
  *
- * - `refused`: 500, 503 SlowDown, 403, or 409 for a conditional write; nothing happened.
- * - `unanswered`: it happened, and the connection broke, or a body was cut off.
- * - `late`: the caller gets an error or gives up, and the request takes effect afterwards, even when its process is dead.
- * - `hung`: no answer ever. `slow`: the request or its answer takes seconds.
- * - `garbled`: a bit of a range flips on the way. S3 has checksums for whole objects only.
+ * - `refused`: 500, 503 SlowDown, 403, or 409 for a conditional write. The request has no effect.
+ * - `unanswered`: the request takes effect, but the connection breaks or the body is truncated.
+ * - `late`: the caller gets an error or times out, and the request takes effect afterwards, even if the caller has
+ *   died.
+ * - `hung`: there is never a response.
+ * - `slow`: the request or its response takes seconds.
+ * - `garbled`: a bit of a range read flips in transit. S3 has checksums only for complete objects.
  *
- * A list is not of one moment: what is written or removed while it runs may or may not be in it. Equal bytes have equal versions, as ETags do.
+ * A listing is not a snapshot: it may or may not include keys that are written or removed while it runs. Like ETags,
+ * versions are equal for equal contents.
  */
 import { concatBytes } from '../base/bytes.ts'
 import { crc32c } from '../base/crc32c.ts'
@@ -23,11 +26,11 @@ export type StoreFaultKind = (typeof storeFaultKinds)[number]
 export interface StoreRequest {
   readonly operation: 'get' | 'read' | 'put' | 'swap' | 'remove' | 'list'
   readonly key: string
-  /** The machine that sends it. */
+  /** The machine that sends the request. */
   readonly from: string
 }
 
-/** A key was written, or with `bytes` undefined, removed. */
+/** Called when a key is written, or removed if `bytes` is undefined. */
 export type StoreChange = (key: string, bytes: Uint8Array | undefined) => void
 
 const url = 'sim://bucket'
@@ -35,14 +38,14 @@ const usualMsMax = 10
 const slowMsMax = 3000
 
 export class SimObjectStore {
-  /** By key. Tests may change it, as somebody with access to the bucket could. */
+  /** The objects by key. Tests may modify the map to simulate outside access to the bucket. */
   readonly objects = new Map<string, Uint8Array>()
-  /** Says of each request what goes wrong with it, if anything. */
+  /** Chooses the fault for each request, if any. */
   faults: (request: StoreRequest) => StoreFaultKind | undefined = () => undefined
-  /** False: it writes whatever the condition, as some stores do. */
+  /** If false, conditional writes ignore their condition, as they do in some S3-compatible stores. */
   keepsConditions = true
   onChange: StoreChange = () => undefined
-  /** Requests that have not taken effect yet, and still will. */
+  /** Number of requests that have yet to take effect. */
   pendingCount = 0
   readonly #timeline: Timeline
   readonly #random: Random
@@ -52,7 +55,7 @@ export class SimObjectStore {
     this.#random = timeline.random.fork('object-store')
   }
 
-  /** The port of one process. */
+  /** Returns the object store port of one process. */
   portOf(process: SimProcess): ObjectStore {
     const ask = async <T>(
       operation: StoreRequest['operation'],

@@ -1,31 +1,33 @@
 /**
- * One life of a simulated process. All its ports schedule through it: so a killed process gets no event any
- * more (its promises stay open and are forgotten), and a paused one gets all events late, in order, when it
- * is resumed.
+ * One incarnation of a simulated process. All of its ports schedule their work through this class. A killed process
+ * therefore receives no more events (its promises never settle), and a paused process receives its events late, in
+ * order, when it is resumed.
  */
 import { type Random } from '../base/random.ts'
 import { type Clock, type Timer } from '../engine/ports/clock.ts'
 import { tickMs } from './sim-scheduler.ts'
 import { type Timeline } from './timeline.ts'
 
-/** 1 January 2026, which wall clocks without skew show at the start, so that a run is the same on every day. */
+/**
+ * 1 January 2026: the initial time of a wall clock without skew. It is fixed so that runs do not depend on the date.
+ */
 export const wallStartMs = 1_767_225_600_000
 
 export class SimProcess {
   readonly name: string
-  /** Random numbers for this life. */
+  /** The random stream of this incarnation. */
   readonly random: Random
   readonly scheduler: Timeline
   readonly #run: (work: () => void) => void
   readonly #whenKilled: (() => void)[] = []
-  /** How often code of this process has run. While it stays the same, the process has changed nothing. */
+  /** Number of times the process has run code. While it is unchanged, so is the process's state. */
   entryCount = 0
   #isAlive = true
   #held: (() => void)[] | undefined
 
   /**
-   * `run` runs work in this process, if that cannot be done at once: a program outside of the simulation gets
-   * it later.
+   * `run` defers work that cannot run immediately, as for a program outside the simulation. By default, work runs
+   * synchronously.
    */
   constructor(options: {
     readonly name: string
@@ -39,7 +41,6 @@ export class SimProcess {
     this.#run = options.run ?? atOnce
   }
 
-  /** False once it was killed. */
   get isAlive(): boolean {
     return this.#isAlive
   }
@@ -49,14 +50,14 @@ export class SimProcess {
     return this.#held !== undefined
   }
 
-  /** Runs `work` in this process after `delayMs`; never, if the process is dead then. */
+  /** Runs `work` in this process after `delayMs`, unless the process is dead by then. */
   after(delayMs: number, work: () => void): Timer {
     return this.scheduler.after(delayMs, () => {
       this.enter(work)
     })
   }
 
-  /** Runs `work` in this process now. If it is paused, when it is resumed; if it is dead, never. */
+  /** Runs `work` in this process now, or on `resume` if the process is paused. A dead process runs nothing. */
   enter(work: () => void): void {
     if (!this.#isAlive) return
     this.entryCount += 1
@@ -64,12 +65,12 @@ export class SimProcess {
     else this.#held.push(work)
   }
 
-  /** Calls `clean` when this life ends, to give up locks and break connections. */
+  /** Registers a callback that releases locks or breaks connections when the process is killed. */
   whenKilled(clean: () => void): void {
     this.#whenKilled.push(clean)
   }
 
-  /** Ends this life at once, as `kill -9` does. */
+  /** Ends the process immediately, like `kill -9`. */
   kill(): void {
     if (!this.#isAlive) return
     this.#isAlive = false
@@ -77,16 +78,16 @@ export class SimProcess {
     for (const clean of this.#whenKilled) clean()
   }
 
-  /** Stops the process where it is, as SIGSTOP does. */
+  /** Suspends the process, like SIGSTOP. */
   pause(): void {
     if (this.#isAlive) this.#held ??= []
   }
 
-  /** Lets the process go on: all events that came meanwhile happen now, in order. */
+  /** Resumes the process. The events that arrived during the pause now run in order. */
   resume(): void {
     const held = this.#held
     this.#held = undefined
-    // Events at the same instant have no order, so each gets a time of its own.
+    // Simultaneous events run in random order, so each one gets its own tick.
     held?.forEach((work, index) => this.after(index * tickMs, work))
   }
 }
@@ -95,7 +96,7 @@ function atOnce(work: () => void): void {
   work()
 }
 
-/** The clock port of a process: the scheduler's time, and a wall clock that is ahead of it by `wallSkewMs`. */
+/** The clock port of a process: the scheduler's time, and a wall clock that is `wallSkewMs` ahead of it. */
 export function simClock(process: SimProcess, wallSkewMs = (): number => 0): Clock {
   return {
     nowMs: () => process.scheduler.nowMs(),
@@ -104,7 +105,7 @@ export function simClock(process: SimProcess, wallSkewMs = (): number => 0): Clo
   }
 }
 
-/** A timer that can still be cancelled after it fired, while a pause holds its work back. */
+/** Returns a timer that can still be cancelled after it has fired, while a pause is holding back its work. */
 function cancellable(process: SimProcess, delayMs: number, work: () => void): Timer {
   let isCancelled = false
   const timer = process.after(delayMs, () => {

@@ -1,13 +1,13 @@
 /**
- * The one thread of a simulation: a heap of events under virtual time. After each event all microtasks run to
- * their end before the next event begins, so between two events no code of any node is under way. Of events
- * at the same time, the seed decides which is first.
+ * The single thread of a simulation: a priority queue of events in virtual time. All microtasks run to completion after
+ * each event, so no node is in the middle of executing code between two events. The seed decides the order of
+ * simultaneous events.
  *
  * Invariants:
- * - virtual time never goes back;
- * - the same seed and the same work give the same sequence of events, hence the same trace hash, whichever
- *   way microtasks are drained;
- * - nothing outside resolves a promise of the simulation.
+ * - Virtual time is monotonic.
+ * - The same seed and the same work produce the same sequence of events, and hence the same trace hash, regardless of
+ *   how microtasks are drained.
+ * - Nothing outside the simulation resolves one of its promises.
  */
 import { Defect } from '../base/assert.ts'
 import { Heap } from '../base/heap.ts'
@@ -15,23 +15,23 @@ import { type Random, seededRandom } from '../base/random.ts'
 import { type Timer } from '../engine/ports/clock.ts'
 import { trapGlobals } from './trap-globals.ts'
 
-/** The functions of the host program that a simulation uses; `sim/` itself sees no host types. */
+/** What a simulation needs from the program that runs it. It is injected because `sim/` cannot import Node.js APIs. */
 export interface SimHost {
-  /** Runs work in a macrotask of its own (`setImmediate`). */
+  /** Runs work in a new macrotask (`setImmediate`). */
   readonly immediate: (work: () => void) => void
-  /** Runs all waiting microtasks now; absent: the scheduler yields to `immediate` after each event. */
+  /** Runs all pending microtasks now. If absent, the scheduler yields to `immediate` after each event. */
   readonly drain?: () => void
 }
 
-/** Bounds of one run. It ends with `SimStuckError` when it exceeds one. */
+/** Limits of one run. Exceeding one throws `SimStuckError`. */
 export interface RunLimits {
-  /** Default 20 million. */
+  /** Default: 20 million. */
   readonly eventCountMax?: number
-  /** Virtual time, counted from the start of the run. Default: none. */
+  /** Measured from the start of the run. Default: unlimited. */
   readonly virtualMsMax?: number
 }
 
-/** Thrown when the work did not finish: no event is left, or a bound was exceeded. */
+/** Thrown when the work cannot finish, because no event is left or a limit was exceeded. */
 export class SimStuckError extends Error {
   override readonly name = 'SimStuckError'
 }
@@ -50,13 +50,13 @@ interface Settled<T> {
 const eventsPerSlice = 50_000
 
 /**
- * Virtual time moves in steps of this, in ms. It is a power of two, so that sums and differences of times are
- * exact and no wait ends before its time.
+ * The resolution of virtual time, in ms. It is a power of two, so that sums and differences of times are exact and no
+ * timer fires early.
  */
 export const tickMs = 1 / 1024
 
 export class SimScheduler {
-  /** The root of all random numbers in this simulation; fork it by name. */
+  /** The root of all randomness in this simulation. Each user forks a named stream from it. */
   readonly random: Random
   readonly #host: SimHost
   readonly #ties: Random
@@ -79,12 +79,12 @@ export class SimScheduler {
     return this.#nowMs
   }
 
-  /** Events run so far. */
+  /** Number of events run so far. */
   eventCount(): number {
     return this.#eventCount
   }
 
-  /** Runs `work` `delayMs` from now, never synchronously. */
+  /** Runs `work` after `delayMs`, never synchronously. */
   after(delayMs: number, work: () => void): Timer {
     const event: Scheduled = {
       atMs: this.#nowMs + Math.ceil(Math.max(0, delayMs) / tickMs) * tickMs,
@@ -100,12 +100,12 @@ export class SimScheduler {
     }
   }
 
-  /** Calls `observe` after each event, when all microtasks have run. An error that it throws ends the run. */
+  /** Calls `observe` after each event, once all microtasks have run. An error thrown by `observe` ends the run. */
   afterEachEvent(observe: () => void): void {
     this.#observers.push(observe)
   }
 
-  /** Folds a fact into the trace hash. */
+  /** Folds a value into the trace hash. */
   trace(fact: string | number): void {
     if (typeof fact === 'number') {
       this.#fold(fact | 0)
@@ -115,13 +115,13 @@ export class SimScheduler {
     for (let index = 0; index < fact.length; index++) this.#fold(fact.charCodeAt(index))
   }
 
-  /** 16 hex digits: equal for equal histories. */
+  /** Returns 16 hex digits that identify the history so far. */
   traceHash(): string {
     const hex = (value: number): string => (value >>> 0).toString(16).padStart(8, '0')
     return hex(this.#hashHigh) + hex(this.#hashLow)
   }
 
-  /** Starts `work` inside the simulation and runs events until it has settled. */
+  /** Starts `work` inside the simulation, and runs events until it settles. */
   async run<T>(work: () => Promise<T>, limits: RunLimits = {}): Promise<T> {
     const settled: Settled<T> = {}
     const eventEnd = this.#eventCount + (limits.eventCountMax ?? 20_000_000)
@@ -155,7 +155,7 @@ export class SimScheduler {
   #slice(settled: Settled<unknown>, eventEnd: number, endAtMs: number, first: boolean): boolean {
     const drain = this.#host.drain
     if (drain === undefined) {
-      if (first) return false // the work's own first microtasks come before the first event
+      if (first) return false // The work's initial microtasks must run before the first event.
       return this.#settledOrNext(settled, eventEnd, endAtMs)
     }
     drain()
@@ -166,12 +166,12 @@ export class SimScheduler {
     return false
   }
 
-  /** True when the work has settled. Otherwise it runs one event. */
+  /** Returns true if the work has settled. Otherwise runs one event. */
   #settledOrNext(settled: Settled<unknown>, eventEnd: number, endAtMs: number): boolean {
     if (this.#eventCount > 0) for (const observe of this.#observers) observe()
     if (settled.outcome !== undefined) return true
     const event = this.#next()
-    if (event === undefined) throw new SimStuckError('nothing is left to happen')
+    if (event === undefined) throw new SimStuckError('the work is not done, but no event is scheduled')
     if (this.#eventCount >= eventEnd)
       throw new SimStuckError(`not done after ${this.#eventCount} events`)
     if (event.atMs > endAtMs) throw new SimStuckError(`not done at ${endAtMs} ms of virtual time`)

@@ -1,4 +1,4 @@
-/** The telemetry port of a simulation. It keeps the newest log lines of all nodes, for the report of a violation. */
+/** The telemetry port of the simulator. It keeps the most recent log lines of all nodes for the violation report. */
 import { type LogLevel, type Telemetry } from '../engine/ports/telemetry.ts'
 import { type Timeline } from './timeline.ts'
 
@@ -17,7 +17,7 @@ export class SimTelemetry {
   readonly #onLine: (line: SimLogLine) => void
   #lines: SimLogLine[] = []
 
-  /** `onLine` gets every line as it is logged. */
+  /** `onLine` receives every line that a node logs. */
   constructor(
     scheduler: Timeline,
     options: { readonly onLine: (line: SimLogLine) => void } = { onLine: () => undefined },
@@ -26,17 +26,17 @@ export class SimTelemetry {
     this.#onLine = options.onLine
   }
 
-  /** The newest lines, oldest first. */
+  /** Returns the most recent lines, oldest first. */
   lines(): readonly SimLogLine[] {
     return this.#lines.slice(-linesMax)
   }
 
-  /** Adds a line that the simulation itself logs. */
+  /** Adds a line on behalf of the simulator, for example about an injected fault. */
   note(node: string, event: string, fields: Readonly<Record<string, unknown>> = {}): void {
     this.#add({ atMs: this.#scheduler.nowMs(), node, level: 'info', event, fields })
   }
 
-  /** The port of one node. */
+  /** Returns the telemetry port of one node. */
   portOf(node: string): Telemetry {
     return {
       log: (level, event, fields = {}) => {

@@ -1,6 +1,6 @@
 /**
- * Traps the globals that leak time or chance into a simulation. They are replaced while events run
- * and given back between slices, so that the program around the simulation keeps its own.
+ * Traps the globals that would leak real time or randomness into a simulation. They are replaced while events run and
+ * restored between slices, so that the surrounding program can still use them.
  */
 import { Defect } from '../base/assert.ts'
 
@@ -14,7 +14,7 @@ const trapped: readonly (readonly [object: string, names: readonly string[]])[] 
 
 let depth = 0
 
-/** Replaces each trapped function by one that throws a `Defect`. The returned function puts them back. */
+/** Replaces each trapped function with one that throws a `Defect`. The returned function restores them. */
 export function trapGlobals(): () => void {
   depth += 1
   if (depth > 1)

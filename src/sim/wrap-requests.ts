@@ -1,7 +1,7 @@
-/** Puts something between clients and brokers: rules that listen, or a line that fails. */
+/** Intercepts the requests between clients and brokers, so that a scenario can record them or inject faults. */
 import { type Channel, type Transport } from '../engine/ports/transport.ts'
 
-/** The same transport, but each channel's requests go through what `requestOf` makes for it. */
+/** Wraps a transport, so that the requests of each channel go through the function that `requestOf` returns for it. */
 export function wrapRequests(
   transport: Transport,
   requestOf: (channel: Channel) => Channel['request'],

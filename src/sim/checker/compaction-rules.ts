@@ -1,25 +1,28 @@
 /**
- * Decides which records compaction may have removed from a partition, from the sends to it and the records
- * that are left: a record that a later one of its key has superseded and, where tombstones are removed, a
- * tombstone with all records that it superseded. All others must still be at their offsets.
+ * Decides which records compaction may have removed from a partition, given the sends and the remaining records. A
+ * record may be missing if a later record has the same key. If tombstones expire, a tombstone may also be missing,
+ * together with all records that it superseded. Every other record must still be at its offset.
  */
 import { type KeyedSend, type SeenRecord } from './history.ts'
 
-/** A send, as far as these rules need to know it. */
+/** The fields of a send that the model needs. */
 export interface RuledSend {
   readonly keyed: KeyedSend | undefined
   readonly outcome: 'open' | 'ok' | 'fail' | 'info'
   readonly offset: number
 }
 
-/** Judges the records that are missing in one partition. */
+/** Explains the missing records of one partition. */
 export class CompactionRules {
-  /** Offset of the newest record that is left of each key. */
+  /** Offset of the newest remaining record of each key. */
   readonly #newest = new Map<string, number>()
-  /** The greatest offset at which a tombstone of each key may have been. */
+  /** The highest offset at which each key may have had a tombstone. */
   readonly #tombstones = new Map<string, number>()
 
-  /** `tombstonesStay`: no tombstone is old enough to be removed. `sends` are those to the partition, by value. */
+  /**
+   * `sends` are the sends to the partition, by value. `keepsTombstones` means that no tombstone is old enough to
+   * expire.
+   */
   constructor(
     records: readonly SeenRecord[],
     sends: ReadonlyMap<string, RuledSend>,
@@ -37,7 +40,7 @@ export class CompactionRules {
     }
   }
 
-  /** True when the record of `send` at `offset` may be gone. */
+  /** Whether compaction may have removed the record of `send` at `offset`. */
   mayBeGone(send: RuledSend | undefined, offset: number): boolean {
     if (send?.keyed === undefined) return false
     const { key } = send.keyed

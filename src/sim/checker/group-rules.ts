@@ -1,22 +1,21 @@
 /**
- * Judges what the members of one consumer group did and were told:
+ * Checks the history of one consumer group against these invariants:
  *
- * - G1 OffsetNoBack: no commit is taken that is lower than what was committed before it was asked for.
- * - G2 OneOwner: no two members own a partition at the same time, and nobody commits for the partition
- *   of another member.
+ * - G1 OffsetNoBack: the coordinator accepts no commit below an offset that was committed before the request was sent.
+ * - G2 OneOwner: no two members own a partition at the same time, and no member commits for another member's partition.
  * - G3 NoExpiry: offsets do not expire while the group has members.
- * - G4 DurableCommit: whoever asks where the group is hears at least what was committed before.
- * - L8 ConsumerMonotone: no member starts behind a record that nobody has dealt with.
+ * - G4 DurableCommit: an offset fetch returns at least the offset that was committed before it.
+ * - L8 ConsumerMonotone: no member starts past an unprocessed record.
  *
- * A member owns a partition from the answer that says so until it says that it let go. It may fall
- * silent: then others may have the partition once its session is over, counted from its last heartbeat
- * that was answered, or once its connection has been gone for `comeBackMs`.
+ * A member owns a partition from the heartbeat response that assigns it until the member reports that it has revoked
+ * it. If the member goes silent, the partition may be reassigned once the session has expired, counted from the last
+ * acknowledged heartbeat, or once the connection has been down for `comeBackMs`.
  */
 import { type PartitionName, type Violation } from './history.ts'
 
-/** One event; times are in ms. `askedAtMs` is when a request was sent, `atMs` when its answer came. */
+/** One event of a group. `sentAtMs` is when the request was sent, and `atMs` is when its response arrived. */
 export type GroupEvent =
-  /** A heartbeat was answered; `owns` is all that the member may have, absent when nothing changed. */
+  /** A heartbeat succeeded. `assigned` is the member's full assignment, and is absent if it has not changed. */
   | {
       readonly type: 'told'
       readonly member: string
@@ -24,16 +23,16 @@ export type GroupEvent =
       readonly atMs: number
       readonly owns?: readonly PartitionName[]
     }
-  /** A member says that it owns these and no others. One that joins or leaves has none. */
+  /** A member reports all partitions that it owns. A member that is joining or leaving owns none. */
   | {
       readonly type: 'keeps'
       readonly member: string
       readonly atMs: number
       readonly partitions: readonly PartitionName[]
-      /** The member has left the group, until the coordinator answers it again. */
+      /** The member is outside the group until its next successful heartbeat. */
       readonly isOut: boolean
     }
-  /** The coordinator took a commit. */
+  /** The coordinator accepted a commit. */
   | {
       readonly type: 'committed'
       readonly member: string
@@ -42,7 +41,7 @@ export type GroupEvent =
       readonly askedAtMs: number
       readonly atMs: number
     }
-  /** The coordinator said where the group is; absent: that it committed nothing. */
+  /** The coordinator returned the committed offset. `offset` is absent if there is none. */
   | {
       readonly type: 'offset-read'
       readonly partition: PartitionName
@@ -50,36 +49,36 @@ export type GroupEvent =
       readonly askedAtMs: number
       readonly atMs: number
     }
-  /** A member got its first record of a partition since that was assigned to it. */
+  /** A member received its first record from a newly assigned partition. */
   | {
       readonly type: 'began'
       readonly member: string
       readonly partition: PartitionName
       readonly offset: number
     }
-  /** A member has dealt with a record. */
+  /** A member finished processing a record. */
   | { readonly type: 'done'; readonly partition: PartitionName; readonly offset: number }
 
-/** The time-outs of the group, which its coordinator has to keep. */
+/** The timeouts that the group's coordinator must honor. */
 export interface GroupTerms {
   readonly sessionTimeoutMs: number
-  /** How long a member may take to report again when its connection breaks. */
+  /** How long a member may take to heartbeat again after its connection breaks. */
   readonly comeBackMs: number
-  /** How long a member may take to let go of a partition. */
+  /** How long a member may take to revoke a partition. */
   readonly rebalanceTimeoutMs: number
-  /** Offsets of a group without members may be forgotten at any time. */
+  /** Whether the offsets of an empty group may expire at any time. */
   readonly offsetsExpire: boolean
 }
 
-/** A partition in the hands of a member. */
+/** One period during which a member owned a partition. */
 interface Hold {
   readonly member: string
   readonly fromMs: number
-  /** When the member sent its last heartbeat that was answered. */
+  /** When the member sent its last acknowledged heartbeat. */
   reportedAtMs: number
-  /** Up to here nobody else may have it. */
+  /** No other member may own the partition before this time. */
   untilMs: number
-  /** By then it must have let go. */
+  /** The deadline for revoking the partition. */
   dueMs: number
   isOver: boolean
 }
@@ -93,12 +92,12 @@ interface Commit {
 interface PartitionFacts {
   readonly holds: Hold[]
   readonly commits: Commit[]
-  /** The greatest offset known to be committed, by time. */
+  /** The highest offset known to be committed, over time. */
   readonly floors: { readonly atMs: number; readonly offset: number }[]
   readonly done: Set<number>
-  /** All records below it are dealt with. */
+  /** All records below this offset have been processed. */
   doneTo: number
-  /** How many commits there had been when the offset was last found expired. */
+  /** The number of commits at the time when the offset was last found to have expired. */
   expiredAfter?: number
 }
 
@@ -106,13 +105,12 @@ type EventOf<T extends GroupEvent['type']> = Extract<GroupEvent, { readonly type
 
 const violationCountMax = 20
 
-/** The rules for one group. */
 export class GroupRules {
   readonly #terms: GroupTerms
   readonly #partitions = new Map<PartitionName, PartitionFacts>()
-  /** When the session of each member ends at the earliest. */
+  /** The earliest time at which each member's session can expire. */
   readonly #sessions = new Map<string, number>()
-  /** Since when the group surely had a member at every moment. */
+  /** The time since which the group has certainly not been empty. */
   #peopledSinceMs = Infinity
   readonly #violations: Violation[] = []
 
@@ -120,12 +118,11 @@ export class GroupRules {
     this.#terms = terms
   }
 
-  /** The greatest offset that is known to be committed; 0 when none is. */
+  /** Returns the highest offset known to be committed, or 0 if there is none. */
   committedTo(partition: PartitionName): number {
     return Math.max(0, this.#facts(partition).floors.at(-1)?.offset ?? 0)
   }
 
-  /** Takes the next event. */
   observe(event: GroupEvent): void {
     switch (event.type) {
       case 'told':
@@ -145,7 +142,7 @@ export class GroupRules {
         if (event.offset > doneTo)
           this.#violated(
             'L8',
-            `${event.member} began at ${event.partition}@${event.offset}, nobody has dealt with @${doneTo}`,
+            `${event.member} started at ${event.partition}@${event.offset}, but @${doneTo} is unprocessed`,
           )
         return
       }
@@ -159,8 +156,8 @@ export class GroupRules {
   }
 
   /**
-   * To be called after the last event: only then is it known when each partition had which owner. `brokenAtMs`
-   * says when connections of a member broke.
+   * Returns all violations. Call it after the last event, because ownership periods are only final then. `brokenAtMs`
+   * returns the times at which a member's connections broke.
    */
   finish(brokenAtMs: (member: string) => readonly number[] = () => []): readonly Violation[] {
     for (const { holds } of this.#partitions.values())
@@ -173,7 +170,7 @@ export class GroupRules {
         if (other !== undefined && endOf(hold) > hold.fromMs)
           this.#violated(
             'G2',
-            `${hold.member} got ${partition} at ${hold.fromMs} ms, ${other.member} had it until ${endOf(other)} ms`,
+            `${hold.member} was assigned ${partition} at ${hold.fromMs} ms, but ${other.member} owned it until ${endOf(other)} ms`,
           )
       }
       for (const { member, askedAtMs, atMs } of commits) {
@@ -183,14 +180,14 @@ export class GroupRules {
         if (owner !== undefined)
           this.#violated(
             'G2',
-            `${member} committed for ${partition} at ${askedAtMs} ms, which ${owner.member} had`,
+            `${member} committed for ${partition} at ${askedAtMs} ms, while ${owner.member} owned it`,
           )
       }
     }
     return this.#violations
   }
 
-  /** A member that did not report after its connection broke may have lost its partitions before its session ended. */
+  /** A member that sent no heartbeat after its connection broke may lose its partitions before its session expires. */
   #shorten(hold: Hold, brokenAtMs: readonly number[]): void {
     const brokeAtMs = brokenAtMs.find((atMs) => atMs > hold.reportedAtMs) ?? Infinity
     hold.untilMs = Math.min(hold.untilMs, brokeAtMs + this.#terms.comeBackMs)
@@ -234,7 +231,7 @@ export class GroupRules {
     else if (offset < floor)
       this.#violated(
         'G1',
-        `${member} committed @${offset} for ${partition}, where @${floor} was committed`,
+        `${member} committed @${offset} for ${partition} after @${floor} was committed`,
       )
     facts.commits.push({ member, askedAtMs, atMs })
     this.#raise(facts, atMs, offset)
@@ -257,7 +254,7 @@ export class GroupRules {
     }
     this.#violated(
       offsetsExpire ? 'G3' : 'G4',
-      `the group was said to be at ${partition}@${offset}, where @${floor} was committed`,
+      `an offset fetch returned ${partition}@${offset} after @${floor} was committed`,
     )
   }
 
@@ -265,7 +262,7 @@ export class GroupRules {
     if (offset > (floors.at(-1)?.offset ?? 0)) floors.push({ atMs, offset })
   }
 
-  /** Notes that the group may have been empty, when every session may have ended by now. */
+  /** Records that the group may have been empty, if every session may have expired by now. */
   #lookForPeople(nowMs: number): void {
     if (Math.max(...this.#sessions.values(), -Infinity) <= nowMs) this.#peopledSinceMs = Infinity
   }
@@ -290,8 +287,9 @@ export class GroupRules {
 }
 
 /**
- * A group that has expired counts its epochs anew. So it takes the one commit that a member was still trying to send before it
- * joined again, for records that it had dealt with; the member has begun anew meanwhile, and its next commit is lower.
+ * An expired group restarts its epochs. It therefore accepts the one commit, for processed records, that a member was
+ * still retrying before it rejoined. The member has meanwhile restarted from an earlier offset, so its next commit is
+ * lower.
  */
 function mayFollowLateCommit({ commits, expiredAfter }: PartitionFacts, member: string): boolean {
   return commits.length - 1 === expiredAfter && commits.at(-1)?.member === member

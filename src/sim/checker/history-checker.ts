@@ -1,23 +1,23 @@
 /**
- * Judges a history of sends and reads, event by event, in time proportional to its length:
+ * Checks a history of sends and reads against these invariants, event by event and in linear time:
  *
  * - L1 NoLoss: an acknowledged value is in the final read at exactly its offset.
  * - L2 OneValuePerOffset: no two observations give different values for one offset.
- * - L3 UniqueDense: offsets of a final read grow by one.
- * - L4 NoInvention: every value read was sent, and not by a send that failed.
- * - L5 ProducerOrder: acknowledged values of one producer appear in send order, by first occurrence
- *   (without idempotence a retry may duplicate, and a send of unknown outcome may land late).
- * - L6 NoDuplicate: a value of an idempotent producer is in the final read at most once.
- * - L7 RealTime: a send that began after another ended has the greater offset.
- * - L8 ConsumerMonotone: a consumer skips nothing and repeats nothing.
- * - L9 NoDirtyRead: a consumer gets nothing at or above the high watermark.
- * - L10 StableRead: what was once consumed is in the final read.
+ * - L3 UniqueDense: the offsets of a final read increase by one.
+ * - L4 NoInvention: every value that is read was sent, and its send did not definitely fail.
+ * - L5 ProducerOrder: the first occurrences of one producer's acknowledged values are in send order. (Without
+ *   idempotence a retry may duplicate a value, and a send with an unknown outcome may be appended late.)
+ * - L6 NoDuplicate: a value from an idempotent producer is in the final read at most once.
+ * - L7 RealTime: a send that started after another completed has the higher offset.
+ * - L8 ConsumerMonotone: a consumer neither skips nor repeats records.
+ * - L9 NoDirtyRead: a consumer receives nothing at or above the high watermark.
+ * - L10 StableRead: every consumed record is in the final read.
  *
- * Records may be gone from the start of a partition only as far as a deletion was due there
- * (`deletion-due`), whatever a replica takes for its start; a consumer may then go on at that start.
+ * Records may be missing from the start of a partition only up to the offset of a `deletion-due` event, whatever a
+ * replica reports as its log start offset. A consumer may then skip ahead to that offset.
  *
- * In a compacted partition L1, L3, L8 and L10 allow for what compaction may take (`CompactionRules`);
- * in return a consumer must have got everything that nothing could take, where it has been.
+ * In a compacted partition, L1, L3, L8 and L10 allow for the records that compaction may remove (`CompactionModel`). In
+ * return, a consumer must have received every record below its position that compaction could not remove.
  */
 import { CompactionRules } from './compaction-rules.ts'
 import {
@@ -35,7 +35,7 @@ interface Send {
   readonly order: number
   readonly isIdempotent: boolean
   readonly keyed: KeyedSend | undefined
-  /** The greatest offset acknowledged in the partition when this send began; -1 when none. */
+  /** The highest offset that was acknowledged in the partition when this send started, or -1. */
   readonly floorOffset: number
   outcome: 'open' | 'ok' | 'fail' | 'info'
   offset: number
@@ -46,7 +46,7 @@ interface PartitionFacts {
   readonly values: Map<number, string>
   readonly consumed: Set<number>
   acknowledgedOffset: number
-  /** Records below this offset may be gone. */
+  /** Records below this offset may have been deleted. */
   deletedTo: number
   isRead: boolean
   isCompacted: boolean
@@ -54,7 +54,7 @@ interface PartitionFacts {
 
 type EventOf<T extends HistoryEvent['type']> = Extract<HistoryEvent, { readonly type: T }>
 
-/** Violations that are kept; further ones would say the same. */
+/** Limit on the violations that are kept. Later ones usually repeat the first. */
 const violationCountMax = 20
 
 export class HistoryChecker {
@@ -68,17 +68,17 @@ export class HistoryChecker {
   #readCount = 0
   readonly #tombstonesStay: boolean
 
-  /** `tombstonesStay`: compaction removes no tombstone before the history ends. */
+  /** `keepsTombstones` means that compaction removes no tombstone before the history ends. */
   constructor(options: { readonly tombstonesStay: boolean } = { tombstonesStay: true }) {
     this.#tombstonesStay = options.tombstonesStay
   }
 
-  /** The violations that were found so far. */
+  /** Returns the violations found so far. */
   violations(): readonly Violation[] {
     return this.#violations
   }
 
-  /** How much was judged: sends by outcome, and records read. */
+  /** Returns the number of sends by outcome, and the number of records read. */
   counts(): {
     readonly ok: number
     readonly info: number
@@ -93,12 +93,11 @@ export class HistoryChecker {
     }
   }
 
-  /** Records of a partition may be gone below this offset. */
+  /** Returns the offset below which the partition's records may have been deleted. */
   deletedTo(partition: PartitionName): number {
     return this.#partitions.get(partition)?.deletedTo ?? 0
   }
 
-  /** Takes the next event. */
   observe(event: HistoryEvent): void {
     switch (event.type) {
       case 'send-invoked':
@@ -132,11 +131,14 @@ export class HistoryChecker {
     }
   }
 
-  /** To be called after the last event: partitions with acknowledged or consumed records must have been read. */
+  /**
+   * Returns all violations. Call it after the last event: every partition with acknowledged or consumed records must
+   * have had a final read.
+   */
   finish(): readonly Violation[] {
     for (const [partition, facts] of this.#partitions)
       if (!facts.isRead && (facts.acknowledgedOffset >= 0 || facts.consumed.size > 0))
-        this.#violated('L1', `${partition} was never read to its end`)
+        this.#violated('L1', `${partition} had no final read`)
     return this.#violations
   }
 
@@ -168,7 +170,7 @@ export class HistoryChecker {
     if (event.offset <= send.floorOffset)
       this.#violated(
         'L7',
-        `${event.value} at ${send.partition}@${event.offset} began after @${send.floorOffset} was acknowledged`,
+        `${event.value} at ${send.partition}@${event.offset} was sent after @${send.floorOffset} was acknowledged`,
       )
     facts.acknowledgedOffset = Math.max(facts.acknowledgedOffset, event.offset)
     this.#see(send.partition, { offset: event.offset, value: event.value })
@@ -190,10 +192,10 @@ export class HistoryChecker {
         ? record.offset >= (expected ?? 0)
         : record.offset === (expected ?? record.offset)
       if (!isNext)
-        this.#violated('L8', `${key} got @${record.offset} where @${expected ?? 0} was next`)
+        this.#violated('L8', `${key} received @${record.offset}, expected @${expected ?? 0}`)
       this.#positions.set(key, record.offset + 1)
       if (event.highWatermark !== undefined && record.offset >= event.highWatermark)
-        this.#violated('L9', `${key} got @${record.offset}, high watermark ${event.highWatermark}`)
+        this.#violated('L9', `${key} received @${record.offset}, but the high watermark is ${event.highWatermark}`)
       this.#read(event.partition, record)
       facts.consumed.add(record.offset)
     }
@@ -206,12 +208,12 @@ export class HistoryChecker {
     if (logStartOffset > facts.deletedTo)
       this.#violated(
         'L1',
-        `${partition} starts at @${logStartOffset}, where @${facts.deletedTo} is the most that was to go`,
+        `${partition} starts at @${logStartOffset}, but deletion was only due up to @${facts.deletedTo}`,
       )
     let expected = logStartOffset
     for (const record of records) {
       if (facts.isCompacted ? record.offset < expected : record.offset !== expected)
-        this.#violated('L3', `${partition} has @${record.offset} where @${expected} was next`)
+        this.#violated('L3', `${partition} has @${record.offset}, expected @${expected}`)
       expected = record.offset + 1
       this.#read(partition, record)
     }
@@ -223,16 +225,16 @@ export class HistoryChecker {
     for (const offset of facts.consumed) {
       if (offset < facts.deletedTo || present.has(offset)) continue
       if (rules.mayBeGone(this.#sends.get(facts.values.get(offset) ?? ''), offset)) continue
-      this.#violated('L10', `${partition}@${offset} was consumed and is gone`)
+      this.#violated('L10', `${partition}@${offset} was consumed, but is missing from the final read`)
     }
     if (!facts.isCompacted) return
     let consumedTo = -1
     for (const offset of facts.consumed) consumedTo = Math.max(consumedTo, offset)
     for (const { offset, value } of records) {
       if (offset >= consumedTo || facts.consumed.has(offset)) continue
-      // Each replica compacts by itself, so the record may have been gone already where the consumer read.
+      // Replicas compact independently, so the replica that served the consumer may already have removed the record.
       if (rules.mayBeGone(this.#sends.get(value), offset)) continue
-      this.#violated('L8', `${partition}@${offset} was passed over by who read to @${consumedTo}`)
+      this.#violated('L8', `${partition}@${offset} was skipped by a consumer that read to @${consumedTo}`)
     }
   }
 
@@ -256,7 +258,7 @@ export class HistoryChecker {
       const found = present.get(send.offset) ?? 'nothing'
       this.#violated(
         'L1',
-        `${value} was acknowledged at ${event.partition}@${send.offset}, where ${found} is`,
+        `${value} was acknowledged at ${event.partition}@${send.offset}, which holds ${found}`,
       )
     }
   }
@@ -272,7 +274,7 @@ export class HistoryChecker {
   }
 
   #checkOrder(event: EventOf<'final-read'>): void {
-    // When a value was written twice, compaction or a deletion may have removed the first.
+    // If a value was written twice, compaction or deletion may have removed the first occurrence.
     const { isCompacted, deletedTo } = this.#facts(event.partition)
     const seen = new Set<string>()
     const latest = new Map<string, number>()
@@ -295,9 +297,9 @@ export class HistoryChecker {
     this.#readCount += 1
     const send = this.#sends.get(record.value)
     const where = `${partition}@${record.offset}`
-    if (send === undefined) this.#violated('L4', `${where} holds ${record.value}: nobody sent it`)
+    if (send === undefined) this.#violated('L4', `${where} holds ${record.value}, which was never sent`)
     else if (send.outcome === 'fail')
-      this.#violated('L4', `${where} holds ${record.value}, whose send failed for certain`)
+      this.#violated('L4', `${where} holds ${record.value}, whose send definitely failed`)
     else if (send.partition !== partition)
       this.#violated('L4', `${where} holds ${record.value}, sent to ${send.partition}`)
     this.#see(partition, record)

@@ -1,9 +1,9 @@
 /**
- * The events of a history: what clients did and saw, in the order in which it happened. Every value is sent
- * once and differs from all others, so each observation tells which send it came from.
+ * The events of a history: what clients did and observed, in order. Every value is unique and is sent once, so each
+ * observation identifies its send. As in Jepsen, the outcome of a send is `ok`, `fail` or `info` (unknown).
  */
 
-/** A partition by name, e.g. `flights-3`: topics of a history are never created again. */
+/** A partition name such as `flights-3`. It is unambiguous, because the topics of a history are never recreated. */
 export type PartitionName = string
 
 /** A record as a client read it. */
@@ -15,31 +15,30 @@ export interface SeenRecord {
 /** The key of a send to a compacted topic. */
 export interface KeyedSend {
   readonly key: string
-  /** Sent without a value. */
+  /** The record has no value. */
   readonly isTombstone: boolean
 }
 
-/** One event. */
 export type HistoryEvent =
-  /** A producer hands one value over; `order` counts its sends to that partition, from 0. */
+  /** A producer starts a send. `order` numbers its sends to that partition, from 0. */
   | {
       readonly type: 'send-invoked'
       readonly producer: string
       readonly partition: PartitionName
       readonly value: string
       readonly order: number
-      /** Its producer promises no duplicates. */
+      /** Whether the producer guarantees that retries create no duplicates. */
       readonly isIdempotent: boolean
-      /** On compacted topics; then every send to the partition has a key. */
+      /** Set for compacted topics, in which case every send to the partition has a key. */
       readonly keyed?: KeyedSend
     }
   /** The send was acknowledged. */
   | { readonly type: 'send-ok'; readonly value: string; readonly offset: number }
-  /** The send certainly did not happen, and never will. */
+  /** The send definitely failed: the record is not in the log and never will be. */
   | { readonly type: 'send-fail'; readonly value: string }
-  /** The outcome is unknown: the record may be there, now or later. */
+  /** The outcome is unknown: the record may be in the log, now or later. */
   | { readonly type: 'send-info'; readonly value: string }
-  /** Records below `before` may be deleted from now on: by retention, or because a client asked for it. */
+  /** From now on, retention or a client's request may delete the records below `before`. */
   | { readonly type: 'deletion-due'; readonly partition: PartitionName; readonly before: number }
   /** A consumer starts at an offset. */
   | {
@@ -48,7 +47,7 @@ export type HistoryEvent =
       readonly partition: PartitionName
       readonly offset: number
     }
-  /** A consumer got records; `highWatermark` is the highest that any leader has had so far. */
+  /** A consumer received records. `highWatermark` is the highest that any leader has reached so far. */
   | {
       readonly type: 'polled'
       readonly consumer: string
@@ -56,7 +55,7 @@ export type HistoryEvent =
       readonly records: readonly SeenRecord[]
       readonly highWatermark?: number
     }
-  /** All records of a partition, read when everything is over. */
+  /** All records of a partition, read at the end of the run. */
   | {
       readonly type: 'final-read'
       readonly partition: PartitionName
@@ -64,7 +63,7 @@ export type HistoryEvent =
       readonly records: readonly SeenRecord[]
     }
 
-/** A broken rule, by its number in the list of invariants, with the evidence. */
+/** A violated invariant. `rule` is its label, such as `L1`, and `message` is the evidence. */
 export interface Violation {
   readonly rule: string
   readonly message: string

@@ -1,12 +1,12 @@
-/** Writes a metadata image as text that is equal for equal images, whatever their history. */
+/** Serializes a metadata image canonically: equal images give equal text, regardless of how they were built. */
 import { type PersistentMap } from '../../base/persistent-map.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { mirrorRecords } from '../../core/metadata/image/mirrors.ts'
 
-/** Most entries of an image are those of the image before it. */
+/** Caches the text of each entry, because consecutive images share most of their entries. */
 const texts = new WeakMap<object, string>()
 
-/** The whole image but its offset, with keys in order. */
+/** Serializes everything in the image except its offset, with sorted keys. */
 export function imageText(image: MetadataImage): string {
   return JSON.stringify([
     image.epoch,
@@ -37,7 +37,10 @@ function textOf(value: unknown): string {
   return text
 }
 
-/** The value with its fields in order: their order depends on what was changed, and on whether a snapshot was read. */
+/**
+ * Sorts an object's fields recursively. Their original order depends on which fields were updated, and on whether the
+ * value was loaded from a snapshot.
+ */
 export function ordered(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (Array.isArray(value)) return value.map(ordered)

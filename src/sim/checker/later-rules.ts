@@ -1,45 +1,46 @@
 /**
- * Judges records for later by what their senders were told and what a reader of their topics saw. Times are those of
- * the simulation, which no clock's jump moves.
+ * Checks scheduled records by comparing the results of their sends with what a consumer of the target topic received.
+ * Times are simulation time, which clock jumps do not affect.
  *
- * - A record arrives at most once, and not at all if it was refused, aborted or cancelled.
- * - One that was acknowledged arrives, unless it was cancelled.
- * - It arrives no earlier than its time and, where nothing fails, no later than 100 ms after it.
- * - Records of one sender for one partition and a time of day arrive in the order of their times, then of their sends.
+ * - A record is delivered at most once, and never if it was rejected, aborted or cancelled.
+ * - An acknowledged record is delivered unless it was cancelled.
+ * - A record is not delivered before its due time. Without faults, it is delivered at most 100 ms after it.
+ * - Records with an absolute due time, from one producer to one partition, are delivered in order of due time, then in
+ *   send order.
  */
 import { type Violation } from './history.ts'
 
-/** One record, and all that is known of it. */
+/** Everything that is known about one scheduled record. */
 export interface LaterFacts {
   readonly name: string
-  /** Records of one line, if they have one, arrive in order. */
+  /** Records with the same order key must be delivered in order. */
   line: string | undefined
   readonly kind: 'at' | 'delay'
-  /** Its time, as early as it can be; and as late, once it is acknowledged. */
+  /** The earliest possible due time. `latestMs` is the latest, and is known once the send is acknowledged. */
   earliestMs: number
   latestMs: number
-  /** `kept`: it has to arrive; `gone`: it must not. */
+  /** `kept`: the record must be delivered. `gone`: it must not be delivered. */
   fate: 'unknown' | 'kept' | 'gone'
-  /** Why it is gone, for the message. */
+  /** Why the record must not be delivered, for the violation message. */
   why?: string
-  /** Its dead letter said that a try may have arrived, and it was retried all the same. */
+  /** The record was retried although its dead letter said that an earlier attempt may have been delivered. */
   mayRepeat?: true
   readonly places: Map<string, number>
 }
 
-/** For which kinds of record the clocks and faults of a seed allow to judge times. */
+/** The kinds of record whose timing can be checked, given the clocks and faults of the seed. */
 export interface TimesJudged {
   readonly early: readonly LaterFacts['kind'][]
   readonly late: readonly LaterFacts['kind'][]
 }
 
 const lateMsMax = 100
-/** Clocks show whole ms. */
+/** Wall clocks have a resolution of one millisecond. */
 const roundingMs = 2
 
 export class LaterRules {
   readonly #judged: TimesJudged
-  /** In the order of the sends. */
+  /** In send order. */
   readonly #records = new Map<string, LaterFacts>()
   readonly #violations: Violation[] = []
 
@@ -47,7 +48,7 @@ export class LaterRules {
     this.#judged = judged
   }
 
-  /** A record is about to be sent. Its sender changes the facts as it learns more. */
+  /** Registers a record that is about to be sent. The sender updates the returned object as it learns more. */
   sending(record: Pick<LaterFacts, 'name' | 'line' | 'kind' | 'earliestMs'>): LaterFacts {
     const facts: LaterFacts = { ...record, latestMs: Infinity, fate: 'unknown', places: new Map() }
     this.#records.set(record.name, facts)
@@ -58,7 +59,7 @@ export class LaterRules {
     return this.#records.get(name)
   }
 
-  /** The reader has got a record. */
+  /** Records that the consumer received a record. */
   arrived(name: string, at: { partition: string; offset: number; nowMs: number }): void {
     const facts = this.#records.get(name)
     if (facts === undefined) {
@@ -71,12 +72,12 @@ export class LaterRules {
     if (facts.places.size > 1 && facts.mayRepeat !== true)
       this.#break('twice', `${name} is in ${[...facts.places.keys()].join(' and in ')}`)
     if (this.#judged.early.includes(facts.kind) && at.nowMs < facts.earliestMs - roundingMs)
-      this.#break('early', `${name} came ${facts.earliestMs - at.nowMs} ms before its time`)
+      this.#break('early', `${name} was delivered ${facts.earliestMs - at.nowMs} ms early`)
     if (this.#judged.late.includes(facts.kind) && at.nowMs > facts.latestMs + lateMsMax)
-      this.#break('late', `${name} came ${at.nowMs - facts.latestMs} ms after its time`)
+      this.#break('late', `${name} was delivered ${at.nowMs - facts.latestMs} ms late`)
   }
 
-  /** A record that has to arrive and has not yet. */
+  /** Returns the name of a record that must be delivered but has not been yet. */
   awaited(): string | undefined {
     for (const { name, fate, places } of this.#records.values())
       if (fate === 'kept' && places.size === 0) return name
@@ -87,18 +88,18 @@ export class LaterRules {
     return [...this.#records.values()].filter(({ places }) => places.size > 0).length
   }
 
-  /** All rules that were broken. */
+  /** Runs the final checks, and returns all violations. */
   finish(): readonly Violation[] {
     const lines = new Map<string, LaterFacts[]>()
     for (const facts of this.#records.values()) {
       const { name, fate, why = '', places, line } = facts
-      if (fate === 'gone' && places.size > 0) this.#break('undead', `${name} came, though ${why}`)
+      if (fate === 'gone' && places.size > 0) this.#break('undead', `${name} was delivered, although ${why}`)
       if (line === undefined || fate !== 'kept') continue
       const before = lines.get(line) ?? []
       const passed = before.find(
         (other) => other.earliestMs <= facts.earliestMs && offsetOf(other) > offsetOf(facts),
       )
-      if (passed !== undefined) this.#break('order', `${name} came before ${passed.name}`)
+      if (passed !== undefined) this.#break('order', `${name} was delivered before ${passed.name}`)
       lines.set(line, [...before, facts])
     }
     return this.#violations

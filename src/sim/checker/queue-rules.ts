@@ -1,17 +1,17 @@
 /**
- * The rules of one share group, judged from what its members asked and were answered. A broker decided somewhere between
- * the two times of a request, so one request counts as later than another only if it was sent after that one's answer.
+ * Checks one share group (KIP-932) from the requests and responses of its members. A broker acts at some point between
+ * a request and its response, so one request is only ordered after another if it was sent after the other's response.
  *
- * Q1: a record whose acceptance or rejection was answered never comes back.
- * Q2: no record is lost: each was handled, or has a dead letter.
- * Q3: a record that a worker certainly holds is given to nobody else.
- * Q4: each delivery has a higher count than those before it, unless those were handed back unbegun.
- * Q5: a worker accepts only what its handler has done, and begins no handler after its stop.
+ * - Q1: a record is never redelivered after its accept or reject was confirmed.
+ * - Q2: no record is lost. Each one was handled or dead-lettered.
+ * - Q3: a record is not delivered to another member while a worker certainly holds its lock.
+ * - Q4: each delivery has a higher delivery count than the earlier ones, unless those were returned unprocessed.
+ * - Q5: a worker accepts only records that its handler has completed, and starts no handler after it was stopped.
  */
 import { type Acknowledgement } from '../../core/api/share-groups.ts'
 import { type Violation } from './history.ts'
 
-/** A record, as `topic-0-1@17`. */
+/** Identifies a record, as in `topic-0-1@17`. */
 type RecordName = string
 
 interface SeenRequest {
@@ -28,7 +28,7 @@ interface Answered extends SeenRequest {
 interface Delivered extends Answered {
   readonly type: 'delivered'
   readonly deliveryCount: number
-  /** Absent for a member that is no worker: its locks end with the leadership. */
+  /** Absent for a member that is not an SDK worker, because its locks do not survive a leader change. */
   readonly lockMs?: number
 }
 
@@ -39,12 +39,12 @@ interface SeenAcknowledgement {
 
 export type QueueEvent =
   | Delivered
-  /** A word was sent. */
+  /** A member sent an acknowledgement. */
   | (SeenRequest & SeenAcknowledgement & { readonly type: 'said' })
-  /** The broker answered that it counts. */
+  /** The broker confirmed an acknowledgement. */
   | (Answered & SeenAcknowledgement & { readonly type: 'taken' })
   | { readonly type: 'leaves'; readonly member: string; readonly askedAtMs: number }
-  /** A handler has ended well. */
+  /** A handler completed successfully. */
   | { readonly type: 'handled'; readonly place: RecordName }
   | { readonly type: 'begun-after-stop'; readonly member: string; readonly place: RecordName }
 
@@ -75,7 +75,7 @@ export class QueueRules {
       case 'said':
         past.said.push(event)
         if (event.word === 'accept' && !past.isHandled)
-          this.#violate('Q5', `${event.member} accepted ${event.place}, which nobody has handled`)
+          this.#violate('Q5', `${event.member} accepted ${event.place}, which was never handled`)
         return
       case 'taken':
         if (event.word === 'renew') past.renewals.push(event)
@@ -86,26 +86,26 @@ export class QueueRules {
         past.isHandled = true
         return
       case 'begun-after-stop':
-        this.#violate('Q5', `${event.member} began ${event.place} after its stop`)
+        this.#violate('Q5', `${event.member} started handling ${event.place} after it was stopped`)
     }
   }
 
-  /** The first rule that was broken so far. */
+  /** Returns the first violation so far. */
   broken(): Violation | undefined {
     return this.#violations[0]
   }
 
-  /** To be called once the cluster says that the group is done with all of `places`. */
+  /** Returns all violations. Call it once the cluster reports that the group has finished all of `recordNames`. */
   finish(places: readonly RecordName[], letters: ReadonlySet<RecordName>): readonly Violation[] {
     const lost = places.find((place) => !this.#pastOf(place).isHandled && !letters.has(place))
-    if (lost !== undefined) this.#violate('Q2', `${lost} was not handled, and has no dead letter`)
+    if (lost !== undefined) this.#violate('Q2', `${lost} was neither handled nor dead-lettered`)
     return this.#violations
   }
 
   #judge(past: RecordPast, now: Delivered): void {
-    const what = `${now.member} got ${now.place} as delivery ${now.deliveryCount} at ${now.atMs}`
+    const what = `${now.member} received ${now.place} as delivery ${now.deliveryCount} at ${now.atMs}`
     if (now.askedAtMs > past.closedAtMs)
-      this.#violate('Q1', `${what}, though it was done at ${past.closedAtMs}`)
+      this.#violate('Q1', `${what}, although it was finished at ${past.closedAtMs}`)
     for (const before of past.deliveries) {
       if (before.atMs >= now.askedAtMs) continue
       if (now.atMs < this.#heldUntilMs(past, before, now.broker))
@@ -116,7 +116,10 @@ export class QueueRules {
     }
   }
 
-  /** A renewal is not stored, so it binds only the broker that took it: another may lead already. */
+  /**
+   * A lock renewal is not persisted, so it binds only the broker that accepted it. Another broker may already be the
+   * leader.
+   */
   #heldUntilMs(past: RecordPast, held: Delivered, broker: string): number {
     if (held.lockMs === undefined) return -Infinity
     const renewals = past.renewals.filter((one) => isAbout(one, held) && one.broker === broker)
@@ -124,7 +127,7 @@ export class QueueRules {
     return Math.min(lockedAtMs + held.lockMs, this.#saidAtMs(past, held, ['release', 'return']))
   }
 
-  /** When the member first sent one of these words about a delivery, or left. */
+  /** Returns when the member first sent one of these acknowledgement types for the delivery, or left the group. */
   #saidAtMs(
     past: RecordPast,
     held: Delivered,

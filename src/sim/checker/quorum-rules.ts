@@ -1,28 +1,32 @@
 /**
- * The metadata quorum under watch, after every event and at every message:
+ * Checks the metadata quorum of a simulated cluster after every event and at every response:
  *
- * - R1 one leader per epoch. R2 what a node said of its epoch never goes back, restarts included.
- *   R3 one vote per epoch and voter, restarts included.
- * - R4 a high watermark never goes back in one life, and a leader's never below what was committed
- *   before its epoch. R5 a majority of voters holds everything committed, on disk.
- * - R6 the same epoch starts at the same offset behind the same epoch in every log; a log that begins with a
- *   snapshot may begin inside an epoch. R7 a leader has everything that was committed before. R8 no log is cut
- *   below its own high watermark.
- * - R9 a leader's high watermark moves only over records of its own epoch.
- * - R12 equal metadata offsets mean equal images, whether they come from a snapshot or from the whole log.
+ * - R1: each epoch has at most one leader.
+ * - R2: the epoch that a node reports never decreases, even across restarts.
+ * - R3: a voter votes at most once per epoch, even across restarts.
+ * - R4: a node's high watermark never decreases within an incarnation. A leader never moves its high watermark to an
+ *   offset below what was committed before its epoch.
+ * - R5: a majority of the voters has every committed record on disk.
+ * - R6: in every log, an epoch starts at the same offset and follows the same epoch. A log that starts with a snapshot
+ *   may start in the middle of an epoch.
+ * - R7: a leader has every record that was committed before its election.
+ * - R8: no log is truncated below its own high watermark.
+ * - R9: a leader advances its high watermark only to a record of its own epoch (Raft §5.4.2).
+ * - R12: equal metadata offsets mean equal images, whether they were built from a snapshot or from the full log.
  */
 import { type EpochEntry } from '../../core/record/epoch-history.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Violation } from './history.ts'
 import { imageText } from './image-text.ts'
 
-/** A node as the rules see it. For a dead node, it is its last state. */
+/** The checker's view of a node. For a dead node, this is its last known state. */
 export interface QuorumView {
   readonly node: string
-  /** Counts the starts of the node. */
+  /** Increases each time the node starts. */
   readonly life: number
   /**
-   * The voters by whom its high watermark may have moved, by name: those in force there, and at the end of its log.
+   * The voter sets, as host names, that may have advanced the high watermark: the set at the high watermark and the set
+   * at the log end.
    */
   readonly voters: readonly (readonly string[])[]
   readonly epoch: number
@@ -33,7 +37,9 @@ export interface QuorumView {
   readonly durableOffset: number
   readonly epochs: readonly EpochEntry[]
   readonly image?: MetadataImage
-  /** It has begun a start since: its quorum fetches before the node can be looked at, so its disk may have more. */
+  /**
+   * The node is restarting. Its quorum fetches before the node can be inspected, so its disk may be ahead of this view.
+   */
   readonly isOutdated?: true
 }
 
@@ -43,14 +49,13 @@ interface Said {
   readonly earlier: number
 }
 
-/** Watches one quorum. */
 export class QuorumRules {
   readonly #violate: (violation: Violation) => void
   readonly #leaders = new Map<number, string>()
   readonly #votes = new Map<string, string>()
   /**
-   * By node: the life whose message came last, the greatest epoch in any message, and the greatest one in
-   * messages of earlier lives.
+   * For each node: the incarnation that sent the latest message, the highest epoch in any message, and the highest
+   * epoch in the messages of earlier incarnations.
    */
   readonly #saidEpochs = new Map<string, Said>()
   readonly #epochStarts = new Map<
@@ -59,7 +64,7 @@ export class QuorumRules {
   >()
   readonly #images = new Map<number, string>()
   readonly #seen = new Map<string, QuorumView>()
-  /** The greatest committed offset, the epoch of the leader that committed it, and the voters by then. */
+  /** The highest committed offset, the epoch of the leader that committed it, and the voter sets at that time. */
   #committed: {
     readonly offset: number
     readonly epoch: number
@@ -70,23 +75,23 @@ export class QuorumRules {
     this.#violate = violate
   }
 
-  /** All records below this offset were committed at some time. */
+  /** Returns the offset below which all records have been committed at some time. */
   committedOffset(): number {
     return this.#committed.offset
   }
 
   /**
-   * Takes the epoch that a node named in a message. Messages of one life may leave in another order than they
-   * were written; a later life must know every epoch that an earlier one named.
+   * Records the epoch in a node's message. One incarnation may send its messages out of order, but a later incarnation
+   * must know every epoch that an earlier one reported.
    */
   epochSaid(node: string, life: number, epoch: number): void {
     const before = this.#saidEpochs.get(node) ?? { life, epoch: 0, earlier: 0 }
     const earlier = before.life === life ? before.earlier : before.epoch
-    if (epoch < earlier) this.#broken('R2', `${node} says epoch ${epoch} after ${earlier}`)
+    if (epoch < earlier) this.#broken('R2', `${node} reports epoch ${epoch} after ${earlier}`)
     this.#saidEpochs.set(node, { life, epoch: Math.max(epoch, before.epoch), earlier })
   }
 
-  /** A voter gave its vote, not a pre-vote. */
+  /** Records a granted vote. Pre-votes are not reported here. */
   voteGranted(voter: string, epoch: number, candidate: string): void {
     const key = `${voter} in epoch ${epoch}`
     const before = this.#votes.get(key)
@@ -95,7 +100,7 @@ export class QuorumRules {
       this.#broken('R3', `${key} voted for ${before} and for ${candidate}`)
   }
 
-  /** Looks at all nodes, dead voters included. */
+  /** Checks the current state of all nodes, including dead voters. */
   observe(views: readonly QuorumView[]): void {
     let hasNews = false
     for (const view of views) {
@@ -114,12 +119,13 @@ export class QuorumRules {
     if (epoch < Math.max(said, before?.epoch ?? 0))
       this.#broken('R2', `${node} is in epoch ${epoch} after ${said}`)
     if (before !== undefined && view.highWatermark < before.highWatermark)
-      this.#broken('R4', `${node} went from ${before.highWatermark} to ${view.highWatermark}`)
-    // The end of a log counts appends in flight. When one fails the end goes back to what is durable, perhaps below the
-    // high watermark of the others, who have those records: this node never said that it had them.
+      this.#broken('R4', `the high watermark of ${node} went back from ${before.highWatermark} to ${view.highWatermark}`)
+    // The log end offset includes appends in flight. If one fails, the end falls back to the durable offset, possibly
+    // below a high watermark that the other voters established. That is legal, because this node never acknowledged
+    // those records.
     const isCut = before !== undefined && view.endOffset < before.durableOffset
     if (isCut && view.endOffset < view.highWatermark)
-      this.#broken('R8', `${node} is cut to ${view.endOffset} below ${view.highWatermark}`)
+      this.#broken('R8', `${node} truncated to ${view.endOffset}, below high watermark ${view.highWatermark}`)
     this.#checkEpochs(view)
     if (view.isLeader) this.#checkLeader(view, before)
     if (view.highWatermark > this.#committed.offset)
@@ -155,7 +161,7 @@ export class QuorumRules {
     if (isNewest && view.endOffset < this.#committed.offset && this.#committed.epoch <= epoch)
       this.#broken(
         'R7',
-        `${node} leads epoch ${epoch} up to ${view.endOffset}, committed is ${this.#committed.offset}`,
+        `${node} leads epoch ${epoch} with log end ${view.endOffset}, below committed offset ${this.#committed.offset}`,
       )
     const hasMoved =
       before?.isLeader === true && before.epoch === epoch && highWatermark > before.highWatermark

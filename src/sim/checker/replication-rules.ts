@@ -1,17 +1,18 @@
 /**
- * Partitions under watch, after every event:
+ * Checks the replication of all partitions after every event:
  *
- * - P1 the leader is in the ISR; ISR and ELR are replicas, and disjoint; with enough in sync there is
- *   no ELR. P2 nobody fenced or shutting down is in an ISR.
- * - P3 a leader's maximal ISR holds the committed ISR. P4 each member of ISR and ELR durably has
- *   everything below the true high watermark (flush=ack).
- * - P5 partition and leader epochs never go back, and a change of leader raises the leader epoch.
- * - P6 a replica that registers as unclean is in neither ISR nor ELR right after.
- * - P7 a leader's high watermark is at most the smallest durable end of its maximal ISR.
- * - P9 no log starts beyond the true high watermark: what is deleted was committed. P10 what a deletion
- *   took stays gone: whoever leads starts there or later.
- * - P11 a partition gives a replica up only when those that it keeps are in sync, or when it goes back to
- *   those from before its move; what is given up ends the leader epoch.
+ * - P1: the leader is in the ISR. The ISR and the ELR are disjoint subsets of the replicas. The ELR is empty if the ISR
+ *   meets `min.insync.replicas`.
+ * - P2: no ISR contains a broker that is fenced or in controlled shutdown.
+ * - P3: a leader's maximal ISR contains the committed ISR.
+ * - P4: every member of the ISR and the ELR durably has all records below the true high watermark (with flush=ack).
+ * - P5: partition epochs and leader epochs never decrease, and a leader change increments the leader epoch.
+ * - P6: right after a replica registers as unclean, it is in neither the ISR nor the ELR.
+ * - P7: a leader's high watermark is at most the lowest durable offset in its maximal ISR.
+ * - P9: no log starts above the true high watermark, so only committed records are deleted.
+ * - P10: deleted records stay deleted. Every later leader starts at or above the deletion offset.
+ * - P11: a reassignment removes a replica only if the remaining replicas are in sync, or if it reverts to the original
+ *   replicas. Removing a replica increments the leader epoch.
  */
 import { type BrokerEpoch, type NodeId } from '../../base/id.ts'
 import {
@@ -23,14 +24,14 @@ import {
 import { type Violation } from './history.ts'
 import { ordered } from './image-text.ts'
 
-/** A replica on one node. For a dead node, it is its last state. */
+/** The checker's view of one replica. For a dead node, this is its last known state. */
 export interface ReplicaView {
   readonly node: number
   readonly topicId: string
   readonly partition: number
   readonly startOffset: number
   readonly durableOffset: number
-  /** Present while the replica leads. */
+  /** Set while the replica is the leader. */
   readonly leader?: {
     readonly epoch: number
     readonly highWatermark: number
@@ -38,26 +39,25 @@ export interface ReplicaView {
   }
 }
 
-/** Logs that were unclean when their broker registered with this epoch. */
+/** The logs that were unclean when their broker registered with this broker epoch. */
 export interface UncleanRegistration {
   readonly brokerId: NodeId
   readonly brokerEpoch: BrokerEpoch
   readonly partitions: readonly { readonly topicId: string; readonly partition: number }[]
 }
 
-/** How many replicas of a partition have to be in sync before records are committed. */
+/** Returns the effective `min.insync.replicas` of a partition. */
 type MinIsrOf = (image: MetadataImage, partition: PartitionRegistration) => number
 
-/** Watches all partitions. */
 export class ReplicationRules {
   readonly #violate: (violation: Violation) => void
   readonly #minIsrOf: MinIsrOf
   readonly #highWatermarks = new Map<string, number>()
-  /** The highest durable end that each replica ever had. */
+  /** The highest durable offset that each replica has ever had. */
   readonly #mostDurable = new Map<string, number>()
   readonly #deletedTo = new Map<string, number>()
   readonly #uncleanWaiting: UncleanRegistration[] = []
-  /** Views that were looked at. A replica that changes gets a new view. */
+  /** Views that have already been checked. A replica gets a new view object whenever it changes. */
   readonly #known = new WeakSet<ReplicaView>()
   readonly #uncleanEpochs = new Set<number>()
   #image: MetadataImage | undefined
@@ -68,24 +68,27 @@ export class ReplicationRules {
     this.#minIsrOf = minIsrOf
   }
 
-  /** The greatest high watermark that any leader of a partition has had. */
+  /** Returns the highest high watermark that any leader of the partition has reached. */
   highWatermarkOf(topicId: string, partition: number): number {
     return this.#highWatermarks.get(`${topicId}-${partition}`) ?? 0
   }
 
-  /** A copy of the greatest high watermarks so far, by `${topicId}-${partition}`. */
+  /** Returns a copy of the highest high watermarks so far, keyed by `${topicId}-${partition}`. */
   highWatermarks(): ReadonlyMap<string, number> {
     return new Map(this.#highWatermarks)
   }
 
-  /** A client was told that records below `before` are deleted. */
+  /** Records that the deletion of the records below `before` was acknowledged to a client. */
   deleted(topicId: string, partition: number, before: number): void {
     const key = `${topicId}-${partition}`
     this.#deletedTo.set(key, Math.max(before, this.#deletedTo.get(key) ?? 0))
     this.#isDeletionNew = true
   }
 
-  /** A broker was registered with unclean logs. The answer to a repeated request may come when they are in sync again. */
+  /**
+   * Records a broker registration with unclean logs. A repeat is ignored, because the response to a retried
+   * registration may arrive when the replicas are back in sync.
+   */
   registeredUnclean(registration: UncleanRegistration): void {
     if (this.#uncleanEpochs.has(registration.brokerEpoch)) return
     this.#uncleanEpochs.add(registration.brokerEpoch)
@@ -93,8 +96,8 @@ export class ReplicationRules {
   }
 
   /**
-   * Looks at the newest committed image and at all replicas, also those on dead nodes. Between two images, only
-   * partitions of which a replica has changed can break a rule.
+   * Checks the newest committed image and all replicas, including those on dead nodes. While the image is unchanged,
+   * only partitions with a changed replica can violate an invariant.
    */
   observe(image: MetadataImage, all: readonly ReplicaView[]): void {
     const isAllNew = image !== this.#image || this.#isDeletionNew
@@ -145,12 +148,12 @@ export class ReplicationRules {
     if (![...isr, ...elr].every((id) => replicas.includes(id)))
       this.#broken(
         'P1',
-        `${name}: ISR ${isr.join()} or ELR ${elr.join()} beyond ${replicas.join()}`,
+        `${name}: ISR ${isr.join()} or ELR ${elr.join()} is not a subset of replicas ${replicas.join()}`,
       )
     if (isr.some((id) => elr.includes(id)))
       this.#broken('P1', `${name}: ISR ${isr.join()} and ELR ${elr.join()} overlap`)
     if (elr.length > 0 && isr.length >= this.#minIsrOf(image, registration))
-      this.#broken('P1', `${name}: ELR ${elr.join()} beside ISR ${isr.join()}`)
+      this.#broken('P1', `${name}: ELR ${elr.join()} is not empty, although ISR ${isr.join()} meets the minimum`)
     for (const id of isr) {
       const broker = image.brokers.get(id)
       if (isOut(broker))
@@ -165,24 +168,24 @@ export class ReplicationRules {
         `${name}: epochs went back to ${after.leaderEpoch}/${after.partitionEpoch}`,
       )
     if (after.leader !== before.leader && after.leaderEpoch === before.leaderEpoch)
-      this.#broken('P5', `${name}: leader ${String(after.leader)} has the epoch of the one before`)
+      this.#broken('P5', `${name}: new leader ${String(after.leader)} has the previous leader epoch`)
     this.#checkDeparture(name, before, after)
     const isChanged = JSON.stringify(ordered(after)) !== JSON.stringify(ordered(before))
     if (isChanged && after.partitionEpoch === before.partitionEpoch)
-      this.#broken('P5', `${name}: changed in partition epoch ${after.partitionEpoch}`)
+      this.#broken('P5', `${name}: changed within partition epoch ${after.partitionEpoch}`)
   }
 
-  /** Looks at single steps only: in a later image, a replica may be out of sync again. */
+  /** Checks only consecutive partition epochs, because a replica may be out of sync again in a later image. */
   #checkDeparture(name: string, before: PartitionRegistration, after: PartitionRegistration): void {
     const isLeft = before.replicas.some((id) => !after.replicas.includes(id))
     if (!isLeft || after.partitionEpoch !== before.partitionEpoch + 1) return
     if (after.leaderEpoch === before.leaderEpoch)
-      this.#broken('P11', `${name}: a replica left in leader epoch ${after.leaderEpoch}`)
+      this.#broken('P11', `${name}: a replica was removed within leader epoch ${after.leaderEpoch}`)
     const isBack = before.replicas.every(
       (id) => after.replicas.includes(id) || before.addingReplicas.includes(id),
     )
     if (!isBack && after.isr.length < after.replicas.length)
-      this.#broken('P11', `${name}: ISR ${after.isr.join()} alone is left of ${before.isr.join()}`)
+      this.#broken('P11', `${name}: a replica was removed, leaving only ISR ${after.isr.join()} of ${before.isr.join()}`)
   }
 
   #checkUnclean(image: MetadataImage): void {
@@ -208,7 +211,7 @@ export class ReplicationRules {
       if ([...registration.isr, ...registration.elr].includes(place.brokerId))
         this.#broken(
           'P6',
-          `${topic.name}-${place.partition}: unclean ${place.brokerId} still counts`,
+          `${topic.name}-${place.partition}: unclean replica ${place.brokerId} is still in the ISR or ELR`,
         )
     }
   }
@@ -221,8 +224,8 @@ export class ReplicationRules {
     for (const id of leader.maximalIsr) {
       const durable = byPlace.get(`${key}@${id}`)?.durableOffset ?? 0
       if (leader.highWatermark <= durable) continue
-      // A replica that the quorum has taken out of the ISR may cut damaged records before its leader learns
-      // of that. Then the end that it had counts.
+      // A replica that the controller has removed from the ISR may truncate corrupt records before its leader learns of
+      // the removal. In that case, the offset that it had reached counts.
       const had = Math.max(before, this.#mostDurable.get(`${key}@${id}`) ?? 0)
       if (leader.highWatermark <= had && this.#isOut(topicId, partition, id)) continue
       this.#broken(
@@ -249,7 +252,7 @@ export class ReplicationRules {
       const { isr, elr } = topic.partitions[partition] ?? { isr: [], elr: [] }
       return ![...isr, ...elr].some((member) => member === id)
     }
-    // The topic is deleted. A node that starts may make an empty log for it, by an old image.
+    // The topic was deleted. A starting node with a stale image may still create an empty log for it.
     return true
   }
 
@@ -266,7 +269,7 @@ export class ReplicationRules {
       if (durable < highWatermark)
         this.#broken(
           'P4',
-          `${key}: ${id} counts with ${durable} on disk below high watermark ${highWatermark}`,
+          `${key}: ${id} is in the ISR or ELR with ${durable} on disk, below high watermark ${highWatermark}`,
         )
     }
     const view = leader === undefined ? undefined : byPlace.get(`${key}@${leader}`)
@@ -276,12 +279,12 @@ export class ReplicationRules {
     if (view.startOffset < deletedTo)
       this.#broken(
         'P10',
-        `${key}: leader ${view.node} starts at ${view.startOffset}, deleted was up to ${deletedTo}`,
+        `${key}: leader ${view.node} starts at ${view.startOffset}, but records were deleted up to ${deletedTo}`,
       )
     if (isr.length < place.minIsr) return
     const missing = isr.filter((id) => !led.maximalIsr.includes(id))
     if (missing.length > 0)
-      this.#broken('P3', `${key}: leader ${String(leader)} does not count ${missing.join()}`)
+      this.#broken('P3', `${key}: the maximal ISR of leader ${String(leader)} lacks ${missing.join()}`)
   }
 
   #broken(rule: string, message: string): void {

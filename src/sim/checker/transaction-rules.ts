@@ -1,24 +1,24 @@
 /**
- * Judges transactions by what readers of committed records got, while they ran and in a last read of
- * everything:
+ * Checks transactions by what read_committed consumers received, both during the run and in a final read. G1a to G1c
+ * are Adya's isolation anomalies.
  *
- * - G1a AbortedRead: nobody reads a record of a transaction that was aborted.
- * - G1b IntermediateRead: nobody reads a record of a transaction before its commit was asked for.
- * - G1c Cycle: no two transactions read from each other, directly or over others.
- * - T1 Atomic: of a transaction all records are there in the end, or none.
- * - T2 Fenced: once a producer began under a transactional id, nothing of those before it takes effect.
+ * - G1a AbortedRead: no consumer reads a record of an aborted transaction.
+ * - G1b IntermediateRead: no consumer reads a record of a transaction before its commit was requested.
+ * - G1c Cycle: no two transactions read from each other, directly or transitively.
+ * - T1 Atomic: the final read has either all records of a transaction or none.
+ * - T2 Fenced: once a producer has initialized a transactional ID, no request of an earlier producer takes effect.
  * - T6 StaysFenced: an instance gets no epoch after a newer instance with its transactional ID has got one.
- * - T4 ExactlyOnce: each record that was there to copy has exactly one copy.
- * - L1 NoLoss: the records of a transaction whose commit was acknowledged are there in the end.
- * - L10 StableRead: what was once read at an offset is there in the end.
+ * - T4 ExactlyOnce: each input record has exactly one copy in the output.
+ * - L1 NoLoss: the final read has the records of every transaction whose commit was acknowledged.
+ * - L10 StableRead: a record that was read at an offset is at that offset in the final read.
  */
 import { type PartitionName, type SeenRecord, type Violation } from './history.ts'
 
-/** One event, in the order in which they happened. Values are unique. */
+/** One event of the history. Events are observed in order, and record values are unique. */
 export type TransactionEvent =
-  /** A record is handed over to be written in a transaction. */
+  /** A record is sent in a transaction. */
   | { readonly type: 'wrote'; readonly transaction: string; readonly value: string }
-  /** From now on its commit may have been asked for. */
+  /** From now on, the transaction's commit may have been requested. */
   | { readonly type: 'ending'; readonly transaction: string }
   /** Recorded only when the outcome is certain: a transaction without this event may have ended in either way. */
   | {
@@ -26,39 +26,39 @@ export type TransactionEvent =
       readonly transaction: string
       readonly outcome: 'committed' | 'aborted'
     }
-  /** A reader of committed records got some; `transaction`: it read them in this transaction. */
+  /** A read_committed consumer received records. `transaction` is set if it read them inside that transaction. */
   | {
       readonly type: 'got'
       readonly partition: PartitionName
       readonly records: readonly SeenRecord[]
       readonly transaction?: string
     }
-  /** A record is to be copied once, if it counts. */
+  /** A record is being copied. The copy only counts if its transaction commits. */
   | { readonly type: 'copied'; readonly value: string; readonly copy: string }
-  /** A producer began under a transactional id, when the partitions had these high watermarks. */
+  /** A producer initialized a transactional ID while the partitions had these high watermarks. */
   | ({
       readonly type: 'began'
-      /** The producer instance. */
+      /** Identifies the producer instance. */
       readonly incarnationId: string
       readonly atMs: number
       readonly highWatermarks: ReadonlyMap<string, number>
     } & ProducerName)
-  /** A request of a producer was granted: to write, to commit an offset, or to end its transaction. */
+  /** A broker accepted a producer's request: a write, an offset commit, or the end of a transaction. */
   | ({
       readonly type: 'acted'
       readonly askedAtMs: number
       readonly what: string
-      /** For a write: where its records end, by the answer. `partition` is a key of `highWatermarks`. */
+      /** For a write: the end offset according to the response. `partition` is a key of `highWatermarks`. */
       readonly written?: { readonly partition: string; readonly endOffset: number }
     } & ProducerName)
-  /** Everything that readers of committed records get from a partition, when all is over. */
+  /** The final read_committed read of a partition. */
   | {
       readonly type: 'read-at-last'
       readonly partition: PartitionName
       readonly records: readonly SeenRecord[]
     }
 
-/** A producer in one of its epochs. */
+/** A transactional producer in one epoch. */
 export interface ProducerName {
   readonly transactionalId: string
   readonly producerId: number
@@ -67,7 +67,7 @@ export interface ProducerName {
 
 interface Transaction {
   readonly values: string[]
-  /** Those whose records it read. */
+  /** The transactions whose records this one read. */
   readonly readFrom: Set<string>
   isEnding: boolean
   outcome: 'committed' | 'aborted' | undefined
@@ -77,7 +77,6 @@ type EventOf<T extends TransactionEvent['type']> = Extract<TransactionEvent, { r
 
 const violationCountMax = 20
 
-/** The rules for all transactions of a history. */
 export class TransactionRules {
   readonly #transactions = new Map<string, Transaction>()
   readonly #writers = new Map<string, string>()
@@ -87,7 +86,6 @@ export class TransactionRules {
   readonly #began = new Map<string, EventOf<'began'>[]>()
   readonly #violations: Violation[] = []
 
-  /** Takes the next event. */
   observe(event: TransactionEvent): void {
     switch (event.type) {
       case 'wrote':
@@ -122,8 +120,7 @@ export class TransactionRules {
   }
 
   /**
-   * To be called after the last event: returns the broken rules. `mustBeCopied`: the partitions of which
-   * every record must have a copy.
+   * Returns all violations. Call it after the last event. Every record in the `mustBeCopied` partitions needs a copy.
    */
   finish(mustBeCopied: ReadonlySet<PartitionName> = new Set()): readonly Violation[] {
     const present = new Set([...this.#last.values()].flatMap((records) => [...records.values()]))
@@ -131,11 +128,11 @@ export class TransactionRules {
       const found = values.filter((value) => present.has(value))
       const missing = values.find((value) => !present.has(value))
       if (outcome === 'aborted' && found.length > 0)
-        this.#violated('G1a', `${name} was aborted, and ${found.join()} is there`)
+        this.#violated('G1a', `${name} was aborted, but ${found.join()} is visible`)
       else if (found.length > 0 && missing !== undefined)
-        this.#violated('T1', `of ${name} there is ${found.join()}, and no ${missing}`)
+        this.#violated('T1', `${name} is partly visible: ${found.join()} without ${missing}`)
       else if (outcome === 'committed' && missing !== undefined)
-        this.#violated('L1', `${name} was committed, and ${missing} is not there`)
+        this.#violated('L1', `${name} was committed, but ${missing} is missing`)
     }
     for (const [partition, records] of this.#got)
       for (const [offset, value] of records) {
@@ -165,9 +162,9 @@ export class TransactionRules {
       if (transaction !== undefined) this.#of(transaction).readFrom.add(writer)
       const { outcome, isEnding } = this.#of(writer)
       if (outcome === 'aborted')
-        this.#violated('G1a', `${partition}@${offset} showed ${value} of ${writer}, aborted before`)
+        this.#violated('G1a', `${partition}@${offset} returned ${value} of ${writer}, which had been aborted`)
       else if (!isEnding)
-        this.#violated('G1b', `${partition}@${offset} showed ${value}, and ${writer} was open`)
+        this.#violated('G1b', `${partition}@${offset} returned ${value} while ${writer} was open`)
     }
   }
 
@@ -185,11 +182,11 @@ export class TransactionRules {
     if (next !== undefined)
       this.#violated(
         'T2',
-        `${transactionalId} was granted to ${what} in epoch ${producerEpoch}, after epoch ${next.producerEpoch} had begun`,
+        `a ${what} request of ${transactionalId} was accepted in epoch ${producerEpoch}, after epoch ${next.producerEpoch} had started`,
       )
   }
 
-  /** Goes by epochs, because responses may arrive in any order. */
+  /** Compares epochs instead of times, because responses may arrive in any order. */
   #checkStaysFenced(began: readonly EventOf<'began'>[]): void {
     for (const newer of began) {
       const others = began.filter(({ producerId, incarnationId }) => {
@@ -206,7 +203,7 @@ export class TransactionRules {
     }
   }
 
-  /** Follows who read from whom, among the transactions that count. */
+  /** Searches the read-from graph of the committed transactions for a cycle. */
   #checkCycles(present: ReadonlySet<string>): void {
     const counts = (name: string): boolean =>
       this.#transactions.get(name)?.values.some((value) => present.has(value)) === true
@@ -228,7 +225,7 @@ export class TransactionRules {
         const { value } = next
         if (path.some(({ name }) => name === value) && value !== last.name) {
           const names = path.slice(path.findIndex(({ name }) => name === value))
-          this.#violated('G1c', `${names.map(({ name }) => name).join(' read from ')}, and so on`)
+          this.#violated('G1c', `read cycle: ${names.map(({ name }) => name).join(' read from ')}`)
         } else enter(value)
       }
     }
@@ -253,9 +250,9 @@ export class TransactionRules {
 }
 
 /**
- * Whether the records of a write were below the high watermark when a producer began. Then the request was a retry and
- * appended nothing: a leader that was replaced, and has not heard of that or of the marker, answers it with the
- * offset of the first try, as Kafka's does.
+ * Whether a write's records were already below the high watermark when the next producer started. If so, the request
+ * was a retry and appended nothing. As in Kafka, a deposed leader that has not yet learned of the leader change or of
+ * the marker responds with the offset of the first attempt.
  */
 function wasWrittenBefore({ written }: EventOf<'acted'>, began: EventOf<'began'>): boolean {
   if (written === undefined) return false

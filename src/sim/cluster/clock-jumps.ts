@@ -1,7 +1,6 @@
 /**
- * Sets the wall clocks of nodes ahead or back, by a second up to an hour: the clock of one node, or those of all
- * together. After a while, and at the latest when the faults are over, they are set right again. The monotonic
- * clocks never jump.
+ * Fault injector that moves wall clocks forward or back by between a second and an hour, on one node or on all nodes at
+ * once. The clocks are restored after a while, and at the latest when the faults end. Monotonic clocks never jump.
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
@@ -23,12 +22,12 @@ export class ClockJumps {
     this.#rightMs = new Map(cluster.nodes.map((node) => [node, node.machine.wallSkewMs]))
   }
 
-  /** How often clocks were set wrong. */
+  /** Returns the number of jumps so far. */
   count(): number {
     return this.#count
   }
 
-  /** Sets clocks, with a mean pause in ms in between, until `end`. */
+  /** Injects jumps at a mean interval of `pauseMs` until `stop` is called. */
   begin(pauseMs: number): void {
     this.#cluster.scheduler.after(pauseMs * (0.2 + 1.6 * this.#random.next()), () => {
       if (this.#isOver) return
@@ -37,7 +36,7 @@ export class ClockJumps {
     })
   }
 
-  /** Sets all clocks right, for good. */
+  /** Restores all clocks, and injects no more jumps. */
   end(): void {
     this.#isOver = true
     this.#setRight(this.#cluster.nodes)
@@ -52,7 +51,7 @@ export class ClockJumps {
     this.#count += 1
     for (const node of hit) {
       node.machine.wallSkewMs = this.#right(node) + jumpMs
-      telemetry.note(node.host, `fault: its clock is ${jumpMs} ms ahead`)
+      telemetry.note(node.host, `fault: wall clock jumps by ${jumpMs} ms`)
     }
     scheduler.after(this.#random.next() * stayMsMax, () => {
       this.#setRight(hit)

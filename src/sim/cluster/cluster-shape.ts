@@ -1,19 +1,17 @@
 /**
- * Plans one seed: the nodes with their roles, the settings, and which kinds of fault strike how often. Each
- * seed leaves some kinds out, so that rare combinations come up.
+ * Draws the configuration of one seed: the nodes and their roles, the settings, and the kinds and rates of faults. Each
+ * seed disables a random subset of the faults (swarm testing), so that rare combinations occur.
  */
 import { type Random } from '../../base/random.ts'
 import { type LinkDelays } from '../sim-links.ts'
 
-/** One node of the plan. */
 export interface PlannedNode {
   readonly id: number
   readonly roles: readonly ('broker' | 'controller')[]
-  /** Listeners besides those on the simulated network, as in the setting `listeners`. */
+  /** Additional listeners outside the simulated network, in the format of the `listeners` setting. */
   readonly listeners?: readonly string[]
 }
 
-/** Kinds of fault. */
 export type FaultKind =
   | 'kill'
   | 'power-loss'
@@ -28,63 +26,60 @@ export type FaultKind =
   | 'rolling-restart'
   | 'slow-disk'
 
-/** Nodes and the wires between them. */
+/** The nodes of a cluster and the network between them. */
 export interface NodesShape {
   readonly nodes: readonly PlannedNode[]
   readonly settings: Readonly<Record<string, string>>
   /**
-   * The log directories of each broker. When a disk fails, it is that of one directory. With several,
-   * replicas move between them.
+   * The log directories of each broker. A disk fault hits one directory. If there are several, replicas are moved
+   * between them.
    */
   readonly directories: readonly string[]
   readonly delays: LinkDelays
-  /** How far the wall clocks of two nodes are apart at most, in ms. Default: two minutes. */
+  /** Maximum skew between the wall clocks of two nodes, in ms. Default: two minutes. */
   readonly wallSkewMsMax?: number
 }
 
-/** The plan of one seed. */
+/** The configuration of one seed. */
 export interface ClusterShape extends NodesShape {
   readonly partitionCounts: readonly number[]
   readonly replicationFactor: number
   readonly faultKinds: readonly FaultKind[]
-  /** Mean pause between two faults, in ms. */
+  /** Mean interval between faults, in ms. */
   readonly faultPauseMs: number
-  /** Present when wall clocks of nodes jump, with this mean pause, in ms. */
+  /** Mean interval between wall clock jumps, in ms. If absent, clocks do not jump. */
   readonly clockPauseMs?: number
-  /** How long faults go on, in ms. */
+  /** Duration of the fault phase, in ms. */
   readonly faultsMs: number
-  /** Present when bits flip on one disk, with this pause in ms; all records are scrubbed within `scrubMs`. */
+  /** If set, bits flip on one disk at this mean interval. The scrubber reads all records within `scrubMs`. */
   readonly rot?: { readonly pauseMs: number; readonly scrubMs: number }
-  /** The workload's topics are compacted, with these settings, and its records have keys. */
+  /** If set, the workload's topics are compacted with these settings, and its records have keys. */
   readonly compaction?: {
-    /** No tombstone is removed while the seed runs. */
+    /** No tombstone expires during the run. */
     readonly tombstonesStay: boolean
     readonly topicConfig: Readonly<Record<string, string>>
   }
-  /**
-   * The logs of the workload's topics start later and later: by retention with these settings, and where a
-   * client deletes.
-   */
+  /** If set, records of the workload's topics are deleted, both by retention with these settings and by a client. */
   readonly deletion?: {
     readonly topicConfig: Readonly<Record<string, string>>
-    /** Whether all records must be gone by `retention.ms` in the end, before the last ones are sent. */
+    /** Whether `retention.ms` must delete all records at the end of the run, before the final records are sent. */
     readonly awaitsRetention: boolean
   }
-  /** More settings of all topics, those of guests too. */
+  /** Additional settings for all topics, including those of the scenario's own workload. */
   readonly topicConfig?: Readonly<Record<string, string>>
   readonly producerCount: number
-  /** Whether other topics are created and deleted meanwhile. */
+  /** Whether other topics are created and deleted during the run. */
   readonly hasTopicChurn: boolean
-  /** Whether partitions move to other brokers meanwhile. */
+  /** Whether partitions are reassigned during the run. */
   readonly hasReassignments: boolean
-  /** Whether voters leave the metadata quorum and come back meanwhile. */
+  /** Whether voters are removed from the metadata quorum and added back during the run. */
   readonly hasVoterChanges: boolean
-  /** Whether somebody asks for more partitions of the coordinators' topics meanwhile. */
+  /** Whether an operator tries to add partitions to the coordinators' internal topics during the run. */
   readonly hasGrowth: boolean
-  /** Mean pause between two sends of a producer, in ms. */
+  /** Mean interval between two sends of a producer, in ms. */
   readonly sendPauseMs: number
   readonly resetChance: number
-  /** Multiplies how long disks take. On slow disks, some write is under way whenever something happens. */
+  /** Multiplier for disk latency. On slow disks, nearly every fault interrupts a write. */
   readonly diskSlowness: number
 }
 
@@ -102,12 +97,12 @@ const everyKind: readonly FaultKind[] = [
   'slow-disk',
 ]
 
-/** Faults that records may not survive with `log.flush=interval`. */
+/** Faults that can lose acknowledged records with `log.flush=interval`. */
 const takesUnsynced: readonly FaultKind[] = ['power-loss', 'power-loss-all', 'disk-error']
 
 const both = ['broker', 'controller'] as const
 
-/** A plan in which every record stays, so that a checker may ask for each of them. */
+/** Draws a configuration without compaction or deletion, so that a checker can require every record. */
 export function keepingShape(random: Random): ClusterShape {
   const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = clusterShape(random)
   delete shape.compaction
@@ -115,7 +110,7 @@ export function keepingShape(random: Random): ClusterShape {
   return shape
 }
 
-/** Draws the plan of a seed. */
+/** Draws the configuration of a seed. */
 export function clusterShape(random: Random): ClusterShape {
   const moves = random.fork('reassignments')
   const hasReassignments = moves.chance(0.3)
@@ -143,7 +138,7 @@ export function clusterShape(random: Random): ClusterShape {
       ...flush,
       ...snapshotSettings(random.fork('snapshots')),
       ...rotSettings(rot),
-      // With fewer than two in sync, a disk that fails may take committed records along.
+      // With fewer than two in-sync replicas, one disk failure can lose committed records.
       ...(hasReassignments && { 'min.insync.replicas': '2' }),
       ...(hasReassignments && throttleSettings(random.fork('throttles'))),
       ...(compaction !== undefined && { 'log.cleaner.backoff.ms': '100' }),
@@ -203,18 +198,18 @@ function plannedDeletion(random: Random): ClusterShape['deletion'] {
     'retention.bytes': random.chance(0.5) ? '-1' : String(random.below(200_000)),
   }
   const awaitsRetention = topicConfig['retention.ms'] !== '-1' && random.chance(0.4)
-  // Records get their times from brokers then, whose clocks may jump.
+  // Brokers assign the timestamps in this case, and their clocks may jump.
   const byBrokers = awaitsRetention ? { 'message.timestamp.type': 'LogAppendTime' } : {}
   return { topicConfig: { ...topicConfig, ...byBrokers }, awaitsRetention }
 }
 
-/** Copying a log is sometimes slow, so that things happen meanwhile. */
+/** Throttles log directory moves in some seeds, so that faults occur during a move. */
 function moveSettings(random: Random): Readonly<Record<string, string>> {
   const bytes = random.chance(0.5) ? '-1' : String(10_000 + random.below(100_000))
   return { 'replica.alter.log.dirs.io.max.bytes.per.second': bytes }
 }
 
-/** In some seeds all nodes write snapshots of the metadata log all the time, and cut it. */
+/** In some seeds, all nodes constantly snapshot the metadata log and delete its prefix. */
 function snapshotSettings(random: Random): Readonly<Record<string, string>> {
   if (!random.chance(0.4)) return {}
   return {
@@ -223,7 +218,9 @@ function snapshotSettings(random: Random): Readonly<Record<string, string>> {
   }
 }
 
-/** Moves between brokers are sometimes slowed down at one end or both, or all replicas that are out of sync are. */
+/**
+ * Randomly throttles reassignments on the leader, the follower or both. Some seeds throttle all out-of-sync replicas.
+ */
 function throttleSettings(random: Random): Readonly<Record<string, string>> {
   const rate = (): string => (random.chance(0.5) ? '-1' : String(3000 + random.below(30_000)))
   return {
@@ -233,7 +230,7 @@ function throttleSettings(random: Random): Readonly<Record<string, string>> {
   }
 }
 
-/** Keeps few records in memory, so that most reads reach the disk. */
+/** Disables the tail cache, so that most reads go to the disk. */
 function rotSettings(rot: ClusterShape['rot']): Readonly<Record<string, string>> {
   if (rot === undefined) return {}
   return { 'log.scrub.interval.ms': String(rot.scrubMs), 'log.tail.cache.bytes': '0' }

@@ -1,6 +1,6 @@
 /**
- * Looks at every node after every event, and at every answer that a node sends, and gives the rules what it
- * sees. For a dead node it gives the last state, since its disk still counts.
+ * Inspects every node after every event, and every response that a node sends, and feeds the quorum and replication
+ * checkers. For a dead node it reports the last known state, because the node's disk still counts.
  */
 import { nodeId, offset } from '../../base/id.ts'
 import { type VoteRequest, type VoteResponse } from '../../core/api/quorum.ts'
@@ -24,7 +24,7 @@ interface LookedAt {
   readonly life: number
   readonly entryCount: number
 }
-/** Beyond the end of every log. */
+/** An offset beyond the end of every log. */
 const logEnd = offset(Number.MAX_SAFE_INTEGER)
 
 export class ClusterWatch {
@@ -36,14 +36,14 @@ export class ClusterWatch {
   readonly #lives = new Map<string, number>()
   readonly #quorumStarts = new Map<string, number>()
   readonly #registered = new Map<string, { readonly life: number; readonly epochAtStart: number }>()
-  /** Keys of `#replicaViews`; to make them anew after each event would take longer than all comparisons. */
+  /** Cached keys of `#replicaViews`. Rebuilding them after each event would take longer than all the comparisons. */
   readonly #keys = new WeakMap<HostedPartition, string>()
-  /** By host: the node that was looked at, and how often its code had run by then. */
+  /** By host: the node that was last inspected, and its process's entry count at that time. */
   readonly #lookedAt = new Map<string, LookedAt>()
   #lookedImage: MetadataImage | undefined
   readonly #voterNames = new WeakMap<VoterSet, readonly string[]>()
   #image: MetadataImage | undefined
-  /** Whether the rules of replication have something to look at that they have not seen. */
+  /** Whether anything has changed since the replication checker last ran. */
   #hasNews = false
 
   constructor(violate: (violation: Violation) => void) {
@@ -51,23 +51,23 @@ export class ClusterWatch {
     this.#replication = new ReplicationRules(violate, minIsrOf)
   }
 
-  /** The newest committed image that any node has had. */
+  /** Returns the newest committed image that any node has had. */
   image(): MetadataImage | undefined {
     return this.#image
   }
 
-  /** The highest high watermark that a partition has had. */
+  /** Returns the highest high watermark that the partition has reached. */
   highWatermarkOf(topic: string, partition: number): number {
     const id = this.#image?.topicIds.get(topic)
     return id === undefined ? 0 : this.#replication.highWatermarkOf(id, partition)
   }
 
-  /** A copy of the highest high watermarks so far, by `${topicId}-${partition}`. */
+  /** Returns a copy of the highest high watermarks so far, keyed by `${topicId}-${partition}`. */
   highWatermarks(): ReadonlyMap<string, number> {
     return this.#replication.highWatermarks()
   }
 
-  /** A client was told that records of a partition are deleted. */
+  /** Records that a deletion of records was acknowledged to a client. */
   deleted(topic: string, partition: number, before: number): void {
     const id = this.#image?.topicIds.get(topic)
     if (id === undefined) return
@@ -75,7 +75,7 @@ export class ClusterWatch {
     this.#hasNews = true
   }
 
-  /** Looks at all nodes after an event. */
+  /** Inspects all nodes and runs the checkers. Called after each event. */
   look(cluster: SimCluster): void {
     const imageBefore = this.#lookedImage
     this.#lookedImage = this.#image
@@ -92,17 +92,17 @@ export class ClusterWatch {
     this.#hasNews = false
   }
 
-  /** Looks only for a newer image. */
+  /** Updates the newest image without running the checkers. */
   findImage(cluster: SimCluster): void {
     for (const node of cluster.nodes) this.#takeImage(cluster.partsOf(node)?.metadata.current())
   }
 
-  /** Looks at an answer that a node sends. */
+  /** Inspects a response that a node is about to send. */
   answered({ host, api, request, outcome }: ServedRequest): void {
     if (!outcome.ok) return
     const { value } = outcome
     const said = (value as Partial<VoteResponse>).leader?.epoch
-    // A node whose disk failed is about to stop: its answers do not count.
+    // A node whose disk has failed is about to stop, so the epochs that it reports are ignored.
     if (said !== undefined && !this.#halted.has(host)) {
       const life = this.#lives.get(host) ?? 0
       this.#quorum.epochSaid(host, life, said)
@@ -123,7 +123,7 @@ export class ClusterWatch {
     }
   }
 
-  /** Whether code of the node has run since the last look, or it has begun or ended a life. */
+  /** Whether the node has run code, started or stopped since the last inspection. */
   #hasRun({ host, machine, node, life }: ClusterNode): boolean {
     const entryCount = machine.process()?.entryCount ?? 0
     const before = this.#lookedAt.get(host)
@@ -157,7 +157,7 @@ export class ClusterWatch {
     for (const hosted of parts.hosted()) this.#lookAtReplica(node.planned.id, hosted)
   }
 
-  /** Most events change nothing about most replicas: then the view that is there stays. */
+  /** Most events leave most replicas unchanged. Their views are kept, so that the checker skips them. */
   #lookAtReplica(node: number, hosted: HostedPartition): void {
     const { topicId, partition, log } = hosted
     const key = this.#keys.get(hosted) ?? `${topicId}-${partition}@${node}`
@@ -179,7 +179,7 @@ export class ClusterWatch {
     this.#hasNews = true
   }
 
-  /** When a quorum starts again in the same process, after its disk was full, that counts as a new life too. */
+  /** A quorum restart within one process, after its disk was full, also counts as a new incarnation. */
   #quorumViewOf(node: ClusterNode, parts: NodeParts): QuorumView {
     const { epoch, isLeader } = parts.quorum.leadership()
     const { metadataLog } = parts
@@ -206,8 +206,9 @@ export class ClusterWatch {
   }
 
   /**
-   * Whether the newest image has the registration of this life of a broker. Until then, the image's ISRs are
-   * those of the life before: a broker that comes back with fewer records says so when it registers.
+   * Whether the newest image contains the registration of the broker's current incarnation. Until it does, the image's
+   * ISRs describe the previous incarnation: a broker that restarts with fewer records only reports that when it
+   * registers.
    */
   #isRegistered(node: ClusterNode): boolean {
     const epoch = this.#image?.brokers.get(nodeId(node.planned.id))?.epoch ?? -1
@@ -246,7 +247,10 @@ function isSameLeader(one: ReplicaView['leader'], other: ReplicaView['leader']):
   )
 }
 
-/** `min.insync.replicas` as the cluster sets it, or 2 from three replicas on, else 1. Replicas on their way do not count. */
+/**
+ * Returns the cluster's `min.insync.replicas`. The default is 2 for three or more replicas, and otherwise 1. Replicas
+ * that a reassignment is adding do not count.
+ */
 function minIsrOf(
   image: MetadataImage,
   { replicas, addingReplicas }: PartitionRegistration,

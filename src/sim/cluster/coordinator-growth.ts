@@ -1,6 +1,6 @@
 /**
- * Plays an operator who asks for more partitions of the topics that keep the state of coordinators. Their number says
- * where a group or a transaction is kept, so the cluster must refuse.
+ * Operator job that tries to add partitions to the internal topics that store coordinator state. The partition count
+ * determines which partition holds a group or a transaction, so the cluster must reject the request.
  */
 import { type Random } from '../../base/random.ts'
 import {
@@ -17,20 +17,20 @@ import { type Onlooker, type SideJob } from './side-work.ts'
 const topics = [offsetsTopic, transactionsTopic, shareStateTopic, scheduledTopic]
 const timeoutMs = 1000
 
-/** Asks for one of those that the cluster has; for any of them while it has none. A topic that has grown ends the seed. */
+/** Targets an internal topic that exists, or any of them while none exists. The seed fails if one of them grows. */
 export function coordinatorGrowth(
   { admin }: ClusterClient,
   random: Random,
   { image, count }: Onlooker,
 ): SideJob {
   const sizes = new Map<string, number>()
-  // The image tells, since the answer may get lost.
+  // Checks the metadata image, because the response may be lost.
   const look = (): void => {
     const partitions = partitionsOf(image())
     for (const name of topics) {
       const size = partitions.filter(({ topic }) => topic === name).length
       if (size > (sizes.get(name) ?? size))
-        throw new Error(`${name} got more partitions: what it keeps is not found any more`)
+        throw new Error(`${name} gained partitions, so its keys no longer map to their state`)
       if (size > 0) sizes.set(name, size)
     }
   }
@@ -44,7 +44,7 @@ export function coordinatorGrowth(
         await admin.createPartitions(topic, (sizes.get(topic) ?? 0) + 1, { timeoutMs })
       } catch (cause) {
         if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_TOPIC_EXCEPTION') throw cause
-        count('growths refused')
+        count('coordinator growths rejected')
       }
     },
     close: async () => {

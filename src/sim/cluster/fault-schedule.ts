@@ -1,9 +1,9 @@
 /**
- * Breaks a running cluster, by the seed: one fault after another, each of which ends after a while, until the
- * time for faults is over. Then `heal` ends all that are left.
+ * Injects seeded faults into a running cluster, one after another. Each fault ends after a random time. When the fault
+ * phase is over, `heal` ends all remaining faults.
  *
- * A fault that destroys durable bytes (a failing disk) hits at most one node of a seed: the rules promise
- * nothing when all replicas of a record are destroyed.
+ * Faults that destroy durable data hit at most one node per seed, because no invariant holds once all replicas of a
+ * record are destroyed.
  */
 import { type Random } from '../../base/random.ts'
 import { segmentHeaderBytes } from '../../engine/storage/files/segment-files.ts'
@@ -16,7 +16,6 @@ const cutMsMax = 2500
 const pauseMsMax = 2000
 const fullMsMax = 2000
 
-/** The faults of one seed. */
 export class FaultSchedule {
   readonly #cluster: SimCluster
   readonly #shape: ClusterShape
@@ -25,12 +24,15 @@ export class FaultSchedule {
   readonly #brittle: ClusterNode | undefined
   readonly #rotRandom: Random
   readonly #clocks: ClockJumps
-  /** Since when the brittle node runs without faults, and in which life: only then does its scrubber keep time. */
+  /**
+   * The incarnation of the faulty node, and since when it has run without faults. Only then is its scrubber on
+   * schedule.
+   */
   #scrubbing: { readonly life: number; readonly sinceMs: number } | undefined
   #isHealed = false
-  /** Nodes that were told to stop in an orderly way, which cannot be taken back, and the life in which that was. */
+  /** Nodes in controlled shutdown, which cannot be cancelled, with the incarnation that is shutting down. */
   readonly #stopping = new Map<ClusterNode, number>()
-  /** The log directory whose disk may fail. If the broker has others, they go on. */
+  /** The log directory whose disk may fail. The broker's other directories stay online. */
   readonly #brittleDirectory: string
 
   constructor(cluster: SimCluster, shape: ClusterShape, random: Random) {
@@ -44,12 +46,12 @@ export class FaultSchedule {
     this.#brittleDirectory = directories[random.fork('directory').below(directories.length)] ?? ''
   }
 
-  /** How often each kind of fault happened. */
+  /** Returns the number of injected faults by kind. */
   counts(): Readonly<Record<string, number>> {
     return { ...Object.fromEntries(this.#counts), 'clock jumps': this.#clocks.count() }
   }
 
-  /** Begins with the faults, and resolves when the time for them is over. */
+  /** Injects faults, and resolves when the fault phase is over. */
   async run(): Promise<void> {
     const { scheduler } = this.#cluster
     const endAtMs = scheduler.nowMs() + this.#shape.faultsMs
@@ -62,7 +64,7 @@ export class FaultSchedule {
     if (scheduler.nowMs() < endAtMs) await this.#pause(endAtMs - scheduler.nowMs())
   }
 
-  /** Ends all faults: all nodes run, and all links and disks work. A second call changes nothing. */
+  /** Ends all faults: restarts all nodes, and repairs all links and disks. Idempotent. */
   heal(): void {
     this.#isHealed = true
     this.#clocks.end()
@@ -81,18 +83,18 @@ export class FaultSchedule {
     this.#scrubbedMs()
   }
 
-  /** After `heal`: true when the node whose bits flipped has run long enough to read all its records again. */
+  /** After `heal`: whether the node with bit rot has run long enough to scrub all of its records. */
   isRotFound(): boolean {
     const { rot } = this.#shape
     return rot === undefined || this.#scrubbedMs() > 3 * rot.scrubMs
   }
 
-  /** True while a node is stopping in an orderly way. */
+  /** Whether a node is in controlled shutdown. */
   isStopping(): boolean {
     return [...this.#stopping].some(([node, life]) => node.life === life)
   }
 
-  /** How long the brittle node has run since it was first seen running after `heal`. */
+  /** Returns how long the faulty node has run since it was first seen running after `heal`. */
   #scrubbedMs(): number {
     const node = this.#brittle
     if (node?.node === undefined) return 0
@@ -101,7 +103,7 @@ export class FaultSchedule {
     return nowMs - this.#scrubbing.sinceMs
   }
 
-  /** Flips bits on the brittle disk, in records that were written a while ago. */
+  /** Periodically flips bits in older records on the faulty disk. */
   #rotLater(): void {
     const { rot } = this.#shape
     if (rot === undefined) return
@@ -120,14 +122,14 @@ export class FaultSchedule {
     const path = paths[this.#rotRandom.below(Math.max(1, paths.length))]
     const entry = path === undefined ? undefined : disk.find(path)
     if (path === undefined || entry?.type !== 'file' || entry.inode.size < 1024) return
-    // The newest bytes are spared: damage together with a crash is not promised to be mended above the commit mark.
+    // Spares the newest bytes: above the commit mark, repair is not guaranteed if corruption coincides with a crash.
     const position = segmentHeaderBytes + this.#rotRandom.below(Math.floor(entry.inode.size / 2))
     disk.flipBit(path, position, this.#rotRandom.below(8))
     this.#counts.set('rot', (this.#counts.get('rot') ?? 0) + 1)
-    this.#cluster.telemetry.note(node.host, `fault: rot in ${path} at ${position}`)
+    this.#cluster.telemetry.note(node.host, `fault: bit rot in ${path} at ${position}`)
   }
 
-  /** A directory that failed stays offline as long as its process runs, so the broker is started again. */
+  /** A failed log directory stays offline until its process ends, so the broker must be restarted. */
   #replaceBroken(): void {
     const broken = this.#brittle
     if (broken === undefined || !this.#counts.has('disk-error')) return
@@ -225,7 +227,7 @@ export class FaultSchedule {
     disk?.faults.inject({ on, code: 'io', afterCount: this.#random.below(20), pathPrefix: path })
   }
 
-  /** Restarts one node after the other, as an upgrade does. */
+  /** Performs a rolling restart, as an upgrade does. */
   #restartFrom(index: number): void {
     const node = this.#cluster.nodes[index]
     if (node === undefined || this.#isHealed) return

@@ -1,8 +1,9 @@
 /**
- * Checks the end of a seed. P8: replicas are byte-identical below the high watermark, metadata logs included
- * (of compacted ones, only the newest record of each key, since each replica compacts by itself). It also
- * reads each partition once more from its leader's log, for the history. T5: a transaction has one marker in a
- * partition.
+ * Checks the logs at the end of a seed, and feeds a final read of each leader's log into the history.
+ *
+ * - P8: replicas, including those of the metadata log, are byte-identical below the high watermark. Replicas compact
+ *   independently, so for compacted logs only the newest record of each key is compared.
+ * - T5: a transaction has only one marker in each partition.
  */
 import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { offset } from '../../base/id.ts'
@@ -31,7 +32,7 @@ import { isDeletedKey, sentValueOf } from './keyed-values.ts'
 const readBytesMax = 65_536
 const plainBytesMax = 1_048_576
 
-/** A partition of the workload and its committed state. */
+/** A partition and its committed registration. */
 export interface PlacedPartition {
   readonly topic: string
   readonly topicId: string
@@ -39,13 +40,12 @@ export interface PlacedPartition {
   readonly registration: PartitionRegistration
 }
 
-/** The records of a replica. */
+/** The batches of one replica. */
 interface Content {
   readonly host: string
   readonly bytes: Uint8Array
 }
 
-/** All partitions of an image. */
 export function partitionsOf(image: MetadataImage | undefined): readonly PlacedPartition[] {
   return [...(image?.topics.values() ?? [])].flatMap((topic) =>
     topic.partitions.map((registration, partition) => ({
@@ -57,7 +57,7 @@ export function partitionsOf(image: MetadataImage | undefined): readonly PlacedP
   )
 }
 
-/** The cluster to check, and its partitions. */
+/** The cluster to check, and the partitions to compare. */
 export interface FinalPlace {
   readonly cluster: SimCluster
   readonly partitions: readonly PlacedPartition[]
@@ -65,8 +65,8 @@ export interface FinalPlace {
 }
 
 /**
- * Names a replica that still has records which its leader has deleted, or whose directory is not the one in
- * the metadata; undefined when there is none.
+ * Describes a replica that still has records that its leader has deleted, or that is in a different log directory than
+ * the metadata says. Returns undefined if there is none.
  */
 export function unsettledReplica(cluster: SimCluster, place: PlacedPartition): string | undefined {
   const name = `${place.topic}-${place.partition}`
@@ -78,12 +78,12 @@ export function unsettledReplica(cluster: SimCluster, place: PlacedPartition): s
       return `${name} starts at ${log.startOffset()} on ${host}, at ${start} on its leader`
     const { directoryId, path } = log.home()
     if (directories[replicas.findIndex((replica) => replica === id)] !== directoryId)
-      return `${name} lives in ${path} on ${host}, which the metadata does not know`
+      return `${name} is in ${path} on ${host}, but the metadata names another directory`
   }
   return undefined
 }
 
-/** Compares all replicas and reads every partition once more. */
+/** Compares all replicas, and passes a final read of every partition to `observe`. */
 export async function checkFinalState(
   { cluster, partitions, compaction }: FinalPlace,
   observe: (event: HistoryEvent) => void,
@@ -96,7 +96,7 @@ export async function checkFinalState(
     const start = logs[0]?.log.startOffset() ?? 0
     const contents: Content[] = []
     for (const { host, log } of logs) contents.push({ host, bytes: await contentOf(log, upTo) })
-    // An earlier leader may have moved the start and told no other replica: then its log begins later.
+    // A former leader may have advanced its log start offset without any other replica learning of it.
     const common = Math.max(...logs.map(({ log }) => log.startOffset()))
     const shared = contents.map(({ host, bytes }) => ({ host, bytes: bytesFrom(bytes, common) }))
     const compared = compaction === undefined ? shared : await newestIn(contents, compaction)
@@ -122,13 +122,13 @@ export async function checkFinalState(
   })
   const contents: Content[] = []
   for (const { host, log } of logs) contents.push({ host, bytes: await contentOf(log, upTo) })
-  // Each node cuts its log where its own snapshots allow it, and may have done so while the others were read.
+  // Each node deletes its log prefix according to its own snapshots, possibly while the other logs were being read.
   const common = Math.max(...logs.map(({ log }) => log.startOffset()))
   const committed = contents.map(({ host, bytes }) => ({ host, bytes: bytesFrom(bytes, common) }))
   return [...violations, ...differences('the metadata log', committed)]
 }
 
-/** The batches of a leader's log, and before them those that an object store has; where both have one, the store's counts. */
+/** Prepends the batches in tiered storage to those of the leader's log. Where they overlap, the remote batches win. */
 function withStored(
   cluster: SimCluster,
   place: PlacedPartition,
@@ -140,7 +140,7 @@ function withStored(
   return { start: stored.start, bytes }
 }
 
-/** The replicas of a partition, its leader first. */
+/** Returns the replicas of a partition, leader first. */
 function logsOf(
   cluster: SimCluster,
   place: PlacedPartition,
@@ -160,7 +160,9 @@ function logsOf(
   })
 }
 
-/** The batches of a log from its start up to an offset. If the start moves meanwhile, some below the new one may be missing. */
+/**
+ * Reads a log from its start to `upTo`. If the log start offset advances meanwhile, batches below it may be missing.
+ */
 export async function contentOf(
   log: PartitionLog,
   upTo: number,
@@ -193,7 +195,7 @@ export async function contentOf(
   return bytes
 }
 
-/** The batches with records at `start` or later. */
+/** Returns the batches that have records at or above `start`. */
 function bytesFrom(bytes: Uint8Array, start: number): Uint8Array {
   let from = 0
   forEachBatch(bytes, (at) => {
@@ -203,8 +205,8 @@ function bytesFrom(bytes: Uint8Array, start: number): Uint8Array {
 }
 
 /**
- * The newest record of each key, as offset and value; where tombstones are removed, only for keys that are
- * never deleted.
+ * Reduces each replica to the offset and value of each key's newest record. If tombstones expire, keys that can be
+ * deleted are left out.
  */
 async function newestIn(
   contents: readonly Content[],
@@ -227,11 +229,11 @@ function differences(name: string, contents: readonly Content[]): readonly Viola
     .filter(({ bytes }) => !isEqual(bytes, first.bytes))
     .map(({ host, bytes }) => ({
       rule: 'P8',
-      message: `${name}: ${host} has ${bytes.length} bytes unlike the ${first.bytes.length} of ${first.host}`,
+      message: `${name}: the ${bytes.length} bytes on ${host} differ from the ${first.bytes.length} on ${first.host}`,
     }))
 }
 
-/** Each transaction ends in an epoch of its own. */
+/** Checks T5. Each transaction ends in its own producer epoch, so the epoch identifies the transaction. */
 function repeatedMarkers(name: string, bytes: Uint8Array): readonly Violation[] {
   const found = new Map<string, string[]>()
   forEachBatch(bytes, (at) => {

@@ -1,23 +1,23 @@
-/** Clients of another kind, which work on the cluster of a seed beside its producers and readers. */
+/** The interface through which a scenario adds its own clients and checkers to the base cluster scenario. */
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Violation } from '../checker/history.ts'
 import { type SimProcess } from '../sim-process.ts'
 import { type WorkTopic } from './workload.ts'
 
-/** All guests of one seed. */
+/** The scenario-specific workload of one seed. It runs alongside the base workload's producers and consumer. */
 export interface Guests {
-  /** Created for them before they start. */
+  /** Topics to create before `start` is called. */
   readonly topics: readonly WorkTopic[]
-  /** The ports of a node's process, with those to the guests' own servers. */
+  /** Extends the ports of a node's process, for example with connections to the scenario's own servers. */
   readonly portsOf?: (process: SimProcess, ports: Ports) => Ports
-  /** Called when the topics are there, before the first fault. */
+  /** Called once the topics exist, before the first fault. */
   readonly start: () => void
-  /** The faults are over: from now on they only bring to an end what they have begun. */
+  /** Called when the faults have ended. From then on, the workload only completes what it has started. */
   readonly finish: () => void
-  /** A sentence that says which of them has not finished; undefined when all have. */
+  /** Describes work that is not finished yet. Returns undefined once everything has finished. */
   readonly missing: () => string | undefined
-  /** Ends them; gives the rules that were broken. */
+  /** Stops the clients, and returns the violations. */
   readonly close: () => Promise<readonly Violation[]>
-  /** Counts of their work, by name. */
+  /** Returns the workload's event counters by name. */
   readonly counts: () => Readonly<Record<string, number>>
 }

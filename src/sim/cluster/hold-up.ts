@@ -1,9 +1,9 @@
-/** Keeps the machine of a client from the cluster for a while, so that it comes back with what it knew before. */
+/** Suspends a client's machine or partitions it from the cluster for a while, so that it returns with stale state. */
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
 
-/** `stall`: its process stands still. `cut`: it runs, and no node hears of it. */
+/** `stall` pauses the client's process. `cut` lets it run, but partitions it from all nodes. */
 export async function holdUp(
   cluster: SimCluster,
   machine: SimMachine,

@@ -1,6 +1,6 @@
 /**
- * Plays an operator who moves replicas between the log directories of their brokers, and sometimes changes
- * the target on the way.
+ * Operator job that moves replicas between the log directories of a broker. It sometimes changes the target of a move
+ * in progress.
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
@@ -27,7 +27,7 @@ export class LogMoves implements SideJob {
     this.#topics = place.topics
   }
 
-  /** Asks for one move, which may be to the directory where the replica is. */
+  /** Requests one move. The target may be the replica's current directory. */
   async act(): Promise<void> {
     const { nodes, directories } = this.#shape
     const brokers = nodes.filter(({ roles }) => roles.includes('broker'))

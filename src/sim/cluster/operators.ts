@@ -1,6 +1,6 @@
 /**
- * The operators of a simulated cluster, and what they do while everything else happens. Every scenario with a
- * cluster has them, by the plan of its seed.
+ * The operator jobs of a simulated cluster: admin operations that run concurrently with the workload and the faults.
+ * The cluster scenarios share them, and each seed's configuration decides which ones run.
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
@@ -17,11 +17,11 @@ import { type WorkTopic } from './workload.ts'
 export interface OperatedCluster extends Onlooker {
   readonly cluster: SimCluster
   readonly shape: ClusterShape
-  /** Topics whose logs go from one directory to another. */
+  /** Topics whose replicas are moved between log directories. */
   readonly movable: readonly WorkTopic[]
 }
 
-/** The work of all operators in this seed. */
+/** Returns a runner for each operator job that is enabled in this seed. */
 export function operatorWorks(
   { cluster, shape, image, movable, count }: OperatedCluster,
   client: ClusterClient,

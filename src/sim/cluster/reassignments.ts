@@ -1,7 +1,7 @@
 /**
- * Plays an operator who moves partitions to other brokers, changes his mind on the way, and sometimes cancels. Every
- * partition may be hit, those of coordinators too. In the end he lifts the throttles, and no broker may keep a log that
- * it has no replica of.
+ * Operator job that reassigns partitions, retargets reassignments in progress and sometimes cancels them. It may pick
+ * any partition, including those of internal topics. It removes the throttles at the end, after which no broker may
+ * keep the log of a partition that it no longer hosts.
  */
 import { type Random } from '../../base/random.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -13,7 +13,7 @@ import { type Onlooker, type SideJob } from './side-work.ts'
 
 const timeoutMs = 1000
 const cancelShare = 0.15
-/** With two, one disk may fail and lose nothing. */
+/** With two replicas, one disk can fail without data loss. */
 const replicaCountMin = 2
 const replicaCountMax = 4
 
@@ -28,7 +28,7 @@ export class Reassignments implements SideJob {
     this.#onlooker = onlooker
   }
 
-  /** Moves one partition, or cancels its move. */
+  /** Reassigns one partition, or cancels its reassignment. */
   async act(): Promise<void> {
     const { reassignments } = this.#client.admin
     const image = this.#onlooker.image()
@@ -38,7 +38,7 @@ export class Reassignments implements SideJob {
     const { topic, partition } = place
     if (this.#random.chance(cancelShare)) {
       const [moved] = await reassignments.cancel([{ topic, partition }], { timeoutMs })
-      if (moved?.error === undefined) this.#onlooker.count('moves cancelled')
+      if (moved?.error === undefined) this.#onlooker.count('reassignments cancelled')
       return
     }
     const brokers = [...image.brokers.keys()]
@@ -50,8 +50,8 @@ export class Reassignments implements SideJob {
   }
 
   /**
-   * Lifts the throttles, and tries until that succeeds. At a few kilobytes a second the copies of one seed may take longer
-   * than everything has to be in sync after the faults.
+   * Removes the throttles, retrying until it succeeds. At a few kilobytes per second, the reassignments could miss the
+   * deadline by which all replicas must be in sync after the faults.
    */
   async close(): Promise<void> {
     const lifted = {
@@ -68,7 +68,7 @@ export class Reassignments implements SideJob {
   }
 }
 
-/** Names a log whose replica is on other brokers; undefined when there is none. */
+/** Describes a log that remains on a broker that is no longer a replica. Returns undefined if there is none. */
 export async function leftLog(
   cluster: SimCluster,
   image: MetadataImage | undefined,
@@ -83,7 +83,7 @@ export async function leftLog(
       const registration =
         id === undefined ? undefined : image?.topics.get(id)?.partitions[partition]
       if (registration?.replicas.some((replica) => replica === node.planned.id) === false)
-        return `${node.host} still has the log of ${topic}-${partition}, which left it`
+        return `${node.host} still has the log of ${topic}-${partition}, which was reassigned away`
     }
   }
   return undefined

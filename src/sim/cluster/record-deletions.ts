@@ -1,17 +1,16 @@
-/** Plays a client that deletes records from the start of partitions: mostly a few, sometimes all. */
+/** Job that deletes records from the start of partitions (DeleteRecords): usually a few, and sometimes all. */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { type SideJob } from './side-work.ts'
 import { type WorkloadParts } from './workload.ts'
 
 const timeoutMs = 2000
-/** Share of deletions that delete all records. */
+/** Fraction of deletions that delete all records. */
 const wholeShare = 0.15
 
-/** The workload, and the function that is called when a deletion was acknowledged. */
 export interface DeletionPlace {
   readonly parts: WorkloadParts
-  /** Called when a deletion was acknowledged. */
+  /** Called when a deletion is acknowledged. */
   readonly deleted: (topic: string, partition: number, before: number) => void
 }
 
@@ -26,7 +25,7 @@ export class RecordDeletions implements SideJob {
     this.#place = place
   }
 
-  /** Deletes records of one partition, once. */
+  /** Deletes a prefix of one partition. */
   async act(): Promise<void> {
     const { topics, highWatermarkOf, record } = this.#place.parts
     const topic = topics[this.#random.below(topics.length)]

@@ -1,9 +1,9 @@
 /**
- * One seed of a whole cluster: start it, let clients work while faults strike, heal everything, and
- * then everything must finish: every send has an outcome, every partition takes new records, the
- * consumer reaches the end, all replicas are in sync and byte-identical, and the history is judged.
+ * Runs one seed of the `cluster` scenario. It starts a cluster, runs clients while faults are injected, and heals
+ * everything. The cluster must then converge: every send completes, every partition accepts new records, the consumer
+ * reaches the end, and all replicas are in sync and byte-identical. Finally the history is checked.
  *
- * Other scenarios are the same with guests: clients of another kind, and rules of their own.
+ * Most other scenarios reuse this driver through `clusterScenario`, and add their own clients and checkers.
  */
 import { type Random } from '../../base/random.ts'
 import { isMoving } from '../../core/metadata/image/move.ts'
@@ -27,7 +27,7 @@ const startMsMax = 20_000
 const healMsMax = 60_000
 const eventCountMax = 1_000_000
 const lookAgainMs = 50
-/** Log lines that are counted, with the name of each count. */
+/** Maps the log events that are counted to the names of their counters. */
 const countedLines: Readonly<Record<string, string>> = {
   'log-start-moved': 'retentions',
   'records-deleted': 'deletions',
@@ -38,14 +38,14 @@ const countedLines: Readonly<Record<string, string>> = {
   'snapshot-installed': 'snapshots installed',
 }
 
-/** A kind of cluster seed. */
+/** Defines a scenario that runs on the cluster driver. */
 export interface ClusterScenario<S extends ClusterShape> {
   readonly name: string
   readonly shapeOf: (random: Random) => S
   readonly guests?: (place: WorkloadPlace, shape: S) => Guests
   /**
-   * Whether the rules of the nodes look after each event. Default: true. Other scenarios do that; one with many
-   * partitions, which judges its guests, saves half of its time without it.
+   * Whether the quorum and replication checkers run after each event. Default: true. A scenario with many partitions
+   * that only checks its own workload runs twice as fast without them, and other scenarios cover these invariants.
    */
   readonly judgesNodes?: boolean
 }
@@ -53,13 +53,13 @@ export interface ClusterScenario<S extends ClusterShape> {
 interface ClusterRun extends WorkloadPlace {
   readonly faults: FaultSchedule
   readonly guests: Guests | undefined
-  /** Counts of what happens in few seeds only. */
+  /** Counters of rare events. */
   readonly counts: ReadonlyMap<string, number>
 }
 
 export const runClusterSeed = clusterScenario({ name: 'cluster', shapeOf: clusterShape })
 
-/** How seeds of a scenario are run. */
+/** Returns the function that runs one seed of a scenario. */
 export function clusterScenario<S extends ClusterShape>(scenario: ClusterScenario<S>): RunSeed {
   return async ({ seed, host }) => {
     const scheduler = new SimScheduler({ seed: `${scenario.name}/${seed}`, host })
@@ -139,7 +139,7 @@ async function live(run: ClusterRun): Promise<readonly Violation[]> {
   await cluster.format()
   for (const node of cluster.nodes) cluster.start(node)
   const workload = await startWorkload(run, { msMax: startMsMax, more: guests?.topics ?? [] })
-  if (workload === undefined) return [late('start', startMsMax, 'the topics are not there')]
+  if (workload === undefined) return [late('start', startMsMax, 'the topics have not been created')]
   guests?.start()
   cluster.network.resetChance = shape.resetChance
   cluster.slowDisks(shape.diskSlowness)
@@ -160,7 +160,7 @@ async function live(run: ClusterRun): Promise<readonly Violation[]> {
   return [...differences, ...history.finish(), ...broken]
 }
 
-/** How many logs were compacted to fewer bytes, and whether this seed had one. */
+/** Counts the compactions that shrank a log, and whether this seed had any. */
 function compactions({ cluster }: ClusterRun): Readonly<Record<string, number>> {
   const count = cluster.compactionCount()
   return { compactions: count, 'compacted seeds': Math.min(1, count) }
@@ -170,7 +170,7 @@ function late(since: string, ms: number, what: string): Violation {
   return { rule: 'liveness', message: `${ms} ms after ${since}: ${what}` }
 }
 
-/** Waits until everything has finished. Returns a sentence when something has not. */
+/** Waits until all work has finished and the cluster has converged. On timeout, describes what is still pending. */
 async function finished(run: ClusterRun, workload: Workload): Promise<string | undefined> {
   const { clock, scheduler } = run.cluster
   const endAtMs = scheduler.nowMs() + healMsMax
@@ -179,7 +179,7 @@ async function finished(run: ClusterRun, workload: Workload): Promise<string | u
   for (;;) {
     const missing = workload.isFinished()
       ? (notSettled(run, workload) ?? (await leftLog(run.cluster, run.watch.image())))
-      : 'sends have no outcome'
+      : 'sends have not completed'
     if (missing === undefined) break
     if (scheduler.nowMs() > endAtMs) return missing
     await sleep(clock, lookAgainMs)
@@ -192,12 +192,12 @@ function notSettled(run: ClusterRun, workload: Workload): string | undefined {
   const { watch, cluster, faults } = run
   const image = watch.image()
   if (faults.isStopping()) return 'a node is stopping'
-  if (!faults.isRotFound()) return 'rot may not be found yet'
+  if (!faults.isRotFound()) return 'the scrubber may not have found the bit rot yet'
   for (const { topic, partition, registration } of partitionsOf(image)) {
     const { isr, replicas } = registration
     if (isr.length < replicas.length)
       return `${topic}-${partition} has ISR ${isr.join()} of ${replicas.join()}`
-    if (isMoving(registration)) return `${topic}-${partition} still moves`
+    if (isMoving(registration)) return `${topic}-${partition} is still being reassigned`
   }
   for (const place of workload.partitions(image)) {
     const { topic, partition } = place
@@ -210,7 +210,7 @@ function notSettled(run: ClusterRun, workload: Workload): string | undefined {
   }
   for (const node of cluster.nodes) {
     const known = cluster.partsOf(node)?.metadata.current().offset
-    if (known !== image?.offset) return `${node.host} knows metadata up to ${known ?? 'nothing'}`
+    if (known !== image?.offset) return `${node.host} has metadata up to ${known ?? 'nothing'}`
   }
   return run.guests?.missing()
 }

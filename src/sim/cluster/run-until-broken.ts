@@ -1,15 +1,15 @@
-/** Runs a simulated cluster until it is done, a rule is broken, or nothing moves any more. */
+/** Runs a simulated cluster until its scenario completes, an invariant is violated, or no more progress is possible. */
 import { type Violation } from '../checker/history.ts'
 import { type SimScheduler, SimStuckError } from '../sim-scheduler.ts'
 
-/** Ends a run at the first broken rule. */
+/** Aborts a run at the first violation. */
 class RuleBrokenError extends Error {
-  override readonly name = 'RuleBrokenError'
+  override readonly name = 'ViolationError'
 }
 
 /**
- * Runs `live` and adds all errors to `violations`. The run ends as soon as there is a violation, also one
- * that others add.
+ * Runs `main`, and adds any failure to `violations`. The run ends as soon as that array is not empty, including when a
+ * checker adds to it.
  */
 export async function runUntilBroken(
   scheduler: SimScheduler,
@@ -17,7 +17,7 @@ export async function runUntilBroken(
   run: {
     /** Called after each event. */
     readonly look: () => void
-    /** The whole run; returns the violations that were found at its end. */
+    /** The scenario. Returns the violations found by its final checks. */
     readonly live: () => Promise<readonly Violation[]>
     readonly eventCountMax: number
   },

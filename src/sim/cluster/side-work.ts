@@ -1,6 +1,6 @@
 /**
- * Repeats the work of an operator while everything else happens, with pauses, until it is told to stop. An
- * act may fail with any error of the SDK; only its effects on the cluster matter.
+ * Repeats an operator job in the background, with random pauses, until it is stopped. An attempt may fail with any SDK
+ * error, because only its effect on the cluster matters.
  */
 import { type Random } from '../../base/random.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -8,24 +8,23 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 
-/** The work that is repeated. */
 export interface SideJob {
-  /** Does the work once. Rejects with `SluiceError`; any other error counts as a broken rule. */
+  /** Performs the operation once. A `SluiceError` is ignored, and any other error fails the seed. */
   readonly act: () => Promise<void>
-  /** Called after the last act. */
+  /** Called after the last attempt. */
   readonly close?: () => Promise<void>
 }
 
-/** Lets the job of an operator read the metadata without a request, and add to the counts of its seed. */
+/** Lets a job read the metadata without a request, and increment the seed's counters. */
 export interface Onlooker {
-  /** The newest committed image. */
+  /** Returns the newest committed image. */
   readonly image: () => MetadataImage | undefined
   readonly count: (name: string) => void
 }
 
 export interface SideWorkOptions {
   readonly random: Random
-  /** The longest pause between two acts, in ms. */
+  /** Maximum pause between two attempts, in ms. */
   readonly pauseMsMax: number
 }
 
@@ -39,7 +38,7 @@ export class SideWork {
     this.#options = options
   }
 
-  /** Repeats the work until `stop`. */
+  /** Repeats the job until `stop` is called. */
   async run(clock: Clock): Promise<void> {
     const { random, pauseMsMax } = this.#options
     while (!this.#isStopped) {
@@ -49,7 +48,7 @@ export class SideWork {
     await this.#job.close?.().catch(expected)
   }
 
-  /** No act begins after this. */
+  /** Lets the current attempt finish, and then ends `run`. */
   stop(): void {
     this.#isStopped = true
   }

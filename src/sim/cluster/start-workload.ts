@@ -1,4 +1,4 @@
-/** Starts the clients of one seed: makes topics, starts producers and a consumer, and ends them all. */
+/** Sets up and tears down the base workload of a cluster seed: its topics, producers, consumer and operator jobs. */
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
@@ -16,19 +16,19 @@ import { ConsumerWork, ProducerWork, type WorkloadParts, type WorkTopic } from '
 
 const retryPauseMs = 200
 
-/** The cluster, and the rules and the history that get what clients see. */
+/** What a workload needs: the cluster, its configuration, and the checkers that receive the clients' observations. */
 export interface WorkloadPlace {
   readonly cluster: SimCluster
   readonly shape: ClusterShape
   readonly watch: ClusterWatch
   readonly history: HistoryChecker
-  /** Counts something that happens in few seeds only. */
+  /** Increments the counter of a rare event. */
   readonly count: (name: string) => void
-  /** True while a node stops in an orderly way: its logs may close under a rule that reads them. */
+  /** True while a node is in controlled shutdown. Its logs may then close while a checker is reading them. */
   readonly isStopping: () => boolean
 }
 
-/** The clients of one seed. */
+/** The base workload of one seed. */
 export class Workload {
   readonly #producers: readonly ProducerWork[]
   readonly #consumer: ConsumerWork
@@ -65,25 +65,25 @@ export class Workload {
     })
   }
 
-  /** The partitions of the workload's topics, as an image has them. */
+  /** Returns the partitions of the workload's topics in an image. */
   partitions(image: MetadataImage | undefined): readonly PlacedPartition[] {
     return partitionsOf(image).filter(({ topic }) =>
       this.#topics.some(({ name }) => name === topic),
     )
   }
 
-  /** Offset after the last record that the consumer got. */
+  /** Returns the offset after the last record that the consumer received. */
   consumedTo(partition: string): number {
     return this.#consumer.position(partition)
   }
 
-  /** True when every send has its outcome and every partition took a fresh record after that. */
+  /** True once every send has completed and every partition has accepted a new record afterwards. */
   isFinished(): boolean {
     if (this.#failure !== undefined) throw this.#failure.cause
     return this.#isFinished
   }
 
-  /** Ends sends and deletions, and then sends one more record to every partition, until all are acknowledged. */
+  /** Stops sends and deletions. Then sends one more record to every partition, repeating until all are acknowledged. */
   async finish(): Promise<void> {
     for (const producer of this.#producers) producer.stop()
     for (const work of this.#sideWorks) work.stop()
@@ -103,7 +103,7 @@ export class Workload {
   }
 }
 
-/** The topics of a seed. */
+/** Returns the topics of the base workload. */
 export function topicsOf({ partitionCounts }: ClusterShape): readonly WorkTopic[] {
   return partitionCounts.map((partitionCount, index) => ({
     name: `topic-${index}`,
@@ -111,7 +111,10 @@ export function topicsOf({ partitionCounts }: ClusterShape): readonly WorkTopic[
   }))
 }
 
-/** Creates the topics, `more` as well, and starts the clients; undefined when the cluster does not come up in time. */
+/**
+ * Creates the workload's topics and `extraTopics`, and starts the clients. Returns undefined if the cluster does not
+ * come up in time.
+ */
 export async function startWorkload(
   place: WorkloadPlace,
   { msMax, more }: { readonly msMax: number; readonly more: readonly WorkTopic[] },
@@ -160,7 +163,7 @@ export async function startWorkload(
   })
 }
 
-/** The work of operators in this seed, and of clients that delete records. */
+/** Returns the seed's operator jobs, plus the job that deletes records. */
 function sideWorks(
   { cluster, shape, watch, count }: WorkloadPlace,
   client: ClusterClient,
@@ -199,7 +202,7 @@ async function allExpired(
     while (!(await isEmpty(name).catch(unanswered))) await sleep(clock, retryPauseMs)
 }
 
-/** Turns a topic's retention off, and tries until that succeeds. */
+/** Disables a topic's retention, retrying until it succeeds. */
 async function keepAll(client: ClusterClient, topic: string): Promise<void> {
   for (;;)
     try {

@@ -1,6 +1,6 @@
 /**
- * Makes, fills, grows and deletes topics while everything else happens, and makes them again under the same
- * names. Their records are not in the history; they must do no harm, and the cluster must heal with them.
+ * Operator job that creates, writes to, expands and deletes topics, and recreates them under the same names. Their
+ * records are not part of the history. The churn must not harm other topics or prevent the cluster from converging.
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
@@ -29,7 +29,7 @@ export class TopicChurn implements SideJob {
     this.#producer = client.producer({ deliveryTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs })
   }
 
-  /** Makes, changes, fills or deletes one topic. */
+  /** Performs one random operation on one topic. */
   async act(): Promise<void> {
     const { admin } = this.#client
     const topic = `churn-${this.#random.below(nameCount)}`

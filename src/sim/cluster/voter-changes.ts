@@ -1,6 +1,6 @@
 /**
- * Plays an operator who takes voters out of the metadata quorum and puts them back, one at a time. At least two
- * stay, and in the end all controllers vote again.
+ * Operator job that removes voters from the metadata quorum and adds them back, one at a time (KIP-853). At least two
+ * voters remain, and at the end all controllers are voters again.
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
@@ -17,7 +17,7 @@ const retryPauseMs = 200
 interface Voters {
   readonly clock: Clock
   readonly controllers: readonly number[]
-  /** Called after each change that is committed. */
+  /** Called after each committed change. */
   readonly changed: () => void
 }
 
@@ -45,7 +45,7 @@ export class VoterChanges implements SideJob {
     this.#place.changed()
   }
 
-  /** Makes all controllers voters, and tries until that succeeds. */
+  /** Makes every controller a voter, retrying until it succeeds. */
   async close(): Promise<void> {
     for (;;) {
       try {
@@ -59,7 +59,7 @@ export class VoterChanges implements SideJob {
     }
   }
 
-  /** The controllers that vote now, and those that do not. */
+  /** Returns the controllers that are currently voters, and the remaining controllers. */
   async #look(): Promise<{
     readonly voters: readonly number[]
     readonly others: readonly number[]

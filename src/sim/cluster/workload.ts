@@ -1,6 +1,6 @@
 /**
- * The clients of a simulated cluster: producers of unique values, and consumers that read all of them. They
- * use the SDK, and record everything that they do and see.
+ * The clients of the base workload: producers that send unique values, and a consumer that reads all of them. They use
+ * the real SDK, and record everything that they do and observe in the history.
  */
 import { Defect } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
@@ -13,19 +13,18 @@ import { type Clock } from '../../engine/ports/clock.ts'
 import { type HistoryEvent } from '../checker/history.ts'
 import { KeyedValues, sentValueOf } from './keyed-values.ts'
 
-/** A topic that the workload uses. */
 export interface WorkTopic {
   readonly name: string
   readonly partitionCount: number
 }
 
-/** The parts that all clients of the workload share. */
+/** Dependencies shared by all clients of the workload. */
 export interface WorkloadParts {
   readonly topics: readonly WorkTopic[]
   readonly clock: Clock
-  /** Whether its topics are compacted: then every record has a key. */
+  /** Whether the topics are compacted. If so, every record has a key. */
   readonly isCompacted: boolean
-  /** Whether values are long, so that segments fill. */
+  /** Whether most values are large, so that segments fill up. */
   readonly isBulky: boolean
   readonly record: (event: HistoryEvent) => void
   readonly highWatermarkOf: (topic: string, partition: number) => number
@@ -33,14 +32,14 @@ export interface WorkloadParts {
 
 const encoder = new TextEncoder()
 const inFlightMax = 20
-/** Share of rounds in which a producer sends many records at once. */
+/** Fraction of rounds in which a producer floods one partition with records. */
 const rushShare = 0.1
 const rushCount = 12
 const rushPauseMs = 2
-/** Share of producers that are not idempotent. */
+/** Fraction of producers that are not idempotent. */
 const plainShare = 0.15
 
-/** Sends values until told to stop. */
+/** Sends unique values until it is stopped. */
 export class ProducerWork {
   readonly #parts: WorkloadParts
   readonly #name: string
@@ -74,7 +73,7 @@ export class ProducerWork {
     })
   }
 
-  /** Sends bursts with pauses until `stop`. */
+  /** Sends bursts of records, with pauses, until `stop` is called. */
   async run(pauseMs: number): Promise<void> {
     while (!this.#isStopped) {
       if (this.#random.chance(rushShare)) await this.#rush()
@@ -84,17 +83,17 @@ export class ProducerWork {
     }
   }
 
-  /** No send begins after this. */
+  /** Ends `run`. Sends in flight still complete. */
   stop(): void {
     this.#isStopped = true
   }
 
-  /** Resolves when every send has its outcome. */
+  /** Resolves when every send has completed. */
   async settled(): Promise<void> {
     while (this.#open.size > 0) await Promise.all(this.#open)
   }
 
-  /** Sends one value to each partition and waits: true when all were acknowledged. */
+  /** Sends one value to each partition. Returns true if all were acknowledged. */
   async sendToAll(): Promise<boolean> {
     const sends: Promise<boolean>[] = []
     for (const { name, partitionCount } of this.#parts.topics)
@@ -107,7 +106,7 @@ export class ProducerWork {
     await this.#producer.close({ timeoutMs: 1000 }).catch(expected)
   }
 
-  /** Sends many values to one partition, faster than they are acknowledged, so that many requests are in flight. */
+  /** Sends values to one partition faster than they are acknowledged, so that many requests are in flight. */
   async #rush(): Promise<void> {
     const { topics, clock } = this.#parts
     const topic = topics[this.#random.below(topics.length)]
@@ -132,7 +131,7 @@ export class ProducerWork {
     this.#open.add(work)
   }
 
-  /** Sends one value; true when it was acknowledged. */
+  /** Sends one value. Returns true if it was acknowledged. */
   async #send(topic: string, partition: number): Promise<boolean> {
     const name = `${topic}-${partition}`
     const order = this.#orders.get(name) ?? 0
@@ -168,7 +167,7 @@ export class ProducerWork {
   }
 }
 
-/** Reads every partition from the beginning on. */
+/** Reads every partition from the beginning. */
 export class ConsumerWork {
   readonly #parts: WorkloadParts
   readonly #name: string
@@ -183,12 +182,12 @@ export class ConsumerWork {
     this.#client = client
   }
 
-  /** Offset after the last record of a partition that the consumer got. */
+  /** Returns the offset after the last record that the consumer received from a partition. */
   position(partition: string): number {
     return this.#positions.get(partition) ?? 0
   }
 
-  /** Reads one topic until `close`. */
+  /** Reads one topic until `close` is called. */
   async run(topic: string): Promise<void> {
     const { signal } = this.#abort
     const consumer = this.#client.consumer({ from: 'beginning', requestTimeoutMs: 1000 })
@@ -233,7 +232,7 @@ export class ConsumerWork {
   }
 }
 
-/** Errors of the SDK are expected while faults strike; any other error is a defect. */
+/** SDK errors are expected while faults are injected. Any other error is a defect. */
 function expected(cause: unknown): void {
   if (!(cause instanceof SluiceError)) throw new Defect(`a client failed: ${String(cause)}`)
 }

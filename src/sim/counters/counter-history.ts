@@ -1,8 +1,8 @@
 /**
- * Judges the answers of a partition's counters. Each change names the change before it, so they form a chain
- * from the newest one back to the first: that is the true history. An answer is right when its place in the
- * chain exists, when counting along the chain gives the same number, and when it is not older than any answer
- * that came before its request (the history is linearizable).
+ * Checks that the counters of one partition are linearizable. Each change names its predecessor, so the changes form a
+ * chain from the newest back to the first, which is the true history. A response is correct if it has a position in the
+ * chain, if replaying the chain to that position gives the same count, and if it is not older than any response that
+ * arrived before its request was sent.
  */
 import { type Violation } from '../checker/history.ts'
 import { type CounterAnswer, type CounterWish } from './counter-machine.ts'
@@ -11,15 +11,15 @@ import { type CounterAnswer, type CounterWish } from './counter-machine.ts'
 interface CounterRequest {
   readonly wish: CounterWish
   readonly askedAt: number
-  /** Id of the change before this one, once it was decided. */
+  /** ID of the preceding change. Set once the state machine has decided on the request. */
   after?: string
   answer?: CounterAnswer
   answeredAt?: number
-  /** Set when the request was refused: then it must not have happened. */
+  /** Set if the request was rejected, in which case it must not have taken effect. */
   isRefused?: boolean
 }
 
-/** A request that was answered, with its place: how many changes came before. */
+/** A completed request and its position in the chain, counted in changes. */
 interface PlacedRequest extends CounterRequest {
   readonly id: string
   readonly place: number
@@ -35,32 +35,30 @@ export class CounterHistory {
     this.#partition = partition
   }
 
-  /** How many requests were answered. */
   answeredCount(): number {
     return [...this.#asked.values()].filter(({ answer }) => answer !== undefined).length
   }
 
-  /** A request is sent; `id` is unique. */
+  /** Records a new request. `id` is unique. */
   asked(id: string, wish: CounterWish): void {
     this.#asked.set(id, { wish, askedAt: this.#tick() })
   }
 
-  /** The machine decided on a request. Its records may still be lost. */
+  /** Records the state machine's decision on a request. The resulting records may still be lost. */
   decided(id: string, after: string): void {
     this.#of(id).after = after
   }
 
-  /** A request was answered. */
   answered(id: string, answer: CounterAnswer): void {
     Object.assign(this.#of(id), { answer, answeredAt: this.#tick() })
   }
 
-  /** A request was refused: it must not have happened. */
+  /** Records that a request was rejected, so it must not take effect. */
   refused(id: string): void {
     this.#of(id).isRefused = true
   }
 
-  /** Judges all answers. `newest` is the id of the last change of all, which was answered. */
+  /** Checks all responses. `newest` is the ID of the very last change, which must have been acknowledged. */
   judge(newest: string): readonly Violation[] {
     const chain = this.#chainTo(newest)
     const places = new Map(chain.map((id, index) => [id, index + 1]))
@@ -69,10 +67,10 @@ export class CounterHistory {
     const placed: PlacedRequest[] = []
     for (const [id, asked] of this.#asked) {
       const { answer, isRefused, wish } = asked
-      if (isRefused === true && places.has(id)) found.push(`${id} was refused and happened`)
+      if (isRefused === true && places.has(id)) found.push(`${id} was rejected, but took effect`)
       if (answer === undefined) continue
       const place = places.get(wish.type === 'read' ? answer.after : id)
-      if (place === undefined) found.push(`${id} (${wish.type}) is not of the true history`)
+      if (place === undefined) found.push(`${id} (${wish.type}) is not in the true history`)
       else placed.push({ ...asked, id, place })
     }
     found.push(...this.#miscounted(chain, placed), ...misplaced(placed))
@@ -89,7 +87,7 @@ export class CounterHistory {
     return chain.reverse()
   }
 
-  /** Answers with another number than counting along the chain gives. */
+  /** Finds responses whose count differs from a replay of the chain. */
   #miscounted(chain: readonly string[], placed: readonly PlacedRequest[]): readonly string[] {
     const answersAt = new Map<number, PlacedRequest[]>()
     for (const one of placed) answersAt.set(one.place, [...(answersAt.get(one.place) ?? []), one])
@@ -103,7 +101,7 @@ export class CounterHistory {
         const count = counts.get(wish.name) ?? 0
         if (answer?.count === count) continue
         wrong.push(
-          `${id} (${wish.type} ${wish.name}) said ${answer?.count ?? '?'}, it was ${count}`,
+          `${id} (${wish.type} ${wish.name}) returned ${answer?.count ?? '?'}, expected ${count}`,
         )
       }
     }
@@ -117,12 +115,12 @@ export class CounterHistory {
 
   #of(id: string): CounterRequest {
     const asked = this.#asked.get(id)
-    if (asked === undefined) throw new Error(`${id} was never asked for`)
+    if (asked === undefined) throw new Error(`${id} was never requested`)
     return asked
   }
 }
 
-/** Answers that are older than one that came before their request. */
+/** Finds responses that are older than a response that arrived before their request was sent. */
 function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
   const told = placed.toSorted((one, other) => (one.answeredAt ?? 0) - (other.answeredAt ?? 0))
   const wrong: string[] = []
@@ -136,7 +134,7 @@ function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
     )
       newest = Math.max(newest, one.place)
     const least = wish.type === 'read' ? newest : newest + 1
-    if (place < least) wrong.push(`${id} (${wish.type}) knew ${place} changes, ${newest} were told`)
+    if (place < least) wrong.push(`${id} (${wish.type}) saw ${place} changes, after a response had shown ${newest}`)
   }
   return wrong
 }

@@ -1,23 +1,23 @@
 /**
- * A small machine whose history can be judged: named counters in a compacted partition, which go up by one or
- * are removed. Each change writes a second record in the same batch, which names the change, so every answer
- * can tell which change came before it.
+ * A small replicated state machine whose history is easy to check: named counters in a compacted partition, which can
+ * be incremented or removed. Each change writes a second record with its ID in the same batch, so that every response
+ * can name the preceding change.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { decided, type Decision, type Machine, type RecordCodec } from '../../core/term/machine.ts'
 
-/** A counter without a count is removed; `last` names the newest change. */
+/** A `counter` record without a count removes the counter. A `last` record names the newest change. */
 export type CounterRecord =
   | { readonly type: 'counter'; readonly name: string; readonly count: number | undefined }
   | { readonly type: 'last'; readonly change: string }
 
-/** A request to a counter; `read` changes nothing. */
+/** An operation on a counter. `read` changes nothing. */
 export interface CounterWish {
   readonly type: 'add' | 'remove' | 'read'
   readonly name: string
 }
 
-/** The count after a request, and the newest change before it. */
+/** The count after an operation, and the ID of the newest change before it. */
 export interface CounterAnswer {
   readonly count: number
   readonly after: string
@@ -25,7 +25,7 @@ export interface CounterAnswer {
 
 const lastKey = 'last'
 const counterPrefix = 'counter/'
-/** Long, so that segments fill and are compacted. */
+/** Values are padded, so that segments fill up and are compacted. */
 const valueBytes = 1500
 
 /** The counters of one partition. */
@@ -39,7 +39,7 @@ export class Counters implements Machine<CounterRecord> {
     else this.#counts.set(record.name, record.count)
   }
 
-  /** Decides on a request. `change` is the id that the change gets. */
+  /** Decides on an operation. `change` is the ID to give the change. */
   decide({ type, name }: CounterWish, change: string): Decision<CounterRecord, CounterAnswer> {
     const before = this.#counts.get(name) ?? 0
     const after = this.#last
@@ -50,7 +50,7 @@ export class Counters implements Machine<CounterRecord> {
   }
 }
 
-/** Writes counters as text. */
+/** Encodes counter records as text. */
 export const counterCodec: RecordCodec<CounterRecord> = {
   encode: (record) => {
     if (record.type === 'last') return { key: utf8(lastKey), value: utf8(record.change) }

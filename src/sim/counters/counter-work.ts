@@ -1,6 +1,6 @@
 /**
- * Sends requests to the counters that a node coordinates, from inside its process: so it pauses and ends with
- * the process. Requests under way then have no outcome, as for any client.
+ * Sends requests to the counters that a node coordinates. It runs inside the node's process, so it is paused and killed
+ * with that process. Requests in flight then have an unknown outcome, as they would for any client.
  */
 import { offset, partitionIndex } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -23,15 +23,14 @@ const answerMsMax = 2000
 
 type CounterSeat = Seat<Counters, CounterRecord>
 
-/** The parts for one life of a node. */
+/** Dependencies for one incarnation of a node. */
 export interface CounterWorkParts {
-  /** Unique for this life. */
+  /** Unique to this incarnation. */
   readonly name: string
   readonly clock: Clock
   readonly random: Random
-  /** The node's broker. It is another one when the disk was full at the start. */
+  /** Returns the node's broker. The instance is replaced if the disk was full at startup. */
   readonly broker: () => Broker | undefined
-  /** Called with a defect. */
   readonly failed: (cause: unknown) => void
   /** The histories, by partition. */
   readonly histories: readonly CounterHistory[]
@@ -48,7 +47,7 @@ export class CounterWork {
     this.#parts = parts
   }
 
-  /** Sends requests in bursts, until `isOver`. */
+  /** Sends bursts of requests until `isOver` returns true. */
   async run(isOver: () => boolean): Promise<void> {
     const { clock, random } = this.#parts
     while (!isOver()) {
@@ -61,7 +60,7 @@ export class CounterWork {
     }
   }
 
-  /** The seat of a partition; undefined while this node does not have it. */
+  /** Returns the coordinator shard of a partition, or undefined while it is not loaded on this node. */
   seat(partition: number): CounterSeat | undefined {
     const broker = this.#parts.broker()
     if (broker === undefined) return undefined
@@ -74,7 +73,7 @@ export class CounterWork {
     return seat.ok ? seat.value : undefined
   }
 
-  /** Sends a request. Resolves with its id when it was answered, else with undefined. */
+  /** Sends a request. Resolves with its ID on success, and otherwise with undefined. */
   async ask(seat: CounterSeat, wish: CounterWish): Promise<string | undefined> {
     const { name, clock, random, histories } = this.#parts
     const history = histories[seat.partition]
@@ -94,7 +93,7 @@ export class CounterWork {
     return outcome.ok ? id : undefined
   }
 
-  /** Sends a request without waiting for its answer. If none ever comes, the process has ended. */
+  /** Sends a request without waiting for it. It stays unanswered only if the process ends. */
   #start(seat: CounterSeat, wish: CounterWish): void {
     this.ask(seat, wish).catch(this.#parts.failed)
   }

@@ -1,7 +1,7 @@
 /**
- * One seed of the counters: every node sends requests to the counters that it coordinates, while faults
- * strike. At the end, all answers must fit one history (`counter-history.ts`). This tests the loop on which
- * every coordinator runs (`engine/term`).
+ * Runs one seed of the `counters` scenario: every node sends requests to the counters that it coordinates, while faults
+ * are injected. At the end, all responses must be linearizable (`counter-history.ts`). This tests the replicated state
+ * machine loop on which every coordinator runs (`engine/term`).
  */
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
@@ -22,7 +22,7 @@ import { CounterWork, counterTopic } from './counter-work.ts'
 const startMsMax = 20_000
 const healMsMax = 60_000
 const eventCountMax = 1_000_000
-/** Longer than any answer takes. */
+/** Longer than any request can take. */
 const restMs = 3000
 const lookAgainMs = 50
 const partitionCount = 2
@@ -33,9 +33,9 @@ interface CountersRun {
   readonly shape: CountersShape
   readonly faults: FaultSchedule
   readonly histories: readonly CounterHistory[]
-  /** The newest work of each node. */
+  /** The workload of each node's latest incarnation. */
   readonly works: Map<string, CounterWork>
-  /** Counts of what operators did. */
+  /** Counters of operator actions. */
   readonly counts: Map<string, number>
   isOver: boolean
 }
@@ -112,7 +112,7 @@ function prepare(
   return run
 }
 
-/** A shape in which compaction follows closely and tombstones are removed soon. */
+/** Draws a configuration in which compaction runs often and tombstones expire quickly. */
 function compactingShape(random: Random): CountersShape {
   const shape = clusterShape(random)
   return {
@@ -133,7 +133,7 @@ async function live(run: CountersRun): Promise<readonly Violation[]> {
   await cluster.format()
   for (const node of cluster.nodes) cluster.start(node)
   const client = newClient(cluster)
-  if (!(await isTopicMade(run, client))) return [late('the topic is not there')]
+  if (!(await isTopicMade(run, client))) return [late('the topic has not been created')]
   const operators = operatorWorks(
     {
       cluster,
@@ -145,7 +145,7 @@ async function live(run: CountersRun): Promise<readonly Violation[]> {
     client,
   )
   const operating = Promise.all(operators.map(async (work) => work.run(cluster.clock)))
-  operating.catch(() => undefined) // awaited when the faults are over
+  operating.catch(() => undefined) // Awaited after the faults have ended.
   cluster.network.resetChance = shape.resetChance
   cluster.slowDisks(shape.diskSlowness)
   await faults.run()
@@ -159,13 +159,13 @@ async function live(run: CountersRun): Promise<readonly Violation[]> {
   const violations: Violation[] = []
   for (const [partition, history] of histories.entries()) {
     const newest = await lastChange(run, partition)
-    if (newest === undefined) return [late(`${counterTopic}-${partition} answers nobody`)]
+    if (newest === undefined) return [late(`no node responds for ${counterTopic}-${partition}`)]
     violations.push(...history.judge(newest))
   }
   return violations
 }
 
-/** Makes the topic, and tries until that succeeds; false when it does not in time. */
+/** Creates the topic, retrying until `startMsMax` has passed. Returns whether it succeeded. */
 async function isTopicMade(run: CountersRun, client: ClusterClient): Promise<boolean> {
   const { cluster } = run
   const endAtMs = cluster.scheduler.nowMs() + startMsMax
@@ -194,7 +194,7 @@ async function isCreated(client: ClusterClient, shape: CountersShape): Promise<b
   }
 }
 
-/** Changes a counter of the partition. Returns the id of the change, or undefined when no node answers in time. */
+/** Makes a final change to a counter of the partition. Returns its ID, or undefined if no node responds in time. */
 async function lastChange(
   { cluster, works }: CountersRun,
   partition: number,

@@ -1,6 +1,6 @@
 /**
- * One member of a consumer group, on a machine of its own that may be killed, held up or cut off. It
- * reads in one of the ways that the SDK has, and says of each record when it got it and when it was done.
+ * One member of a consumer group, on its own machine, which may be killed, paused or partitioned. It consumes through a
+ * randomly chosen API of the SDK, and reports when it received and when it finished each record.
  */
 import { Defect } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
@@ -18,7 +18,7 @@ import { type SimMachine } from '../sim-machine.ts'
 import { tapped, type TapOptions } from './group-tap.ts'
 import { weakened } from './weak-line.ts'
 
-/** The parts that all members of a group share. */
+/** State shared by all members of a group. */
 export interface MemberPlace {
   readonly cluster: SimCluster
   readonly group: string
@@ -28,11 +28,11 @@ export interface MemberPlace {
   readonly observe: (event: HistoryEvent) => void
   readonly highWatermarkOf: (topic: string, partition: number) => number
   readonly rebalanceTimeoutMs: number
-  /** Share of the requests that matter which its line fails (`weak-line.ts`). */
+  /** Fraction of the critical requests that fail (`flaky-transport.ts`). */
   readonly lineFaultChance: number
 }
 
-/** A record that was handed over. */
+/** A record that the SDK delivered to the member. */
 interface Handed extends MarkedRecord {
   readonly topic: string
   readonly partition: number
@@ -42,7 +42,7 @@ interface Handed extends MarkedRecord {
 const handlerErrorShare = 0.02
 const progressTriesMax = 5
 
-/** One life of a member. */
+/** One incarnation of a member. */
 export class GroupMember {
   readonly name: string
   readonly machine: SimMachine
@@ -51,15 +51,15 @@ export class GroupMember {
   readonly #clock: Clock
   readonly #client: ClusterClient
   readonly #consumer: GroupConsumer
-  /** How long it takes for a record at most, in ms. */
+  /** Maximum processing time per record, in ms. */
   readonly #workMsMax: number
   readonly #commitIntervalMs: number
-  /** Partitions that it got and has seen no record of since. */
+  /** Partitions from which the member has received no record since they were assigned. */
   readonly #fresh = new Set<string>()
   #isClosed = false
   #isHanging = false
 
-  /** With an `instanceId` it takes over what the member before it had. */
+  /** With an `instanceId`, the member is static and takes over the assignment of its predecessor (KIP-345). */
   constructor(
     place: MemberPlace,
     who: { readonly name: string; readonly random: Random; readonly instanceId?: string },
@@ -97,7 +97,7 @@ export class GroupMember {
     })
   }
 
-  /** Reads until it is closed. */
+  /** Consumes until the member leaves. */
   async run(): Promise<void> {
     const read = this.#wayToRead()
     while (!this.#isClosed) {
@@ -111,13 +111,16 @@ export class GroupMember {
     }
   }
 
-  /** Hangs, as a program in a deadlock: it finishes no record more, while its heartbeats and commits go on. */
+  /** Simulates a deadlocked application: it finishes no more records, but heartbeats and commits continue. */
   async hang(): Promise<void> {
     this.#isHanging = true
     await sleep(this.#clock, 3 * this.#commitIntervalMs)
   }
 
-  /** Asks where the group is; the rules hear the answer. A broken connection may be silent for longer than one call waits. */
+  /**
+   * Fetches the group's offsets, so that the checker sees the response. It retries, because a broken connection may
+   * stay silent for longer than one call's timeout.
+   */
   async askProgress(): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {
@@ -130,7 +133,7 @@ export class GroupMember {
     }
   }
 
-  /** Leaves the group in an orderly way. */
+  /** Leaves the group gracefully. */
   async leave(): Promise<void> {
     this.#isClosed = true
     await this.#consumer.close()
@@ -185,7 +188,7 @@ export class GroupMember {
     if (this.#isHanging) await new Promise(() => undefined)
   }
 
-  /** Records of one partition in their order. */
+  /** Records a poll. The records are from one partition and in order. */
   #got(records: readonly Handed[]): void {
     const [first] = records
     if (first === undefined) return

@@ -1,4 +1,4 @@
-/** Listens to what a member and its coordinator say to each other, and tells the rules. */
+/** Records the traffic between a group member and its coordinator as events for the group checker. */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { joiningEpoch, type TopicPartitionList } from '../../core/api/consumer-groups.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -13,13 +13,13 @@ export interface TapOptions {
   readonly member: string
   readonly clock: Clock
   readonly record: (event: GroupEvent) => void
-  /** The name of a partition that the group reads. */
+  /** Returns the name of a partition that the group consumes. */
   readonly nameOf: (topicId: string, partition: number) => PartitionName
-  /** All that the group reads. */
+  /** All partitions that the group consumes. */
   readonly partitions: readonly PartitionName[]
 }
 
-/** The same transport, but each request and answer of the group is recorded for the rules. */
+/** Wraps a transport, so that heartbeats, commits and offset fetches are recorded. */
 export function tapped(transport: Transport, options: TapOptions): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     const askedAtMs = options.clock.nowMs()

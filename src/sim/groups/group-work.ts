@@ -1,7 +1,7 @@
 /**
- * Consumer groups that share the workload's topics while everything else happens. Each place in a group
- * has one member after the other: it joins, stalls or is cut off now and then, leaves or is killed. When
- * the faults are over the last ones stay and read everything to its end.
+ * The workload of the `groups` scenario: consumer groups that read the base workload's topics. Each slot in a group is
+ * filled by a succession of members, which join, are sometimes paused or partitioned, and then leave or are killed.
+ * When the faults have ended, the last members stay and read every partition to its end.
  */
 import { type Random } from '../../base/random.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
@@ -14,23 +14,22 @@ import { topicsOf, type WorkloadPlace } from '../cluster/start-workload.ts'
 import { GroupMember, type MemberPlace } from './group-member.ts'
 import { lateMsMax } from './weak-line.ts'
 
-/** The groups of one seed. */
+/** The configuration of a seed's groups. */
 export interface GroupPlan {
   readonly groupCount: number
-  /** Places in each group. */
+  /** Number of slots in each group. */
   readonly memberCount: number
   readonly terms: GroupTerms
-  /** Some members are static: who comes next in their place takes over. */
+  /** Whether some members are static, so that the next member in the slot takes over their assignment. */
   readonly hasStaticMembers: boolean
-  /** How long a member stays at most, in ms. */
+  /** Maximum time until a member's next fault, in ms. */
   readonly stayMsMax: number
-  /** Share of the requests that matter which the members' lines fail. */
+  /** Fraction of the critical requests that the members' transports fail. */
   readonly lineFaultChance: number
 }
 
 type MemberEnd = 'leave' | 'kill' | 'stall' | 'cut'
 
-/** All groups of one seed. */
 export class GroupWork implements Guests {
   readonly topics = []
   readonly #place: WorkloadPlace
@@ -86,9 +85,8 @@ export class GroupWork implements Guests {
   }
 }
 
-/** One group. */
+/** Drives the members of one group, and checks their history. */
 class WorkingGroup {
-  /** Counts of the members' work, by name. */
   readonly counts = new Map<string, number>()
   readonly #rules: GroupRules
   readonly #partitions: readonly PartitionName[]
@@ -98,7 +96,7 @@ class WorkingGroup {
   readonly #clock: Clock
   readonly #failed: (cause: unknown) => void
   readonly #last: GroupMember[] = []
-  /** The machine of each member. */
+  /** The host name of each member. */
   readonly #hosts = new Map<string, string>()
   #failure: { readonly cause: unknown } | undefined
   #isFinishing = false
@@ -147,7 +145,7 @@ class WorkingGroup {
     }
   }
 
-  /** Members come and go until `finish`; then one stays in each place. */
+  /** Replaces members until `finish` is called. After that, one member stays in each slot. */
   async run(): Promise<void> {
     const places = Array.from({ length: this.#plan.memberCount }, async (_, index) =>
       this.#fill(index),
@@ -159,18 +157,18 @@ class WorkingGroup {
     this.#isFinishing = true
   }
 
-  /** Where the group is not at the end of a partition. */
+  /** Describes a partition that the group has not committed to its end. */
   missing(endOf: (partition: PartitionName) => number): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
     const { group } = this.#place
-    if (this.#last.length < this.#plan.memberCount) return `members of ${group} still come and go`
+    if (this.#last.length < this.#plan.memberCount) return `members of ${group} are still being replaced`
     const behind = this.#partitions.find((name) => this.#rules.committedTo(name) < endOf(name))
     if (behind === undefined) return undefined
     return `${group} is at ${this.#rules.committedTo(behind)} of ${endOf(behind)} in ${behind}`
   }
 
   async close(): Promise<readonly Violation[]> {
-    // A commit that is still on its way to the coordinator must not change where the group is.
+    // Waits for delayed commits, which must not change the group's offsets.
     await sleep(this.#clock, lateMsMax)
     await this.#last[0]?.askProgress()
     await Promise.all(this.#last.map(async (member) => member.leave()))
@@ -178,7 +176,7 @@ class WorkingGroup {
     return this.#rules.finish((member) => brokenAtMs.get(this.#hosts.get(member) ?? '') ?? [])
   }
 
-  /** One place in the group. */
+  /** Runs a succession of members in one slot. */
   async #fill(place: number): Promise<void> {
     const random = this.#random.fork(`place-${place}`)
     const isStatic = this.#plan.hasStaticMembers && random.chance(0.5)
@@ -201,7 +199,10 @@ class WorkingGroup {
     }
   }
 
-  /** The member lives for a while; false when it is gone, or stays for good. */
+  /**
+   * Lets the member run for a while, then injects a fault. Returns false if the member is gone or the faults have
+   * ended.
+   */
   async #stays(member: GroupMember, random: Random): Promise<boolean> {
     await sleep(this.#clock, random.next() * this.#plan.stayMsMax)
     if (this.#isFinishing) return false
@@ -218,7 +219,7 @@ class WorkingGroup {
         return false
       case 'stall':
       case 'cut': {
-        // Often longer than a session.
+        // Often longer than the session timeout.
         const ms = random.next() * 2 * this.#plan.terms.sessionTimeoutMs
         await holdUp(this.#place.cluster, member.machine, { how: ending, ms })
         return true

@@ -1,6 +1,6 @@
 /**
- * One seed of consumer groups: the cluster scenario, and groups whose members come and go. Coordinators
- * fail over, nodes restart one after the other; in the end each group has read every partition.
+ * Runs one seed of the `groups` scenario: the cluster scenario plus consumer groups whose members join and leave.
+ * Coordinators fail over and nodes go through rolling restarts. At the end, each group must have read every partition.
  */
 import { type Random } from '../../base/random.ts'
 import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
@@ -12,14 +12,13 @@ interface GroupsShape extends ClusterShape {
   readonly groups: GroupPlan
 }
 
-/** The groups scenario. */
 export const runGroupsSeed = clusterScenario({
   name: 'groups',
   shapeOf: groupsShape,
   guests: (place, shape) => new GroupWork(place, shape.groups),
 })
 
-/** Sessions are short, so that they end while a seed runs. Every record stays, so that none may be passed over. */
+/** Sessions are short, so that they expire during a run. No record is deleted, so that none may be skipped. */
 function groupsShape(random: Random): GroupsShape {
   const shape = keepingShape(random)
   const own = random.fork('groups')
@@ -35,7 +34,7 @@ function groupsShape(random: Random): GroupsShape {
       'offsets.retention.check.interval.ms': String(100 + own.below(500)),
       ...(offsetsExpire && { 'offsets.retention.minutes': '1' }),
     },
-    // Clocks differ by more than the retention, so that offsets look old to the next coordinator.
+    // Clock skew exceeds the offset retention, so that offsets look expired to the next coordinator.
     ...(offsetsExpire && { wallSkewMsMax: 1_000_000 }),
     partitionCounts: own.chance(0.3) ? [2, 3] : [1 + own.below(6)],
     faultKinds: own.chance(0.5) ? [...shape.faultKinds, 'rolling-restart'] : shape.faultKinds,
@@ -44,7 +43,7 @@ function groupsShape(random: Random): GroupsShape {
       memberCount: 1 + own.below(4),
       hasStaticMembers: own.chance(0.3),
       stayMsMax: 500 + own.below(4000),
-      // Members are told to let go within a second, and take up to twelve more.
+      // Members are told to revoke within one second, and may take up to twelve more.
       terms: { sessionTimeoutMs, comeBackMs, offsetsExpire, rebalanceTimeoutMs: 13_000 },
       lineFaultChance: [0, 0.2, 0.5][own.below(3)] ?? 0,
     },

@@ -1,8 +1,11 @@
 /**
- * The line between a member of a group and the brokers, where faults strike the few requests that matter: the
- * coordinator does what it is asked, and its answer gets lost; or a commit arrives long after the member has
- * sent it again; or a report of what it owns arrives just when a newer one was answered. `SimNetwork` has all that,
- * but seldom around just these requests.
+ * A transport between a group member and the brokers that injects faults into the few critical requests:
+ *
+ * - The coordinator applies a heartbeat, but the response is lost.
+ * - A commit arrives long after the member has retried it.
+ * - A heartbeat that reports owned partitions arrives just after the response to a newer heartbeat.
+ *
+ * `SimNetwork` can cause all of these, but rarely hits exactly these requests.
  */
 import { type ApiName } from '../../core/api/apis.ts'
 import {
@@ -16,18 +19,16 @@ import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Transport } from '../../engine/ports/transport.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 
-/** How much later than it was sent a commit arrives at most, in ms. */
+/** Maximum delay of a commit, in ms. */
 export const lateMsMax = 1500
 
-/** The faults of one line. */
 export interface WeakLineOptions {
   readonly clock: Clock
   readonly random: Random
-  /** Share of the commits and reports, and of the answers with news for the member, that are struck. */
+  /** Probability of a fault for each commit, each report of owned partitions, and each response with an assignment. */
   readonly faultChance: number
 }
 
-/** The same transport over a weak line. */
 export function weakened(transport: Transport, options: WeakLineOptions): Transport {
   const { clock, random, faultChance } = options
   const heldReports: (() => void)[] = []
@@ -38,16 +39,16 @@ export function weakened(transport: Transport, options: WeakLineOptions): Transp
     }
     if (tellsOwned(api, request) && random.chance(faultChance)) {
       heldReports.push(sendLate)
-      throw new TransportFault('disconnected', 'the report is held up')
+      throw new TransportFault('disconnected', 'the heartbeat is delayed')
     }
     if (api === 'commit-offsets' && random.chance(faultChance)) {
       clock.after(random.next() * lateMsMax, sendLate)
-      throw new TransportFault('disconnected', 'the commit is held up')
+      throw new TransportFault('disconnected', 'the commit is delayed')
     }
     const outcome = await channel.request(api, request, how)
     if (hasNews(api, outcome) && random.chance(0.5)) heldReports.shift()?.()
     if (hasNews(api, outcome) && random.chance(faultChance))
-      throw new TransportFault('disconnected', 'the answer is lost')
+      throw new TransportFault('disconnected', 'the response is lost')
     return outcome
   })
 }
@@ -57,7 +58,7 @@ function tellsOwned(api: ApiName, request: unknown): boolean {
   return (request as ConsumerGroupHeartbeatRequest).owned !== undefined
 }
 
-/** Whether the answer tells a member which partitions it may have. */
+/** Whether the response carries an assignment. */
 function hasNews(api: ApiName, outcome: Outcome<unknown>): boolean {
   if (api !== 'consumer-group-heartbeat' || !outcome.ok) return false
   return (outcome.value as ConsumerGroupHeartbeatResponse).assignment !== undefined

@@ -1,8 +1,8 @@
 /**
- * Sends records for later to a cluster that is being broken: by time of day and by delay, alone and in transactions
- * that commit or abort. Some are cancelled or hurried, and some become dead letters because their topic takes only
- * small records for a while. When the faults are over the dead letters are retried, and everything that has to
- * arrive must have arrived, and no replica's index may have anything left.
+ * The workload of the `later` scenario. It sends scheduled records with absolute times and with delays, both outside
+ * transactions and in transactions that commit or abort. Some records are cancelled or delivered early on request, and
+ * some are dead-lettered because their topic temporarily accepts only small records. After the faults, the dead letters
+ * are retried. Every expected record must then be delivered, and every replica's index must be empty.
  */
 import { textOf } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
@@ -21,22 +21,22 @@ import { type WorkTopic } from '../cluster/workload.ts'
 import { expected } from '../transactions/writer.ts'
 import { leftInIndexes } from './left-in-indexes.ts'
 
-/** The records for later of one seed. */
+/** The configuration of a seed's scheduled records. */
 export interface LaterPlan {
   readonly jobs: WorkTopic
   readonly hasTransactions: boolean
   readonly hasDeaths: boolean
-  /** The longest wait of a record, and the longest pause between two sends, in ms. */
+  /** Maximum delay of a record, and maximum pause between two sends, in ms. */
   readonly waitMsMax: number
   readonly pauseMsMax: number
-  /** Present when `__scheduled` is compacted all the time: how long its tombstones stay, in ms. */
+  /** If set, `__scheduled` is compacted continuously, with this `delete.retention.ms`. */
   readonly tombstoneMs?: number
   readonly judged: TimesJudged
 }
 
 const lookAgainMs = 50
 const producerOptions = { deliveryTimeoutMs: 4000, requestTimeoutMs: 1000 }
-/** Makes a record larger than its topic takes at times. */
+/** Makes a record exceed the topic's size limit while that limit is low. */
 const padding = ' '.repeat(1500)
 
 export class LaterWork implements Guests {
@@ -48,7 +48,7 @@ export class LaterWork implements Guests {
   readonly #wallMs: () => number
   readonly #works: SideWork[] = []
   readonly #pending = new Set<Promise<unknown>>()
-  /** Acknowledged records that nobody has cancelled or hurried, the newest last. */
+  /** Acknowledged records that have not been cancelled or delivered on request, newest last. */
   readonly #waiting: { readonly scheduleId: string; readonly facts: LaterFacts }[] = []
   readonly #readTo = new Map<number, number>()
   readonly #stopReading = new AbortController()
@@ -97,7 +97,7 @@ export class LaterWork implements Guests {
     const { jobs } = this.#plan
     for (let partition = 0; partition < jobs.partitionCount; partition++) {
       const end = this.#place.watch.highWatermarkOf(jobs.name, partition)
-      if ((this.#readTo.get(partition) ?? 0) < end) return `${jobs.name} is not read to its end`
+      if ((this.#readTo.get(partition) ?? 0) < end) return `${jobs.name} has not been read to its end`
     }
     return this.#missing ?? leftInIndexes(this.#place.cluster)
   }
@@ -114,7 +114,7 @@ export class LaterWork implements Guests {
   }
 
   counts(): Readonly<Record<string, number>> {
-    return { 'arrived later': this.#rules.arrivedCount() }
+    return { 'scheduled delivered': this.#rules.arrivedCount() }
   }
 
   async #sendSome(producer: Producer, random: Random): Promise<void> {
@@ -127,7 +127,7 @@ export class LaterWork implements Guests {
         },
         (cause: unknown) => {
           expected(cause)
-          if (isRefused(cause)) Object.assign(facts, { fate: 'gone', why: 'it was refused' })
+          if (isRefused(cause)) Object.assign(facts, { fate: 'gone', why: 'it was rejected' })
         },
       )
       this.#spawn(noted)
@@ -144,7 +144,7 @@ export class LaterWork implements Guests {
     const name = `record-${this.#sentCount++}`
     const partition = random.below(jobs.partitionCount)
     const kind = random.chance(0.5) ? 'at' : 'delay'
-    // Many records share a time of day, so that their order says something.
+    // Rounds the time, so that many records share one and the order check is meaningful.
     const deliverAtMs = Math.ceil((this.#wallMs() + random.below(waitMsMax)) / 100) * 100
     const delayMs = kind === 'at' ? deliverAtMs - this.#wallMs() : random.below(waitMsMax)
     const line = kind === 'at' && !hasDeaths ? String(partition) : undefined
@@ -163,7 +163,7 @@ export class LaterWork implements Guests {
 
   async #transact(producer: Producer, random: Random): Promise<void> {
     const all: LaterFacts[] = []
-    const abort = new SluiceError('CANCELLED', 'the transaction is to abort')
+    const abort = new SluiceError('CANCELLED', 'planned abort')
     try {
       await producer.transaction(async (transaction) => {
         for (let left = 1 + random.below(3); left > 0; left--) {
@@ -171,22 +171,22 @@ export class LaterWork implements Guests {
           all.push(facts)
           facts.line = undefined
           await sent
-          // It is due when its transaction has ended, however late that is.
+          // The record is not due before its transaction has ended, however long that takes.
           facts.latestMs = Infinity
           await sleep(this.#place.cluster.clock, random.below(300))
         }
         if (random.chance(0.4)) throw abort
       })
       for (const facts of all) facts.fate = 'kept'
-      this.#place.count('committed for later')
+      this.#place.count('scheduled commits')
     } catch (cause) {
       if (cause !== abort) throw cause
       for (const facts of all) Object.assign(facts, { fate: 'gone', why: 'it was aborted' })
-      this.#place.count('aborted for later')
+      this.#place.count('scheduled aborts')
     }
   }
 
-  /** Cancels or hurries one of the newest records, many of which are just about to be due. */
+  /** Cancels one of the newest records, or requests its immediate delivery. Many of them are about to become due. */
   async #change(random: Random): Promise<void> {
     const [chosen] = this.#waiting.splice(-1 - random.below(8), 1)
     if (chosen === undefined) return
@@ -244,7 +244,7 @@ export class LaterWork implements Guests {
 
   async #bringToEnd(works: readonly Promise<unknown>[]): Promise<void> {
     await Promise.all(works)
-    this.#missing = 'the cluster does not say what waits'
+    this.#missing = 'the cluster has not reported its pending records'
     for (let isOver = false; !isOver;) {
       await sleep(this.#place.cluster.clock, 4 * lookAgainMs)
       isOver = (await this.#isOver().catch(expected)) === true
@@ -252,7 +252,7 @@ export class LaterWork implements Guests {
     this.#missing = undefined
   }
 
-  /** Retries the dead letters, and looks whether anything is left. */
+  /** Retries the dead letters, and returns true if no work is left. */
   async #isOver(): Promise<boolean> {
     const { admin } = this.#client
     const { name } = this.#plan.jobs
@@ -268,7 +268,7 @@ export class LaterWork implements Guests {
     }
     const awaited = this.#rules.awaited()
     const [left] = await admin.scheduled.counts()
-    this.#missing = awaited === undefined ? JSON.stringify(left) : `${awaited} has not arrived`
+    this.#missing = awaited === undefined ? JSON.stringify(left) : `${awaited} has not been delivered`
     return awaited === undefined && left === undefined && this.#pending.size === 1
   }
 

@@ -1,4 +1,7 @@
-/** Looks into the indexes of `__scheduled` on the disks. A follower's wrong index shows to clients only if it leads in time. */
+/**
+ * Inspects the on-disk indexes of `__scheduled` for leftover rows. Clients cannot detect a wrong index on a follower
+ * unless that follower happens to become leader.
+ */
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { keyTypes } from '../../core/schedule/records.ts'
 import { indexFolder } from '../../engine/schedule/schedule-replica.ts'
@@ -6,7 +9,7 @@ import { type SimCluster } from '../sim-cluster.ts'
 
 const waitingKinds = ['entry', 'held', 'lane'] as const
 
-/** Names an index that has rows of waiting records; undefined when none has. */
+/** Describes an index that still has rows for pending records. Returns undefined if there is none. */
 export function leftInIndexes(cluster: SimCluster): string | undefined {
   for (const node of cluster.nodes)
     for (const { topicName, partition, log } of cluster.partsOf(node)?.hosted() ?? []) {
@@ -17,7 +20,7 @@ export function leftInIndexes(cluster: SimCluster): string | undefined {
       const kind = waitingKinds.find((each) =>
         rows.some(({ entry }) => entry.key[0] === keyTypes[each]),
       )
-      if (kind !== undefined) return `${path} of ${node.host} still has a row of the kind ${kind}`
+      if (kind !== undefined) return `${path} on ${node.host} still has a row of kind ${kind}`
     }
   return undefined
 }

@@ -1,4 +1,7 @@
-/** One seed of records for later: the faults of the cluster scenario while they are sent, cancelled, refused and retried. */
+/**
+ * Runs one seed of the `later` scenario, which tests scheduled records: they are sent, cancelled, dead-lettered and
+ * retried under the faults of the cluster scenario.
+ */
 import { type Random } from '../../base/random.ts'
 import { type TimesJudged } from '../checker/later-rules.ts'
 import { keepingShape, type ClusterShape, type FaultKind } from '../cluster/cluster-shape.ts'
@@ -9,14 +12,13 @@ interface LaterShape extends ClusterShape {
   readonly later: LaterPlan
 }
 
-/** The scenario of records for later. */
 export const runLaterSeed = clusterScenario({
   name: 'later',
   shapeOf: laterShape,
   guests: (place, shape) => new LaterWork(place, shape.later),
 })
 
-/** Faults after which every node still has the clocks that it had. */
+/** Faults that restart no node, so that every node keeps its monotonic clock. */
 const keepClocks: readonly FaultKind[] = ['isolate', 'cut-one-way', 'pause', 'reset', 'slow-disk']
 
 function laterShape(random: Random): LaterShape {
@@ -48,7 +50,7 @@ function laterShape(random: Random): LaterShape {
   }
 }
 
-/** Nothing fails, and disks and wires are fast: records have to be on time. Clocks may jump all the same. */
+/** Disables faults and makes disks and links fast, so that records must be on time. Clocks may still jump. */
 function calmShape(drawn: ClusterShape): ClusterShape {
   const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = { ...drawn }
   delete shape.rot
@@ -70,9 +72,9 @@ function timesJudged(
 ): TimesJudged {
   const both = ['at', 'delay'] as const
   const jumps = clockPauseMs !== undefined
-  // A node that starts has only its clock to go by.
+  // A restarted node has only its wall clock to rely on.
   const isTrue = !isSkewed && (!jumps || faultKinds.every((kind) => keepClocks.includes(kind)))
-  // While a clock is set back, the time of day has not come.
+  // While a clock is set back, an absolute due time has not been reached.
   const late = jumps ? (['delay'] as const) : both
   return { early: isTrue ? both : [], late: isCalm ? late : [] }
 }

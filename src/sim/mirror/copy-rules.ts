@@ -1,9 +1,10 @@
 /**
- * Judges the replicas of a copy against the source's log.
+ * Checks the replicas of a mirror partition against the source's log.
  *
- * - M1 a replica holds a beginning of one history of the source, byte for byte but for the leader epoch, and lacks only what was
- *   compacted or deleted there. Unless its partition has stopped, that is the present history, and all of it.
- * - M2 after a promotion no replica knows a producer of the source, or has an open transaction of one.
+ * - M1: a replica holds a prefix of one of the source's histories, byte for byte except for the leader epoch. It lacks
+ *   only what the source compacted or deleted. Unless mirroring of the partition has stopped, it holds all of the
+ *   current history.
+ * - M2: after a promotion, no replica has producer state or an open transaction from the source.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import {
@@ -19,10 +20,10 @@ import { type SimCluster } from '../sim-cluster.ts'
 import { type SourceBatch, type SourceLog } from './source-log.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 
-/** From here on a batch is as it was at the source; before it stand its offset, its length and the leader epoch. */
+/** A batch must match the source from this byte on. The earlier bytes are its offset, length and leader epoch. */
 const sameFrom = 16
 
-/** The replicas of a partition on the nodes that run. */
+/** Returns the replicas of a partition on the running nodes. */
 export function replicasOf(
   cluster: SimCluster,
   topic: string,
@@ -33,7 +34,10 @@ export function replicasOf(
     .filter((hosted) => hosted.topicName === topic && hosted.partition === partition)
 }
 
-/** M1. `endOffset`: where the copy ends. `isWhole`: it is to have all that the source has. */
+/**
+ * Checks M1. `endOffset` is where the mirror partition ends. With `isComplete`, it must have all of the source's
+ * records.
+ */
 export async function judgeCopy(
   { log, topicName, partition }: HostedPartition,
   source: SourceLog,
@@ -68,7 +72,7 @@ export async function judgeCopy(
   )
 }
 
-/** M2, before anybody has written to the promoted partition. */
+/** Checks M2. Call it before any client writes to the promoted partition. */
 export function judgeProducers({
   producers,
   topicName,
@@ -79,7 +83,7 @@ export function judgeProducers({
   )
   return ids.length === 0
     ? []
-    : [{ rule: 'M2', message: `${topicName}-${partition} knows the producers ${ids.join()}` }]
+    : [{ rule: 'M2', message: `${topicName}-${partition} has state for producers ${ids.join()}` }]
 }
 
 function differenceOf(
@@ -91,12 +95,12 @@ function differenceOf(
   for (const { base, next, bytes, isCompacted } of history) {
     const copy = batches[index]
     const isThere = copy !== undefined && baseOffset(copy, 0) === base
-    if (isThere && !isSame(copy, bytes)) return `has another batch at ${base}`
+    if (isThere && !isSame(copy, bytes)) return `has a different batch at ${base}`
     if (isThere) index += 1
     else if (!isCompacted && next > from && base < endOffset) return `lacks the batch at ${base}`
   }
   const more = batches[index]
-  return more && `has a batch at ${baseOffset(more, 0)} that the source has not`
+  return more && `has a batch at ${baseOffset(more, 0)} that the source lacks`
 }
 
 function isSame(copy: Uint8Array, original: Uint8Array): boolean {
@@ -104,8 +108,8 @@ function isSame(copy: Uint8Array, original: Uint8Array): boolean {
 }
 
 /**
- * Reads all replicas of a topic to their ends; true when one of them turns out to be damaged. An ordinary read proves
- * headers alone, and leaves a flipped bit in a record to the consumer's checksum.
+ * Reads all replicas of a topic with full checksum verification, and returns true if one is corrupt. An ordinary read
+ * verifies only batch headers, and leaves a flipped bit in a record for the consumer's checksum to find.
  */
 export async function hasFoundRot(
   cluster: Parameters<typeof replicasOf>[0],

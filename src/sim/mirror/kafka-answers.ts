@@ -1,4 +1,7 @@
-/** How a broker of the simulated Kafka cluster answers the requests that a mirror sends, byte for byte. */
+/**
+ * The request handlers of the simulated Kafka brokers. They decode and encode the real wire protocol, for the APIs that
+ * a mirror uses.
+ */
 import { present } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type Address } from '../../core/client/address.ts'
@@ -30,7 +33,7 @@ import { type SourceLog } from './source-log.ts'
 
 export interface SimTopic {
   readonly id: string
-  /** The topic's own settings. */
+  /** The topic's configuration overrides. */
   configs: Readonly<Record<string, string>>
   readonly logs: SourceLog[]
 }
@@ -41,9 +44,9 @@ export interface KafkaState {
   readonly brokerIds: readonly number[]
   readonly addressOf: (brokerId: number) => Address
   readonly topics: ReadonlyMap<string, SimTopic>
-  /** By group, then by `TOPIC-PARTITION`. `unstable`: a transaction is about to change the offset. */
+  /** Committed offsets by group, then by `TOPIC-PARTITION`. `unstable` means that a transactional commit is pending. */
   readonly groups: ReadonlyMap<string, ReadonlyMap<string, number | 'unstable'>>
-  /** The names of those of `groups` that are share groups. */
+  /** The names in `groups` that are share groups. */
   readonly shareGroups: ReadonlySet<string>
   /** The metadata of each group's commits. Default: `of GROUP`. */
   readonly commitMetadata: ReadonlyMap<string, string>
@@ -53,10 +56,10 @@ export interface KafkaState {
   /** Whether the mirror lacks Describe on the cluster. */
   readonly isClusterDenied?: boolean
   readonly users: readonly string[]
-  /** Topics whose settings the mirror may not see. */
+  /** Topics whose configuration the mirror is not authorized to describe. */
   readonly deniedTopics: ReadonlySet<string>
   readonly partitionBytesMax: number
-  /** The records as they arrive. */
+  /** Returns the records as the client receives them, possibly corrupted. */
   readonly damaged: (records: Uint8Array) => Uint8Array
 }
 
@@ -68,12 +71,12 @@ interface SourceRequest {
 
 interface Served {
   readonly api: Api
-  /** The newest versions of Kafka 2.4 and of Kafka 4.3. */
+  /** The highest version that Kafka 2.4 and Kafka 4.3 support, in that order. */
   readonly newest: readonly [number, number]
   readonly answer: (request: never, asked: SourceRequest) => unknown
 }
 
-/** The answer to a frame; or for how many ms a fetch waits for records. */
+/** Returns the response to a request frame or, for a fetch that has to wait, the maximum wait in ms. */
 export function answerFrame(
   kafka: KafkaState,
   { frame, ...asked }: Omit<SourceRequest, 'kafka'> & { readonly frame: Uint8Array },
@@ -262,7 +265,7 @@ function fetch(
   return asked.mayWait && !hasNews ? request.maxWaitMs : { errorCode: 0, responses }
 }
 
-/** The log, or Kafka's number for why this broker does not answer for it. */
+/** Returns the partition's log if this broker leads it in the given epoch, and otherwise a Kafka error code. */
 function ledLog(
   { brokerId }: SourceRequest,
   topic: SimTopic | undefined,
@@ -293,7 +296,7 @@ function fetchOffsets(
   return { errorCode: 0, topics: committed(kafka, group) }
 }
 
-/** Each offset comes with an epoch of the source, as a consumer of Kafka commits it. */
+/** Each offset carries a leader epoch of the source, as it does when a Kafka consumer commits it. */
 function committed(
   kafka: KafkaState,
   group: string,

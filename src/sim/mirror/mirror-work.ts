@@ -1,12 +1,15 @@
 /**
- * An operator who moves in from a source that misbehaves, while the cluster fails too. The topic `switch` is promoted in the midst
- * of it. The topic `orders` is copied to the end, begun anew if it has stopped, and promoted then. Besides `copy-rules.ts`:
+ * The workload of the `mirror` scenario: an operator migrates from a faulty Kafka cluster while the Sluice cluster is
+ * also failing. The topic `switch` is promoted during the faults. The topic `orders` is mirrored to its end, restarted
+ * if mirroring has stopped, and then promoted. In addition to `mirror-checker.ts`, it checks:
  *
- * - M3 a partition stops only after a misdeed of the source, and always when records were dropped before they were sent.
- * - M4 after a promotion groups are where they were at the source, but not beyond the copy's end, also if they were rewound or deleted
- *   just before the command.
- * - M5 the records of a new producer follow those of the source.
- * - M6 a topic setting that changed just before the command has the source's value, unless the promotion reports that it did not compare.
+ * - M3: mirroring of a partition stops only after a source fault, and always if records were deleted before they were
+ *   fetched.
+ * - M4: after a promotion, each group has its offset from the source, capped at the mirror's end offset. This also
+ *   holds for offsets that were rewound or deleted just before the command.
+ * - M5: the records of a new producer follow those from the source.
+ * - M6: a topic setting that changed just before the command has the source's value, unless the promotion reports that
+ *   it did not compare settings.
  */
 import { type Random } from '../../base/random.ts'
 import { type MirroredTopicStatus } from '../../core/api/mirrors.ts'
@@ -23,7 +26,7 @@ import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
 import { type SourcePlan, SourceWork } from './source-work.ts'
 
 export interface MirrorPlan extends SourcePlan {
-  /** When the writers of `switch` stop, and whether it is promoted without waiting. */
+  /** When writes to `switch` stop, and whether it is promoted without waiting for the mirror to catch up. */
   readonly switchAfterMs: number
   readonly isNow: boolean
   readonly bytesPerSecondMax: number | undefined
@@ -113,7 +116,7 @@ export class MirrorWork implements Guests {
     const stopped = await this.#settled()
     if (stopped) await this.#restart()
     // The mirror is restarted with a long interval, so that only the promotion itself can see the last changes.
-    await this.#insist('the slow mirror', async () =>
+    await this.#insist('the restart with a long sync interval', async () =>
       mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 60_000, ...limit }),
     )
     await this.#sleep(1000)
@@ -123,7 +126,7 @@ export class MirrorWork implements Guests {
     this.#waitsFor = undefined
   }
 
-  /** The source lives and fails until the faults of the cluster are over. */
+  /** Drives writes and faults on the source until the cluster's faults have ended. */
   async #disturb(): Promise<void> {
     const [kafka, random] = [this.#kafka, this.#random]
     kafka.chances.reset = random.chance(0.5) ? 0.02 : 0
@@ -149,7 +152,9 @@ export class MirrorWork implements Guests {
     return (await this.#insist('the promotion of switch', promote)).topics[0]
   }
 
-  /** Waits until each partition of `orders` has caught up or stopped, and judges it; true when one has stopped. */
+  /**
+   * Waits until each partition of `orders` has caught up or stopped, and checks it. Returns true if one has stopped.
+   */
   async #settled(): Promise<boolean> {
     const work = this.#orders
     const { partitions } = await this.#insist('the end of orders', async () => {
@@ -167,7 +172,7 @@ export class MirrorWork implements Guests {
       const log = (work.replaced ?? work.topic).logs[partition]
       if (log === undefined) continue
       const isStopped = state === 'stopped'
-      if (isStopped) this.#place.count('stopped copies')
+      if (isStopped) this.#place.count('stopped mirrors')
       const isReplaced = work.replaced !== undefined
       if (isStopped ? !isReplaced && !work.mayStop.has(log) : isReplaced || work.mustStop.has(log))
         this.#broken('M3', `orders-${partition} is ${state} ${message}`)
@@ -189,7 +194,7 @@ export class MirrorWork implements Guests {
       'the restart',
       async () => idOf() !== before || this.#client.admin.mirrors.restart('orders'),
     )
-    await this.#until('the new copy', () => idOf() !== undefined && idOf() !== before)
+    await this.#until('the recreated mirror topic', () => idOf() !== undefined && idOf() !== before)
   }
 
   async #judgePromoted(work: SourceWork, status: MirroredTopicStatus | undefined): Promise<void> {
@@ -261,7 +266,7 @@ export class MirrorWork implements Guests {
     }
   }
 
-  /** Waits until all replicas of a topic run and end at the same offset. */
+  /** Waits until all replicas of a topic are online and have the same end offset. */
   async #replicated(topic: string, partitionCount: number): Promise<void> {
     const { cluster, watch, isStopping } = this.#place
     const isEven = (_: unknown, partition: number): boolean => {
@@ -273,7 +278,7 @@ export class MirrorWork implements Guests {
       )
       return isDone && replicas.length === replicas[0]?.state.registration()?.replicas.length
     }
-    // Bits may have flipped where nobody has read since. A read finds them, and that replica is built anew.
+    // Bits may have flipped in data that has not been read since. Reading it finds them, and the replica is rebuilt.
     do {
       await this.#until(
         `the replicas of ${topic}`,
@@ -282,7 +287,7 @@ export class MirrorWork implements Guests {
     } while (await hasFoundRot(cluster, topic, partitionCount))
   }
 
-  /** Tries until a call succeeds. */
+  /** Retries a call until it succeeds. */
   async #insist<T>(what: string, call: () => Promise<T>): Promise<T> {
     this.#waitsFor = what
     for (;;) {

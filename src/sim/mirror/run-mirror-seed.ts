@@ -1,4 +1,7 @@
-/** One seed of mirrors: the faults of the cluster scenario while topics of a Kafka cluster that misbehaves are copied and promoted. */
+/**
+ * Runs one seed of the `mirror` scenario: topics of a faulty Kafka cluster are mirrored and promoted under the faults
+ * of the cluster scenario.
+ */
 import { type Random } from '../../base/random.ts'
 import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
@@ -9,7 +12,6 @@ interface MirrorShape extends ClusterShape {
   readonly mirror: MirrorPlan
 }
 
-/** The mirror scenario. */
 export const runMirrorSeed = clusterScenario({
   name: 'mirror',
   shapeOf: mirrorShape,
@@ -27,7 +29,7 @@ function mirrorShape(random: Random): MirrorShape {
     producerCount: 0,
     mirror: {
       isOld,
-      // Without ids, a topic that was made again can look like the old one.
+      // Without topic IDs, a recreated topic can be indistinguishable from the old one.
       misdeeds: misdeeds.filter((misdeed) => own.chance(0.4) && !(isOld && misdeed === 'recreate')),
       pauseMsMax: 20 + own.below(150),
       switchAfterMs: own.below(shape.faultsMs),

@@ -1,6 +1,6 @@
 /**
- * A Kafka cluster as a mirror meets it, under one seed: brokers `kafka-1`, `kafka-2` that read and write the bytes of the protocol
- * (`kafka-answers.ts`), and lines to them that are slow, break, fall silent and flip bits.
+ * A simulated Kafka cluster that serves as a mirror's source. Its brokers `kafka-1` and `kafka-2` speak the real wire
+ * protocol (`kafka-handlers.ts`), over connections that can be slow, break, go silent and flip bits.
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
@@ -14,12 +14,12 @@ import { type Timeline } from '../timeline.ts'
 import { answerFrame, type KafkaState, type SimTopic } from './kafka-answers.ts'
 import { SourceLog } from './source-log.ts'
 
-/** The address to start a mirror with. */
+/** The bootstrap address for starting a mirror. */
 export const simKafkaAddress = 'kafka-1:9092,kafka-2:9092'
 
 export class SimKafka implements KafkaState {
   clusterId = 'the-source'
-  /** Kafka 2.4: topics have no ids, and a request asks for the offsets of one group. */
+  /** Emulates Kafka 2.4: topics have no IDs, and OffsetFetch handles one group per request. */
   isOld = false
   readonly brokerIds = [1, 2]
   readonly topics = new Map<string, SimTopic>()
@@ -31,15 +31,15 @@ export class SimKafka implements KafkaState {
   users: readonly string[] = []
   readonly deniedTopics = new Set<string>()
   isClusterDenied = false
-  /** Brokers that refuse connections, or take requests and never answer. */
+  /** Brokers that refuse connections (`down`), or that accept requests and never respond (`silent`). */
   readonly away = new Map<number, 'down' | 'silent'>()
-  /** How often an exchange ends with a broken connection, and how often with a flipped bit in its records. */
+  /** Probabilities that an exchange ends in a connection reset, and that a bit flips in its records. */
   readonly chances = { reset: 0, flip: 0 }
-  /** The most bytes of one partition in an answer, whatever is asked for. */
+  /** Maximum bytes per partition in a fetch response, regardless of the request. */
   partitionBytesMax = Infinity
   readonly #timeline: Timeline
   readonly #random: Random
-  /** Fetches that wait for records. */
+  /** Fetches that are waiting for records. */
   readonly #parked = new Set<() => void>()
 
   constructor(timeline: Timeline) {
@@ -51,7 +51,7 @@ export class SimKafka implements KafkaState {
     return { host: `kafka-${brokerId}`, port: 9092 }
   }
 
-  /** Makes a topic, in place of one with the same name. */
+  /** Creates a topic, replacing any topic of the same name. */
   create(name: string, partitionCount: number, configs: SimTopic['configs'] = {}): SimTopic {
     const topic = { id: simEntropy(this.#random).uuid(), configs, logs: [] }
     this.topics.set(name, topic)
@@ -77,11 +77,11 @@ export class SimKafka implements KafkaState {
     return records.with(62, (records[62] ?? 0) ^ 1)
   }
 
-  /** The port of one process. */
+  /** Returns the Kafka connection port of one process. */
   linesOf(process: SimProcess): KafkaLines {
     return {
       open: ({ host }) => this.#open(process, Number(host.replace('kafka-', ''))),
-      token: async () => Promise.reject(new TransportFault('refused', 'nobody gives out tokens')),
+      token: async () => Promise.reject(new TransportFault('refused', 'the simulator has no token endpoint')),
     }
   }
 
@@ -95,7 +95,7 @@ export class SimKafka implements KafkaState {
     const exchange: KafkaLine['exchange'] = async (request, silenceMsMax) => {
       if (fault !== undefined) throw fault
       const timer = process.after(silenceMsMax, () => {
-        fail('timeout', 'does not answer')
+        fail('timeout', 'does not respond')
       })
       return new Promise<Uint8Array>((resolve, reject) => {
         waiting = reject
@@ -142,7 +142,7 @@ export class SimKafka implements KafkaState {
     })
   }
 
-  /** Parked fetches are answered after all changes of this moment. */
+  /** Completes delayed fetches in a later event, so that they see all changes of the current one. */
   #wake(): void {
     if (this.#parked.size === 0) return
     const parked = this.#parked

@@ -1,4 +1,7 @@
-/** One partition of a simulated Kafka cluster: what it has now, what it ever had, and what it did that a copy must notice. */
+/**
+ * One partition of the simulated Kafka cluster. Besides its current log, it remembers deleted batches and histories
+ * that were lost in unclean elections, so that the checker can compare a mirror with any of them.
+ */
 import { concatBytes, utf8 } from '../../base/bytes.ts'
 import { epoch, offset } from '../../base/id.ts'
 import {
@@ -14,7 +17,7 @@ export interface SourceBatch {
   readonly base: number
   readonly next: number
   readonly bytes: Uint8Array
-  /** Compaction took it out: a copy may lack it. */
+  /** Compaction has removed the batch, so a mirror may lack it. */
   isCompacted: boolean
 }
 
@@ -23,7 +26,7 @@ export interface SourceWrite {
   readonly timestampMs: number
   readonly producer?: { readonly id: number; readonly epoch: number }
   readonly isTransactional?: boolean
-  /** Packs the records as gzip. */
+  /** Compresses the records with gzip. */
   readonly pack?: (plain: Uint8Array) => Uint8Array
 }
 
@@ -32,11 +35,11 @@ export class SourceLog {
   leaderEpoch = 0
   startOffset = 0
   endOffset = 0
-  /** All batches of the present history, those that are deleted too. */
+  /** All batches of the current history, including deleted ones. */
   history: SourceBatch[] = []
-  /** The histories that ended when a tail was lost. */
+  /** Earlier histories, each of which ended when an unclean election lost its tail. */
   readonly lostHistories: (readonly SourceBatch[])[] = []
-  /** No answer has had a record from this offset on. */
+  /** No fetch response has contained a record at or above this offset. */
   servedTo = 0
   #epochs = [{ epoch: 0, startOffset: 0 }]
   readonly #sequences = new Map<string, number>()
@@ -89,7 +92,7 @@ export class SourceLog {
     return batch
   }
 
-  /** Another broker leads. With `lostCount` it lacks so many of the last batches: the election was unclean. */
+  /** Elects a new leader. With `lostCount`, the election is unclean and loses that many batches from the tail. */
   elect(leaderId: number, lostCount = 0): void {
     const lost = this.history.slice(Math.max(0, this.history.length - lostCount))
     const [first] = lost.filter(({ base }) => base >= this.startOffset)
@@ -98,7 +101,7 @@ export class SourceLog {
       this.history = this.history.filter(({ base }) => base < first.base)
       this.endOffset = first.base
       this.servedTo = Math.min(this.servedTo, first.base)
-      // Compaction never takes a log's last batch. In the lost history it stays taken out: a copy of that one lacks it.
+      // Compaction never removes a log's last batch. It stays removed in the lost history, whose mirrors lack it.
       const last = this.history.pop()
       if (last !== undefined) this.history.push({ ...last, isCompacted: false })
     }
@@ -109,13 +112,16 @@ export class SourceLog {
     this.#changed()
   }
 
-  /** Retention, or a client, deletes the records before an offset. */
+  /** Deletes the records below an offset, as retention or DeleteRecords does. */
   dropTo(startOffset: number): void {
     this.startOffset = Math.max(this.startOffset, Math.min(startOffset, this.endOffset))
     this.#changed()
   }
 
-  /** As Kafka reads: from the batch that holds an offset on, with the last one cut off at `bytesMax` unless it is the first. */
+  /**
+   * Reads as Kafka does: starts with the batch that contains `from`, and truncates the last batch at `bytesMax` unless
+   * it is also the first.
+   */
   read(from: number, bytesMax: number): Uint8Array {
     const parts: Uint8Array[] = []
     let left = bytesMax
@@ -130,7 +136,7 @@ export class SourceLog {
     return concatBytes(parts)
   }
 
-  /** As Kafka answers OffsetForLeaderEpoch. */
+  /** Implements Kafka's OffsetForLeaderEpoch. */
   epochEnd(asked: number): { readonly leaderEpoch: number; readonly endOffset: number } {
     if (asked > this.leaderEpoch) return { leaderEpoch: -1, endOffset: -1 }
     const higher = this.#epochs.find((one) => one.epoch > asked)

@@ -1,10 +1,13 @@
-/** The life of the simulated source while it is copied: it is written to and read, and it misbehaves as its plan allows. */
+/**
+ * Drives one topic of the simulated Kafka source while it is mirrored: writes, transactions, commits, elections, and
+ * the faults that the seed allows.
+ */
 import { type Random } from '../../base/random.ts'
 import { type SimTopic } from './kafka-answers.ts'
 import { type SimKafka } from './sim-kafka.ts'
 import { type SourceLog } from './source-log.ts'
 
-/** Misdeeds after which a copy may, or must, stop. */
+/** Source faults after which mirroring may, or must, stop. */
 export const misdeeds = ['lose-tail', 'drop-early', 'recreate'] as const
 
 export interface SourcePlan {
@@ -17,22 +20,21 @@ export interface SourcePlace {
   readonly kafka: SimKafka
   readonly random: Random
   readonly wallMs: () => number
-  /** How far the copy of a partition is committed. */
+  /** Returns the high watermark of a mirror partition. */
   readonly copiedTo: (topic: string, partition: number) => number
   readonly count: (name: string) => void
 }
 
-/** The first ids that the brokers of the copy give out, too. */
+/** Chosen to collide with the first producer IDs that the target cluster allocates. */
 const idempotentIds = [0, 1, 1000, 2000]
 const transactionalId = 2
 
-/** The source's side of one topic. */
 export class SourceWork {
   readonly name: string
-  /** Logs whose copy may have stopped, and those whose copy must have. */
+  /** Logs whose mirroring may have stopped, and logs whose mirroring must have stopped. */
   readonly mayStop = new Set<SourceLog>()
   readonly mustStop = new Set<SourceLog>()
-  /** The topic as the mirror met it, if it was made again since. */
+  /** The topic that the mirror first saw, if the topic has been recreated since. */
   replaced: SimTopic | undefined
   topic: SimTopic
   readonly #place: SourcePlace
@@ -51,7 +53,7 @@ export class SourceWork {
       if (place.random.chance(0.3)) log.dropTo(place.random.below(80))
   }
 
-  /** One thing happens. */
+  /** Performs one random action. */
   step(): void {
     const { kafka, random, copiedTo } = this.#place
     const { log, partition } = this.#pick()
@@ -67,7 +69,7 @@ export class SourceWork {
     else if (draw >= 97) this.#misbehave(log)
   }
 
-  /** Changes everything but the records. It may run while the topic is being promoted. */
+  /** Changes the topic's configuration and committed offsets, but not its records. It may run during a promotion. */
   changeLate(): void {
     const { kafka, random, count } = this.#place
     count('late changes')
@@ -89,7 +91,7 @@ export class SourceWork {
     this.#open.clear()
   }
 
-  /** Aborts whatever is open, also where a marker was lost with a tail. */
+  /** Writes an abort marker to every partition, including those that lost a marker in an unclean election. */
   endAll(): void {
     for (const log of this.topic.logs) this.#open.add(log)
     this.endTransaction(false)
@@ -116,7 +118,7 @@ export class SourceWork {
     } else if (draw === 1)
       log.write({ ...write, producer: { id: idempotentIds[random.below(4)] ?? 0, epoch: 0 } })
     else {
-      // Compaction leaves a gap, and never takes the last batch.
+      // Compaction leaves a gap, and never removes the last batch.
       if (draw === 2) log.write(write).isCompacted = true
       log.write(write)
     }

@@ -1,6 +1,7 @@
 /**
- * One member of a share group, on a machine of its own that may be killed, held up or cut off. A worker is the SDK's
- * `queue.run`. A plain member asks as Kafka's share consumers do: each fetch acknowledges the records of the one before.
+ * One member of a share group, on its own machine, which may be killed, paused or partitioned. A worker uses the SDK's
+ * `queue.run`. A plain member behaves like Kafka's share consumer: each fetch acknowledges the records of the previous
+ * one.
  */
 import { type NodeId, offset } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -16,7 +17,7 @@ import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
 import { offsetsIn, type QueueTap, tappedShares } from './queue-tap.ts'
 
-/** The parts that all members of a group share. */
+/** State shared by all members of a group. */
 export interface QueuePlace extends Pick<QueueTap, 'faultChance' | 'record' | 'nameOf'> {
   readonly cluster: SimCluster
   readonly group: string
@@ -26,7 +27,7 @@ export interface QueuePlace extends Pick<QueueTap, 'faultChance' | 'record' | 'n
   readonly lockMs: number
 }
 
-/** Every so many offsets there is a record at which each try fails. */
+/** One record in this many is a poison message, for which every attempt fails. */
 const badEvery = 13
 
 export class QueueMember {
@@ -56,7 +57,7 @@ export class QueueMember {
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, clientId: name })
   }
 
-  /** Works until it leaves. */
+  /** Processes records until `leave` is called. */
   async run(): Promise<void> {
     this.#running = this.#keepWorking()
     await this.#running
@@ -92,7 +93,7 @@ export class QueueMember {
     })
   }
 
-  /** Some records take longer than a lock lasts. */
+  /** Some records take longer than the lock duration. */
   async #handleRecord(
     { topic, partition, offset: at }: QueuedRecord<unknown, unknown>,
     { signal }: QueueContext,
@@ -135,7 +136,7 @@ export class QueueMember {
     }
   }
 
-  /** False when something failed. */
+  /** Returns false if the request or any partition failed. */
   async #fetchOnce(
     leader: NodeId,
     call: {
@@ -160,7 +161,7 @@ export class QueueMember {
       const outcome = await cluster.request(leader, 'share-fetch', request, { timeoutMs: 3000 })
       if (!outcome.ok) return false
       for (const { partition, acquired } of outcome.value.partitions) {
-        // The member says nothing about some records: their locks have to end.
+        // Some records are never acknowledged, so that their locks expire.
         const offsets = acquired.flatMap(offsetsIn).filter(() => !random.chance(0.02))
         const said = offsets.map((at): Acknowledgement => {
           const type = random.chance(0.2) ? 'release' : 'accept'

@@ -1,6 +1,6 @@
 /**
- * Listens to the share fetches of one member, and tells the rules. It also strikes some of them, since `SimNetwork` seldom
- * hits just these: the answer gets lost, or the request arrives long after the member has sent it again.
+ * Records the share fetches of one member as events for the queue checker. It also injects faults that `SimNetwork`
+ * rarely aims at these requests: a lost response, or a request that arrives long after the member has retried it.
  */
 import { type Random } from '../../base/random.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -17,10 +17,10 @@ import { wrapRequests } from '../wrap-requests.ts'
 
 export interface QueueTap {
   readonly member: string
-  /** The simulation's clock: that of a member stands still while it is paused. */
+  /** The simulation's clock. A member's own clock fires no timers while the member is paused. */
   readonly clock: Clock
   readonly random: Random
-  /** Share of the requests with acknowledgements or records that are struck. */
+  /** Probability of a fault for a request that carries acknowledgements or returns records. */
   readonly faultChance: number
   readonly record: (event: QueueEvent) => void
   readonly nameOf: (topicId: string, partition: number) => string
@@ -28,7 +28,7 @@ export interface QueueTap {
 
 const lateMsMax = 1500
 
-/** The same transport, over a weak line that is listened to. */
+/** Wraps a transport, so that share fetches are recorded and sometimes fail. */
 export function tappedShares(transport: Transport, tap: QueueTap): Transport {
   const { clock, random, faultChance } = tap
   return wrapRequests(transport, (channel) => async (api, request, how) => {
@@ -40,14 +40,14 @@ export function tappedShares(transport: Transport, tap: QueueTap): Transport {
         const ignore = (): void => undefined
         channel.request(api, request, { timeoutMs: how.timeoutMs }).then(ignore, ignore)
       })
-      throw new TransportFault('disconnected', 'the request is held up')
+      throw new TransportFault('disconnected', 'the request is delayed')
     }
     const outcome = await channel.request(api, request, how)
     const answer = outcome as Outcome<ShareFetchResponse>
     if (!answer.ok || answer.value.partitions.length === 0) return outcome
     noteAnswer(tap, { ...asked, broker: String(channel.peer()?.nodeId) }, answer.value)
     if (random.chance(faultChance / 2))
-      throw new TransportFault('disconnected', 'the answer is lost')
+      throw new TransportFault('disconnected', 'the response is lost')
     return outcome
   })
 }
@@ -95,7 +95,7 @@ function noteAnswer(
   }
 }
 
-/** Each offset of a range. */
+/** Returns every offset in a range. */
 export function offsetsIn({ first, last }: OffsetRange): readonly number[] {
   return Array.from({ length: last - first + 1 }, (_, index) => first + index)
 }

@@ -1,6 +1,7 @@
 /**
- * A share group that works on the first topic of the workload while everything else happens. Each place in the group has
- * one member after the other. When the faults are over the last ones stay, until the cluster says that all is done.
+ * The workload of the `queues` scenario: a share group that processes the base workload's first topic. Each slot in the
+ * group is filled by a succession of members. When the faults have ended, the last members stay until the cluster
+ * reports that every record is finished.
  */
 import { textOf } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
@@ -14,10 +15,10 @@ import { holdUp } from '../cluster/hold-up.ts'
 import { type WorkloadPlace } from '../cluster/start-workload.ts'
 import { QueueMember, type QueuePlace } from './queue-member.ts'
 
-/** The group of one seed. */
+/** The configuration of a seed's share group. */
 export interface QueuePlan extends Pick<QueuePlace, 'isPlain' | 'lockMs' | 'faultChance'> {
   readonly memberCount: number
-  /** How long a member stays at most, in ms. */
+  /** Maximum time until a member's next fault, in ms. */
   readonly stayMsMax: number
 }
 
@@ -33,7 +34,7 @@ export class QueueWork implements Guests {
   readonly #counts: Record<string, number> = {}
   readonly #last: QueueMember[] = []
   readonly #running: Promise<void>[] = []
-  /** By partition, the offset before which the cluster said last that all is done. */
+  /** By partition: the offset below which all records are finished, as last reported by the cluster. */
   #doneTo: ReadonlyMap<number, number> = new Map()
   #phase: 'working' | 'finishing' | 'closed' = 'working'
   #failure: { readonly cause: unknown } | undefined
@@ -70,7 +71,7 @@ export class QueueWork implements Guests {
 
   missing(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    if (this.#last.length < this.#plan.memberCount) return `members of ${group} still come and go`
+    if (this.#last.length < this.#plan.memberCount) return `members of ${group} are still being replaced`
     if (this.#rules.broken() !== undefined) return undefined
     for (const [partition, end] of this.#ends().entries()) {
       const doneTo = this.#doneTo.get(partition) ?? 0
@@ -93,7 +94,7 @@ export class QueueWork implements Guests {
     return this.#counts
   }
 
-  /** One place in the group. */
+  /** Runs a succession of members in one slot. */
   async #fill(place: number, random: Random): Promise<void> {
     const { clock } = this.#world.cluster
     for (let life = 0; ; life++) {
@@ -110,7 +111,10 @@ export class QueueWork implements Guests {
     }
   }
 
-  /** The member lives for a while; false when it is gone, or stays for good. */
+  /**
+   * Lets the member run for a while, then injects a fault. Returns false if the member is gone or the faults have
+   * ended.
+   */
   async #stays(member: QueueMember, random: Random): Promise<boolean> {
     const { cluster } = this.#world
     await sleep(cluster.clock, random.next() * this.#plan.stayMsMax)
@@ -127,7 +131,7 @@ export class QueueWork implements Guests {
     return member.machine.process() !== undefined
   }
 
-  /** Asks again and again how far the group is: a member may be killed before it hears that it is done. */
+  /** Polls the group's progress, because a member may be killed before it sees that its acknowledgements succeeded. */
   async #watch(): Promise<void> {
     const client = this.#newClient()
     while (this.#phase === 'finishing') {
@@ -142,7 +146,7 @@ export class QueueWork implements Guests {
     await client.close()
   }
 
-  /** The records that have dead letters. */
+  /** Returns the names of the records that were dead-lettered. */
   async #letters(): Promise<ReadonlySet<string>> {
     const client = this.#newClient()
     const places = new Set<string>()
@@ -165,7 +169,7 @@ export class QueueWork implements Guests {
     return new ClusterClient(cluster.clientPorts(), { bootstrap })
   }
 
-  /** The ends of the partitions that the topic began with. */
+  /** Returns the high watermarks of the topic's original partitions. */
   #ends(): readonly number[] {
     const { shape, watch } = this.#world
     const length = shape.partitionCounts[0] ?? 0

@@ -1,6 +1,6 @@
 /**
- * One seed of a share group: the cluster scenario, and workers that come and go. Leaders of its partitions and of its
- * state fail over; in the end each record was handled or has a dead letter.
+ * Runs one seed of the `queues` scenario: the cluster scenario plus a share group whose workers join and leave.
+ * Partition leaders and share coordinators fail over. At the end, each record must have been handled or dead-lettered.
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterShape, keepingShape } from '../cluster/cluster-shape.ts'
@@ -11,14 +11,13 @@ interface QueuesShape extends ClusterShape {
   readonly queue: QueuePlan
 }
 
-/** The queues scenario. */
 export const runQueuesSeed = clusterScenario({
   name: 'queues',
   shapeOf: queuesShape,
   guests: (place, shape) => new QueueWork(place, shape.queue),
 })
 
-/** Locks are short, so that they end while a seed runs, and shorter than a leader's wait after a broken connection. */
+/** Locks are short, so that they expire during a run, and before a leader's wait after a broken connection ends. */
 function queuesShape(random: Random): QueuesShape {
   const shape = keepingShape(random)
   const own = random.fork('queues')
@@ -32,7 +31,7 @@ function queuesShape(random: Random): QueuesShape {
       'group.share.session.timeout.ms': String(1000 + own.below(3000)),
       'group.share.record.lock.duration.ms': String(lockMs),
       'group.share.partition.max.record.locks': String(own.chance(0.3) ? 10 + own.below(20) : 2000),
-      // Plain members have no dead letters here, so their records must not run out of deliveries.
+      // Plain members have no dead-letter topic here, so their records must not reach the delivery limit.
       'group.share.delivery.count.limit': '1000',
     },
     partitionCounts: [1 + own.below(3)],

@@ -1,7 +1,7 @@
 /**
- * Watches a simulated quorum and knows what no node can know: all logs, which batches are durable, and who
- * was elected. The rules are R1 to R13 of the raft core. Each is checked only when something happens that could
- * break it, so that a seed costs little. A node's log is, for all rules, what its snapshots and its entries add up to.
+ * Checks invariants R1 to R13 of the Raft core. It has a global view that no node has: all logs, which batches are
+ * durable, and who was elected. To keep seeds cheap, each invariant is checked only when an event could violate it. For
+ * all invariants, a node's log means its snapshot plus the entries that follow it.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type ReplicaKey } from '../../core/api/quorum.ts'
@@ -11,34 +11,34 @@ import { isSameReplica, type VoterSet } from '../../core/raft/voter-set.ts'
 import { type Violation } from '../checker/history.ts'
 import { emptyState, type SimBatch, type SimSnapshot, type SimState } from './sim-batch.ts'
 
-/** A node as the checker sees it. */
+/** The checker's view of a node. */
 export interface WatchedNode {
   readonly key: ReplicaKey
-  /** The voter set in force for it. */
+  /** The node's effective voter set. */
   readonly voters: () => VoterSet
-  /** The snapshots on its disk. */
+  /** The snapshots on the node's disk. */
   readonly snapshots: () => readonly SimSnapshot[]
-  /** Whether it began this life without the state before its log. */
+  /** Whether the node started this incarnation without a valid snapshot for the deleted prefix of its log. */
   readonly hasLostState: () => boolean
-  /** The log as its process sees it. */
+  /** The log as the node's process sees it. */
   readonly log: () => readonly SimBatch[]
-  /** Where its entries start, and those alone, without what snapshots stand for. */
+  /** The log start offset and the stored entries, without the batches that snapshots cover. */
   readonly entries: () => { readonly start: Offset; readonly batches: readonly SimBatch[] }
-  /** The log that a power loss would leave. */
+  /** The log that is certain to survive a power loss. */
   readonly durable: () => readonly SimBatch[]
 }
 
 interface CheckedLife {
   status: RaftStatus | undefined
-  /** Highest epoch that left the node, in any life. */
+  /** The highest epoch that the node has sent or persisted, in any incarnation. */
   epochTold: number
-  /** The offset up to which its state machine has applied the log. */
+  /** The offset up to which the node's state machine has applied the log. */
   applied: number
-  /** The state that its state machine made of that, as last checked. */
+  /** The state of the node's state machine at the last check. */
   state: SimState
 }
 
-/** To put a name together at each step would take a tenth of a seed's time. */
+/** Caches node names. Building them at each step would take a tenth of a seed's run time. */
 const names = new WeakMap<ReplicaKey, string>()
 const violationsMax = 5
 
@@ -48,17 +48,17 @@ export class RaftChecker {
   readonly #lives = new Map<string, CheckedLife>()
   readonly #leaders = new Map<Epoch, string>()
   readonly #votes = new Map<string, string>()
-  /** The hash of all batches up to each `epoch:endOffset`. */
+  /** The hash of the log prefix that ends at each `epoch:endOffset`. */
   readonly #prefixes = new Map<string, number>()
-  /** The committed batches, in order; they are the same for all nodes. */
+  /** The committed batches, in order. They must be the same on all nodes. */
   readonly #committed: SimBatch[] = []
-  /** The epoch of the leader that committed each of them. */
+  /** The epoch of the leader that committed each batch. */
   readonly #committedIn = new Map<SimBatch, number>()
-  /** How many copies of each committed batch a broken disk has lost; they count as if they were there. */
+  /** The number of copies of each batch that injected disk faults destroyed. They still count toward a majority. */
   readonly #excused = new Map<number, number>()
   #highestActiveEpoch = -1
 
-  /** To be called before a node starts, with all that there are. */
+  /** Sets the complete list of nodes. Call it before a new node starts. */
   watch(nodes: readonly WatchedNode[]): void {
     this.#nodes = nodes
     for (const { key } of nodes) {
@@ -69,30 +69,30 @@ export class RaftChecker {
     }
   }
 
-  /** The newest voter set that is committed. */
+  /** Returns the newest committed voter set. */
   voters(): VoterSet | undefined {
     return this.#committed.findLast(({ voters }) => voters !== undefined)?.voters
   }
 
-  /** Whether no log has a change of the voters that is not committed. */
+  /** Whether no log contains an uncommitted voter change. */
   isSettled(): boolean {
     const isOpen = (batch: SimBatch): boolean =>
       batch.voters !== undefined && batch.baseOffset > 0 && !this.#isCommitted(batch)
     return !this.#nodes.some((node) => node.log().some(isOpen))
   }
 
-  /** The end of the last committed batch. */
+  /** Returns the end offset of the last committed batch. */
   committedEnd(): number {
     return this.#committed.at(-1)?.endOffset ?? 0
   }
 
-  /** A process starts. Its volatile state is lost, but not its epoch. */
+  /** Called when a node starts. It has lost its volatile state, but must remember its epoch (R2). */
   started(node: WatchedNode, status: RaftStatus): void {
     const life = this.#lifeOf(node)
     if (status.leader.epoch < life.epochTold) {
       this.#broken(
         'R2',
-        `node ${node.key.nodeId} told epoch ${life.epochTold} and restarts with ${status.leader.epoch}`,
+        `node ${node.key.nodeId} exposed epoch ${life.epochTold}, but restarts with ${status.leader.epoch}`,
       )
     }
     life.status = undefined
@@ -100,7 +100,7 @@ export class RaftChecker {
     this.stepped(node, status)
   }
 
-  /** A node has handled one event. */
+  /** Called after a node has handled an event. */
   stepped(node: WatchedNode, status: RaftStatus): void {
     const life = this.#lifeOf(node)
     const before = life.status
@@ -124,15 +124,15 @@ export class RaftChecker {
   }
 
   /**
-   * A message leaves a node, or its election state is saved: from then on it must know that epoch, also after
-   * a restart.
+   * Called when a node sends a message or saves its election state. From then on it must remember that epoch, even
+   * after a restart.
    */
   told(node: WatchedNode, epoch: Epoch): void {
     const life = this.#lifeOf(node)
     life.epochTold = Math.max(life.epochTold, epoch)
   }
 
-  /** A voter gives a vote, in an answer or to itself as a candidate. */
+  /** Called when a voter grants a vote, in a response or to itself as a candidate (R3). */
   voted(voter: ReplicaKey, epoch: Epoch, candidate: ReplicaKey): void {
     const name = `${nameOf(voter)}/${epoch}`
     const chosen = nameOf(candidate)
@@ -144,9 +144,9 @@ export class RaftChecker {
   }
 
   /**
-   * A leader appends a new voter set. It may differ from the last one by one voter. The sets before it must be
-   * committed, and so must an entry of the leader's own epoch: only then no other leader can have another
-   * change under way.
+   * Called when a leader appends a new voter set (R11). It may differ from the previous set by one voter. All earlier
+   * sets must be committed, and so must an entry of the leader's own epoch. Only then can no other leader have a
+   * different change in progress.
    */
   changingVoters(
     node: WatchedNode,
@@ -160,7 +160,7 @@ export class RaftChecker {
     if (open !== undefined) {
       this.#broken(
         'R11',
-        `leader ${node.key.nodeId} changes voters twice, after ${open.baseOffset}`,
+        `leader ${node.key.nodeId} changes voters while the change at ${open.baseOffset} is uncommitted`,
       )
     }
     if (!this.#committed.some((batch) => batch.epoch === epoch)) {
@@ -168,54 +168,54 @@ export class RaftChecker {
     }
   }
 
-  /** An operator is told that a change of the voters is done: then it is committed. */
+  /** Called when an operator receives the result of a voter change. A successful change must be committed. */
   changed({ outcome }: ChangeAnswer): void {
     if (!outcome.ok) return
     const { voters } = outcome.value
     const isSet = (set: VoterSet): boolean =>
       set.voters.length === voters.length && voters.every((key) => set.has(key))
     if (this.#committed.some((batch) => batch.voters !== undefined && isSet(batch.voters))) return
-    this.#broken('R11', `the voters ${voters.map(nameOf).join(', ')} are told and not committed`)
+    this.#broken('R11', `the voters ${voters.map(nameOf).join(', ')} were acknowledged, but are not committed`)
   }
 
-  /** Batches were appended to a node's log. */
+  /** Called when batches are appended to a node's log. Checks the Log Matching property (R6). */
   appended(node: WatchedNode, batches: readonly SimBatch[]): void {
     for (const batch of batches) {
       const name = `${batch.epoch}:${batch.endOffset}`
       const known = this.#prefixes.get(name)
       if (known !== undefined && known !== batch.chain) {
-        this.#broken('R6', `node ${node.key.nodeId} has another prefix up to ${name}`)
+        this.#broken('R6', `node ${node.key.nodeId} has a different prefix up to ${name}`)
       }
       this.#prefixes.set(name, batch.chain)
     }
   }
 
-  /** A node is about to cut its log: no committed batch may be lost by that. */
+  /** Called before a node truncates its log. No committed batch may be lost (R8). */
   truncating(node: WatchedNode, endOffset: Offset): void {
     const known = this.#lifeOf(node).status?.highWatermark ?? 0
     if (endOffset < known) {
-      this.#broken('R8', `node ${node.key.nodeId} cuts to ${endOffset}, committed ${known}`)
+      this.#broken('R8', `node ${node.key.nodeId} truncates to ${endOffset}, below its high watermark ${known}`)
     }
     const lost = this.#committed.find((batch) => batch.endOffset > endOffset)
     if (lost === undefined) return
-    // A node that is still in an epoch before that of the commit was not counted for it, and may obey a deposed leader.
+    // A node whose epoch predates the commit was not counted for it, and may follow a deposed leader.
     const epoch = this.#lifeOf(node).status?.leader.epoch ?? Infinity
     if (epoch < (this.#committedIn.get(lost) ?? 0)) return
     const own = node.log().find((batch) => batch.baseOffset === lost.baseOffset)
-    // A leader's snapshot that came too late to be installed stands beside the entries. It stays when they are cut.
+    // A leader's snapshot that arrived too late to be installed remains on disk, and survives the truncation.
     const { start, batches } = node.entries()
     const isCut = lost.baseOffset < start || batches.some(({ chain }) => chain === lost.chain)
     if (own?.chain === lost.chain && isCut) {
       this.#broken(
         'R8',
-        `node ${node.key.nodeId} cuts to ${endOffset} below committed ${lost.endOffset}`,
+        `node ${node.key.nodeId} truncates to ${endOffset}, below committed offset ${lost.endOffset}`,
       )
     }
   }
 
   /**
-   * A node's state machine has applied the log, from a snapshot on or from the beginning. It must have the state
-   * that the whole log gives (R13).
+   * Called when a node's state machine has applied the log, starting from a snapshot or from offset 0. Its state must
+   * equal the state that the complete log gives (R13).
    */
   applied(node: WatchedNode, state: SimState): void {
     const life = this.#lifeOf(node)
@@ -225,26 +225,26 @@ export class RaftChecker {
     const last = this.#committed.findLast((batch) => batch.endOffset <= offset)
     const expected = last ?? { endOffset: emptyState.offset, chain: emptyState.chain }
     if (expected.endOffset === offset && expected.chain === chain) return
-    this.#broken('R13', `node ${node.key.nodeId} has another state at ${offset} than the log`)
+    this.#broken('R13', `the state of node ${node.key.nodeId} at ${offset} differs from that of the log`)
   }
 
-  /** A node cuts its log at `startOffset`: a snapshot must stand for what was before (R10). */
+  /** Called when a node deletes its log below `startOffset`. A snapshot must cover the deleted prefix (R10). */
   cutting(node: WatchedNode, startOffset: Offset): void {
     if (node.snapshots().some(({ id }) => id.endOffset === startOffset)) return
     this.#broken(
       'R10',
-      `node ${node.key.nodeId} cuts its log at ${startOffset}, without a snapshot`,
+      `node ${node.key.nodeId} deletes its log below ${startOffset} without a snapshot`,
     )
   }
 
   /**
-   * A node puts a leader's snapshot in the place of its log. A leader never does (R10), and nothing committed goes,
-   * unless the node had lost the state before its log: then the log had been of no use, and was excused.
+   * Called when a node replaces its log with a leader's snapshot. A leader never does this (R10). No committed batch
+   * may be lost, unless the node had lost its snapshot: its log was then unusable and has already been excused.
    */
   installing(node: WatchedNode, { id, batches }: SimSnapshot): void {
     const life = this.#lifeOf(node)
     if (life.status?.role === 'leader')
-      this.#broken('R10', `leader ${node.key.nodeId} takes a snapshot`)
+      this.#broken('R10', `leader ${node.key.nodeId} installs a snapshot`)
     if (!node.hasLostState()) this.truncating(node, id.endOffset)
     this.appended(node, batches)
     for (const batch of batches) if (batch.endOffset > life.applied) this.#applyOne(node, batch)
@@ -252,8 +252,8 @@ export class RaftChecker {
   }
 
   /**
-   * A disk broke and lost synced batches. They count as if they were there, since they were acknowledged in
-   * good faith.
+   * Called before an injected disk fault destroys synced batches. They keep counting toward a majority, because the
+   * node acknowledged them correctly.
    */
   excuse(node: WatchedNode): void {
     for (const batch of node.durable()) {
@@ -261,21 +261,21 @@ export class RaftChecker {
     }
   }
 
-  /** Checks the end of a run, after all faults: all nodes must have the same log, and all of it must be committed. */
+  /** Checks the end of a run, after all faults: every node must have the same log, and all of it must be committed. */
   finished(statuses: readonly { readonly node: WatchedNode; readonly status: RaftStatus }[]): void {
     const leader = statuses.find((one) => one.status.role === 'leader')
     if (leader === undefined) {
-      this.#broken('liveness', 'healed, and nobody leads')
+      this.#broken('liveness', 'there is no leader after healing')
       return
     }
     if (!leader.node.voters().has(leader.node.key)) {
-      this.#broken('liveness', `healed, and node ${leader.node.key.nodeId}, no voter, leads`)
+      this.#broken('liveness', `node ${leader.node.key.nodeId} leads after healing, but is not a voter`)
     }
     const wrong = statuses.find(
       ({ node, status }) => status.voterCount !== node.voters().voters.length,
     )
     if (wrong !== undefined) {
-      this.#broken('R11', `node ${wrong.node.key.nodeId} goes by other voters than its log names`)
+      this.#broken('R11', `node ${wrong.node.key.nodeId} uses a different voter set than its log specifies`)
     }
     const chain = leader.node.log().at(-1)?.chain
     for (const { node, status } of statuses) {
@@ -284,20 +284,20 @@ export class RaftChecker {
       if (isSame && status.leader.epoch === leader.status.leader.epoch) continue
       this.#broken(
         'liveness',
-        `healed, node ${node.key.nodeId} is ${status.role} at epoch ${status.leader.epoch}, ` +
+        `after healing, node ${node.key.nodeId} is ${status.role} at epoch ${status.leader.epoch}, ` +
           `committed ${status.highWatermark} of ${leader.status.logEndOffset}`,
       )
     }
   }
 
-  /** Checks that all batches that were acknowledged to a client are committed, unchanged. */
+  /** Checks that every batch that was acknowledged to a client is committed and unchanged. */
   keeps(acknowledged: readonly SimBatch[]): void {
     const chains = new Set(this.#committed.map((batch) => batch.chain))
     const lost = acknowledged.find((batch) => !chains.has(batch.chain))
-    if (lost !== undefined) this.#broken('R7', `acknowledged offset ${lost.baseOffset} is gone`)
+    if (lost !== undefined) this.#broken('R7', `acknowledged offset ${lost.baseOffset} is lost`)
   }
 
-  /** Reports a broken rule that only the caller can see. */
+  /** Reports a violation that only the caller can detect. */
   broken(rule: string, message: string): void {
     this.#broken(rule, message)
   }
@@ -305,15 +305,15 @@ export class RaftChecker {
   #elected(node: WatchedNode, epoch: Epoch): void {
     const id = nameOf(node.key)
     const other = this.#leaders.get(epoch)
-    // A sole voter is elected before its vote is saved. If it crashes then, no other node ever learned of that epoch.
+    // A sole voter is elected before its vote is saved. If it crashes at that point, no other node has seen the epoch.
     const isUnheard = other === id && this.#lifeOf(node).epochTold < epoch
     if (other !== undefined && !isUnheard) {
       this.#broken('R1', `${other} and ${id} lead epoch ${epoch}`)
     }
     this.#leaders.set(epoch, id)
     const last = this.#committed.at(-1)
-    // A leader of an older epoch may be elected late in virtual time, by nodes that do not know the newer one
-    // yet; it may lack newer batches.
+    // A leader of an older epoch may be elected late, by nodes that have not yet seen the newer epoch. It may lack the
+    // newer batches.
     if (last === undefined || epoch < this.#highestActiveEpoch) return
     const own = node.log().find((batch) => batch.endOffset === last.endOffset)
     if (own?.chain !== last.chain) {
@@ -331,14 +331,14 @@ export class RaftChecker {
         `leader ${node.key.nodeId} commits inside a batch at ${status.highWatermark}`,
       )
     } else if (lastBatch.epoch !== epoch && wasLeader) {
-      this.#broken('R9', `leader of ${epoch} commits an entry of ${lastBatch.epoch} by itself`)
+      this.#broken('R9', `leader of epoch ${epoch} directly commits an entry of epoch ${lastBatch.epoch}`)
     }
     this.#highestActiveEpoch = Math.max(this.#highestActiveEpoch, epoch)
   }
 
   /**
-   * The node's state machine applies all batches up to its high watermark. They must be the same for all
-   * nodes (R12), and a majority must have them (R5).
+   * Applies all batches up to the node's high watermark. They must be the same on all nodes (R12), and a majority must
+   * have them on disk (R5).
    */
   #applies(node: WatchedNode, life: CheckedLife, { highWatermark, leader }: RaftStatus): void {
     const log = node.log()
@@ -361,7 +361,7 @@ export class RaftChecker {
     }
     const known = this.#committed.find((one) => one.endOffset === batch.endOffset)
     if (known?.chain !== batch.chain) {
-      this.#broken('R12', `node ${node.key.nodeId} applies another batch at ${batch.baseOffset}`)
+      this.#broken('R12', `node ${node.key.nodeId} applies a different batch at ${batch.baseOffset}`)
     }
   }
 
@@ -369,7 +369,7 @@ export class RaftChecker {
     return this.#committed.some((one) => one.chain === batch.chain)
   }
 
-  /** `node` leads: it is the first to know that the batch is committed, and its voter set counts. */
+  /** `node` is the first to see the batch as committed, so it is the leader and its voter set defines the majority. */
   #mustBeHeld(node: WatchedNode, batch: SimBatch): void {
     const { voters } = node.voters()
     const holders = this.#nodes.filter(
@@ -388,7 +388,7 @@ export class RaftChecker {
 
   #lifeOf(node: WatchedNode): CheckedLife {
     const life = this.#lives.get(nameOf(node.key))
-    if (life === undefined) throw new Error(`node ${node.key.nodeId} is not watched`)
+    if (life === undefined) throw new Error(`node ${node.key.nodeId} is unknown to the checker`)
     return life
   }
 
@@ -397,14 +397,14 @@ export class RaftChecker {
   }
 }
 
-/** How many voters only one of the sets has. */
+/** Returns the size of the symmetric difference of two voter sets. */
 function differenceOf(left: VoterSet, right: VoterSet): number {
   const missing = (from: VoterSet, to: VoterSet): number =>
     from.voters.filter((voter) => !to.has(voter)).length
   return missing(left, right) + missing(right, left)
 }
 
-/** Node and directory: with a new disk, a node is another replica. */
+/** Includes the directory ID, because a node with a new disk is a different replica. */
 function nameOf(key: ReplicaKey): string {
   const known = names.get(key)
   if (known !== undefined) return known

@@ -1,15 +1,17 @@
-/** The connections between nodes that are cut, each in one direction and for a while. */
+/**
+ * The network partitions of the `raft` scenario. Each one blocks a single direction between two nodes until a deadline.
+ */
 import { type SimRaftNode } from './raft-node.ts'
 
 export class RaftCuts {
   readonly #untilMs = new Map<string, number>()
 
-  /** The network loses every message of `from` to `to` until `untilMs`. */
+  /** Drops every message from `from` to `to` until `untilMs`. */
   cut(from: SimRaftNode, to: SimRaftNode, untilMs: number): void {
     this.#untilMs.set(nameOf(from, to), untilMs)
   }
 
-  /** Cuts a node off from others, both ways. */
+  /** Isolates a node from `others` in both directions. */
   cutOff(node: SimRaftNode, others: readonly SimRaftNode[], untilMs: number): void {
     for (const other of others) {
       this.cut(node, other, untilMs)
@@ -21,7 +23,7 @@ export class RaftCuts {
     return nowMs < (this.#untilMs.get(nameOf(from, to)) ?? -Infinity)
   }
 
-  /** Mends all. */
+  /** Heals all partitions. */
   clear(): void {
     this.#untilMs.clear()
   }

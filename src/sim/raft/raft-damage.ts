@@ -1,6 +1,6 @@
 /**
- * Disks that go wrong without failing: synced batches that are gone after a restart, and snapshots whose bits have
- * flipped. Each may cost the quorum one voter's copy at a time, since no algorithm survives more.
+ * Injects silent disk corruption into the `raft` scenario: synced batches that are missing after a restart, and corrupt
+ * snapshots. At most one voter loses its data at a time, because no consensus algorithm survives more.
  */
 import { type Random } from '../../base/random.ts'
 import { type RaftChecker } from './raft-checker.ts'
@@ -13,7 +13,7 @@ export interface DamageParts {
   readonly operator: RaftOperator
   readonly checker: RaftChecker
   readonly random: Random
-  /** The committed voters whose directories are not lost. */
+  /** Returns the committed voters whose directories are not lost. */
   readonly voters: () => readonly SimRaftNode[]
   readonly cutOff: (node: SimRaftNode, forMs: number) => void
   readonly after: (delayMs: number, work: () => void) => void
@@ -30,8 +30,8 @@ export class RaftDamage {
   }
 
   /**
-   * A voter's disk loses synced batches at the worst time: some voters have just come back and lack committed
-   * batches, and the leader is cut off. The voter that lost batches must not help to elect them.
+   * Makes a voter lose synced batches at the worst moment: some voters have just reconnected and lack committed
+   * batches, and the leader is isolated. The affected voter must not help to elect one of the lagging voters.
    */
   loseSynced(): void {
     const { members, random, voters, cutOff, after } = this.#parts
@@ -53,8 +53,9 @@ export class RaftDamage {
   }
 
   /**
-   * The newest snapshot of a node is damaged. Mostly the one before it and the log have the same state. Once all
-   * snapshots of a node are damaged: a voter loses its copy then, and only if the others can do without it.
+   * Corrupts a node's newest snapshot. Usually the previous snapshot and the log can restore the state. At most once
+   * per seed, all snapshots of a node are corrupted, so that it loses its data. That happens only if the quorum can
+   * spare a voter.
    */
   damageSnapshot(mayLoseState: boolean): void {
     const { members, operator, checker, random, restart, count } = this.#parts
@@ -62,7 +63,7 @@ export class RaftDamage {
     const victim = nodes[random.below(Math.max(1, nodes.length))]
     if (victim === undefined) return
     const disk = victim.disk()
-    // The node may have moved the start, as for a leader's snapshot, and the disk be about to follow.
+    // The core may already have advanced the log start, as for a leader's snapshot, with the disk about to follow.
     const start = Math.max(disk.contents().start, victim.raft()?.status().logStartOffset ?? 0)
     const sound = disk.snapshots().filter((one) => !one.isDamaged && one.id.endOffset >= start)
     if (sound.length === 0) return
@@ -74,8 +75,8 @@ export class RaftDamage {
       disk.damageSnapshots(Infinity)
       operator.noteDamage(victim)
     } else if ((sound.length > 1 || start === 0) && disk.snapshots().at(-2)?.isDamaged !== true) {
-      // Only the two newest stay: a sound one before them may be about to go.
-      count('snapshots damaged')
+      // Only the two newest snapshots are retained, so a valid older one may be about to be deleted.
+      count('snapshots corrupted')
       disk.damageSnapshots(1)
     }
   }

@@ -1,7 +1,7 @@
 /**
- * The disk of one simulated quorum node: its election state, its log, its snapshots and its commit mark. Each has
- * a durable part and writes under way. After a crash some first writes under way are there, and of the last write,
- * if it had several batches, some of them.
+ * The disk of one simulated quorum node: its election state, log, snapshots and commit mark. It tracks what is durable
+ * separately from the writes in flight. A crash keeps a prefix of those writes, and possibly a prefix of the batches of
+ * the next write.
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -12,17 +12,17 @@ import { type SimBatch, type SimSnapshot } from './sim-batch.ts'
 type Write =
   | { readonly type: 'append'; readonly number: number; readonly batches: readonly SimBatch[] }
   | { readonly type: 'truncate'; readonly number: number; readonly endOffset: Offset }
-  /** The log is emptied, and goes on at an offset. */
+  /** Empties the log, which then continues at offset `at`. */
   | { readonly type: 'restart'; readonly number: number; readonly at: Offset }
   | { readonly type: 'cut'; readonly number: number; readonly startOffset: Offset }
 
-/** The commit mark: up to here the node has answered for its log. */
+/** The commit mark: the position up to which the node has acknowledged its log. */
 export interface SimMark {
   readonly epoch: Epoch
   readonly endOffset: Offset
 }
 
-/** The log as it is in memory, or on the disk. */
+/** The log, either in memory or on disk. */
 interface Contents {
   readonly start: Offset
   readonly batches: readonly SimBatch[]
@@ -36,7 +36,7 @@ export class RaftDisk {
   #snapshots: readonly SimSnapshot[] = []
   #writes: Write[] = []
   #mark: SimMark | undefined
-  /** All batches that `#durable` and `#volatile` stand for, with those that are in snapshots alone. */
+  /** Caches the full logs for `#durable` and `#volatile`, including the batches that exist only in snapshots. */
   #whole: Partial<Record<'durable' | 'volatile', readonly SimBatch[] | undefined>> = {}
 
   constructor(first: readonly SimBatch[]) {
@@ -52,23 +52,23 @@ export class RaftDisk {
     return this.#mark
   }
 
-  /** Where the log starts, and its batches, including writes under way. */
+  /** Returns the log start offset and the batches, including writes in flight. */
   contents(): Contents {
     return this.#volatile
   }
 
-  /** All snapshots, oldest first. */
+  /** Returns all snapshots, oldest first. */
   snapshots(): readonly SimSnapshot[] {
     return this.#snapshots
   }
 
-  /** The log as the process sees it, including writes under way and all that snapshots stand for. */
+  /** Returns the log as the process sees it, including writes in flight and the batches that snapshots cover. */
   log(): readonly SimBatch[] {
     this.#whole.volatile ??= wholeOf(this.#volatile, this.#snapshots)
     return this.#whole.volatile
   }
 
-  /** The part of it that surely survives a power loss. */
+  /** Returns the part of `log` that is certain to survive a power loss. */
   durable(): readonly SimBatch[] {
     this.#whole.durable ??= wholeOf(this.#durable, this.#snapshots)
     return this.#whole.durable
@@ -83,7 +83,7 @@ export class RaftDisk {
     this.#savingElection = undefined
   }
 
-  /** The snapshot has got its name: from now on it is there. */
+  /** Makes a snapshot durable, like the final rename of a real snapshot file. */
   keepSnapshot(snapshot: SimSnapshot): void {
     const others = this.#snapshots.filter((one) => !isSameSnapshot(one.id, snapshot.id))
     this.#snapshots = [...others, snapshot].sort(
@@ -98,7 +98,7 @@ export class RaftDisk {
     this.#whole = {}
   }
 
-  /** Bits of the newest snapshots flip. */
+  /** Corrupts the newest `count` snapshots. */
   damageSnapshots(count: number): void {
     const from = this.#snapshots.length - count
     this.#snapshots = this.#snapshots.map((one, index) =>
@@ -107,12 +107,12 @@ export class RaftDisk {
     this.#whole = {}
   }
 
-  /** Begins a write. */
+  /** Starts a write. It is not durable until `sync`. */
   write(write: Write): void {
     this.#volatile = written(this.#volatile, write)
     this.#writes.push(write)
     const { volatile } = this.#whole
-    // A log of a thousand batches is not put together anew for each append.
+    // Extends the cached log, to avoid rebuilding a thousand batches on each append.
     if (write.type === 'append' && volatile !== undefined) {
       this.#whole.volatile = [...volatile, ...write.batches]
     } else this.#whole.volatile = undefined
@@ -128,7 +128,7 @@ export class RaftDisk {
     }
   }
 
-  /** Power loss: a part of the writes under way survives. */
+  /** Simulates a power loss: a random prefix of the writes in flight survives. */
   crash(random: Random): void {
     if (this.#savingElection !== undefined && random.chance(0.5)) this.endSave()
     this.#savingElection = undefined
@@ -144,7 +144,7 @@ export class RaftDisk {
     this.#whole = {}
   }
 
-  /** A broken disk: synced batches are lost, and the commit mark still includes them. */
+  /** Simulates a faulty disk: synced batches are lost, although the commit mark still covers them. */
   loseSynced(random: Random): void {
     const { start, batches } = this.#durable
     const kept = (start === 0 ? 1 : 0) + random.below(Math.max(1, batches.length))
@@ -154,8 +154,8 @@ export class RaftDisk {
   }
 
   /**
-   * The commit mark rises with every write. It sinks only when a log is truncated that was not shorter than
-   * the mark.
+   * Makes a write durable. The commit mark advances with every write. It only moves back on the truncation of a log
+   * that was not already shorter than the mark.
    */
   #apply(write: Write): void {
     const wasShort = isBelow(endOf(this.durable()), this.#mark)
@@ -183,8 +183,8 @@ function written({ start, batches }: Contents, write: Write): Contents {
 }
 
 /**
- * All batches that a log and its snapshots stand for. None if the log starts behind every sound snapshot: without
- * the state before them its entries are of no use.
+ * Returns all batches that a log and its snapshots represent. The result is empty if no valid snapshot reaches the log
+ * start, because the entries are useless without the state before them.
  */
 function wholeOf(
   { start, batches }: Contents,

@@ -1,4 +1,4 @@
-/** The nodes of a simulated quorum: makes them, and puts a new directory in the place of a lost one. */
+/** Creates the nodes of a simulated quorum, and replaces a node's directory when its disk is lost. */
 import { present } from '../../base/assert.ts'
 import { clusterId, directoryId, nodeId, type NodeId } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -14,7 +14,7 @@ const cluster = clusterId('raftraftraftraftraftra')
 const times = { fetchTimeoutMs: 1000, fetchWaitMsMax: 300, retryMs: 50, fetchBytesMax: 1 }
 
 export class RaftMembers {
-  /** The set that every log starts with. */
+  /** The voter set with which every log starts. */
   readonly firstVoters: VoterSet
   readonly #random: Random
   readonly #world: NodeWorld
@@ -22,7 +22,7 @@ export class RaftMembers {
   #nodes: readonly SimRaftNode[]
   #directoryCount = 0
 
-  /** The first nodes are voters, then come controllers that can become voters, then brokers. */
+  /** The first nodes are voters, followed by controllers that can become voters, and then brokers. */
   constructor(plan: RaftPlan, parts: { readonly random: Random; readonly world: NodeWorld }) {
     this.#random = parts.random
     this.#world = parts.world
@@ -52,22 +52,22 @@ export class RaftMembers {
     return this.#nodes.find((node) => node.key.nodeId === id)
   }
 
-  /** Those that are or can become voters: the bootstrap servers of all. */
+  /** Returns the nodes that are or can become voters. They are the bootstrap servers of all nodes. */
   controllers(): readonly SimRaftNode[] {
     return this.#nodes.filter((node) => node.isController)
   }
 
-  /** Those of the set whose directories are not lost. */
+  /** Returns the members of a voter set whose directories are not lost. */
   voters({ voters }: VoterSet): readonly SimRaftNode[] {
     return voters.flatMap((key) => this.#nodes.filter((node) => isOf(node, key)))
   }
 
-  /** A node that thinks that it leads. */
+  /** Returns a node that considers itself the leader. */
   leader(): SimRaftNode | undefined {
     return this.#nodes.find((node) => node.raft()?.status().role === 'leader')
   }
 
-  /** The node is down and its disk is lost: its place gets an empty disk with a new directory id. */
+  /** Replaces a stopped node, whose disk is lost, by one with an empty disk and a new directory ID. */
   replace(lost: SimRaftNode): SimRaftNode {
     const { nodeId: id } = lost.key
     const added = this.#make(this.#newKey(id), {

@@ -1,7 +1,7 @@
 /**
- * A simulated quorum node: the real raft core, and a driver that carries out each `Ready` in the order of
- * `engine/quorum`, one at a time, on a simulated disk. Steps happen at once; their `Ready`s are merged while
- * an earlier one is carried out.
+ * A simulated quorum node: the real Raft core, plus a driver that performs each `Ready` on a simulated disk in the same
+ * order as `engine/quorum`. Steps run immediately, and their `Ready`s are merged while an earlier one is being
+ * performed.
  */
 import { present } from '../../base/assert.ts'
 import { offset, type ClusterId, type Offset } from '../../base/id.ts'
@@ -31,19 +31,19 @@ import { type RaftDisk } from './raft-disk.ts'
 import { RaftSnapshots, type SimPiece } from './raft-snapshots.ts'
 import { chained, emptyState, runOf, type SimBatch, type SimSnapshot } from './sim-batch.ts'
 
-/** A response on the network: a fetch answer has its batches with it, or a piece of a snapshot. */
+/** A response on the network. A fetch response carries its batches, and a snapshot response carries a chunk. */
 export type SimResponse = RaftAnswer & {
   readonly batches?: readonly SimBatch[]
   readonly piece?: SimPiece
 }
 
-/** The functions of the simulation that a node uses. */
+/** What a node needs from the simulation. */
 export interface NodeWorld {
   readonly nowMs: () => number
   readonly checker: RaftChecker
-  /** Runs work for this node later, unless it crashes before. */
+  /** Runs work on this node after a delay, unless the node crashes first. */
   readonly later: (node: SimRaftNode, delayMs: number, work: () => void) => void
-  /** How long the next write takes. */
+  /** Draws the latency of the next write. */
   readonly syncMs: () => number
   readonly batchesPerFetchMax: () => number
   readonly post: (node: SimRaftNode, send: RaftSend) => void
@@ -53,14 +53,13 @@ export interface NodeWorld {
   readonly changeAnswered: (answer: ChangeAnswer) => void
 }
 
-/** The parts of a new node. */
 export interface NodeMake {
   readonly key: ReplicaKey
   readonly clusterId: ClusterId
   /** Absent for a broker, which can never be a voter. */
   readonly endpoint: Endpoint | undefined
   readonly disk: RaftDisk
-  /** Lives of the node's former directories. Default: none. */
+  /** Number of incarnations that the node had with its former directories. Default: 0. */
   readonly earlierLives?: number
   readonly times: RaftTimes
   readonly random: Random
@@ -79,7 +78,7 @@ export class SimRaftNode implements WatchedNode {
   readonly #snapshots: RaftSnapshots
   #raft: Raft | undefined
   #life: number
-  /** The last set that this node put in force as leader, and its epoch. */
+  /** The last voter set that this node put into effect as leader, and the epoch in which it did. */
   #changed: { readonly epoch: number; readonly voters: VoterSet } | undefined
   #ready: Ready = nothingReady
   #isPerforming = false
@@ -100,7 +99,7 @@ export class SimRaftNode implements WatchedNode {
     this.#life = make.earlierLives ?? 0
   }
 
-  /** Counts the node's starts and crashes. A message for another life is lost. */
+  /** Increases each time the node starts. A message for an earlier incarnation is dropped. */
   life(): number {
     return this.#life
   }
@@ -133,7 +132,7 @@ export class SimRaftNode implements WatchedNode {
     return this.#snapshots.hasLostState()
   }
 
-  /** The voter set in force for this node. Its core has a change a moment before the disk. */
+  /** Returns the node's effective voter set. The core applies a change slightly before the disk has it. */
   voters(): VoterSet {
     const status = this.#raft?.status()
     const changed = this.#changed
@@ -149,7 +148,7 @@ export class SimRaftNode implements WatchedNode {
     return this.#stalledUntilMs
   }
 
-  /** The process stands still until `untilMs`; its events wait. */
+  /** Pauses the process until `untilMs`. Its events are delayed. */
   stall(untilMs: number): void {
     this.#stalledUntilMs = Math.max(this.#stalledUntilMs, untilMs)
   }
@@ -176,7 +175,7 @@ export class SimRaftNode implements WatchedNode {
     this.step({ type: 'tick' })
   }
 
-  /** Power loss of this node. */
+  /** Simulates a power loss. */
   crash(): void {
     this.#raft = undefined
     this.#snapshots.crash()
@@ -192,7 +191,7 @@ export class SimRaftNode implements WatchedNode {
     this.#make.disk.crash(this.#make.random)
   }
 
-  /** Handles one event, and begins to carry out the result. */
+  /** Handles one event, and starts performing the resulting `Ready`. */
   step(event: RaftEvent): void {
     const raft = this.#raft
     if (raft === undefined) return
@@ -206,7 +205,7 @@ export class SimRaftNode implements WatchedNode {
     this.#arm(raft)
   }
 
-  /** Offers records to this node; false when it does not lead. */
+  /** Proposes records to this node. Returns false if it is not the leader. */
   propose(recordCount: number): boolean {
     const status = this.#raft?.status()
     if (this.#raft === undefined || status?.role !== 'leader') return false
@@ -215,12 +214,12 @@ export class SimRaftNode implements WatchedNode {
     return true
   }
 
-  /** An operator asks this node for a change of the voters. */
+  /** Submits an operator's request to change the voters. */
   changeVoters(change: VoterChange): void {
     this.step({ type: 'change-voters', requestId: this.#world.nextBatchId(), change })
   }
 
-  /** Writes a snapshot of what is committed, unless there is one already. */
+  /** Writes a snapshot of the committed state, unless one already exists. */
   takeSnapshot(mayCut: boolean): void {
     const raft = this.#raft
     const snapshot = raft && this.#snapshots.take((endOffset) => raft.votersAt(endOffset))
@@ -230,7 +229,7 @@ export class SimRaftNode implements WatchedNode {
     })
   }
 
-  /** Goes on when the snapshot is durable. */
+  /** Saves a snapshot, and calls `work` once it is durable. */
   #afterKeeping(snapshot: SimSnapshot, work: () => void): void {
     this.#after(this.#world.syncMs() * 3, () => {
       this.#make.disk.keepSnapshot(snapshot)
@@ -238,7 +237,7 @@ export class SimRaftNode implements WatchedNode {
     })
   }
 
-  /** A response to a request of this node arrives. */
+  /** Delivers the response to one of this node's requests. */
   answered(requestId: number, response: SimResponse): void {
     if (response.api === 'fetch-snapshot') {
       const { api, error, leader, piece } = response
@@ -273,7 +272,7 @@ export class SimRaftNode implements WatchedNode {
       this.#world.checker.changingVoters(this, { epoch: operation.epoch, voters })
       this.#changed = { epoch: operation.epoch, voters }
     }
-    // The batches of a fetch are at hand only now. They are kept until it is this operation's turn.
+    // The fetched batches are only available during this step, so they are kept until the operation is performed.
     const batches = this.#fetched.get(
       operation.type === 'append-fetched' ? operation.baseOffset : -1,
     )
@@ -298,7 +297,7 @@ export class SimRaftNode implements WatchedNode {
     })
   }
 
-  /** Carries out log operations in order. It waits for a truncation, but not for appends. */
+  /** Performs log operations in order. It waits for a truncation, but not for appends. */
   #write(ready: Ready, from: number): void {
     const operation = ready.log[from]
     if (operation === undefined) {
@@ -335,7 +334,7 @@ export class SimRaftNode implements WatchedNode {
       return
     }
     const batches = this.#batchesOf(operation)
-    // The state before the log was lost, and the leader has all entries: the log begins anew.
+    // The node has lost its snapshot and the leader has all entries, so the log restarts at offset 0.
     if (operation.baseOffset === 0 && disk.contents().start > 0) {
       disk.write({ type: 'restart', number, at: offset(0) })
     }
@@ -348,7 +347,7 @@ export class SimRaftNode implements WatchedNode {
     this.#write(ready, from + 1)
   }
 
-  /** Puts a leader's snapshot, which is durable, in the place of the log. A power loss may come before that. */
+  /** Replaces the log with a leader's snapshot, which is already durable. A power loss may come first. */
   #install(number: number, endOffset: Offset, next: () => void): void {
     const { disk } = this.#make
     this.#after(this.#world.syncMs(), () => {
@@ -444,8 +443,7 @@ export class SimRaftNode implements WatchedNode {
   }
 
   /**
-   * Answers proposals as the driver does: they are committed when the high watermark passes them under the
-   * same leader.
+   * Completes proposals as the real driver does: one is committed when the high watermark passes it in the same epoch.
    */
   #settleProposals(raft: Raft): void {
     if (this.#proposals.length === 0) return

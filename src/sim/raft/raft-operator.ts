@@ -1,6 +1,6 @@
 /**
- * The operator of a simulated quorum: adds and removes voters at random, and replaces controllers whose disk is
- * lost. As a person would, the operator takes a lost voter out before changing anything else.
+ * The operator of a simulated quorum. It adds and removes voters at random, and replaces controllers whose disk is
+ * lost. Like a careful human operator, it removes a lost voter before it changes anything else.
  */
 import { type Random } from '../../base/random.ts'
 import { type VoterChange } from '../../core/raft/event.ts'
@@ -13,15 +13,17 @@ export interface OperatorParts {
   readonly members: RaftMembers
   readonly checker: RaftChecker
   readonly random: Random
-  /** Takes the node down, and starts what has taken its place a little later. */
+  /** Stops the node, and starts its replacement a little later. */
   readonly replace: (lost: SimRaftNode) => void
-  /** Cuts a node off for a while, the leader by preference. */
+  /** Partitions a node for a while, preferably the leader. */
   readonly cut: () => void
 }
 
 export class RaftOperator {
   readonly #parts: OperatorParts
-  /** Nodes whose disks have lost batches, until they are seen to have them again: one that is down cannot tell. */
+  /**
+   * Nodes that have lost batches and have not been seen to recover them. A node that is down cannot report this itself.
+   */
   readonly #damaged = new Set<SimRaftNode>()
 
   constructor(parts: OperatorParts) {
@@ -29,8 +31,8 @@ export class RaftOperator {
   }
 
   /**
-   * Asks a node that thinks that it leads for one change. Often it is cut off at that moment, so that few logs
-   * have the change, or its own alone.
+   * Requests one voter change from a node that considers itself the leader. That node is often partitioned at the same
+   * moment, so that the change reaches few logs, or only its own.
    */
   changeVoters(): void {
     const { members, random, cut } = this.#parts
@@ -41,7 +43,7 @@ export class RaftOperator {
     leader.changeVoters(change)
   }
 
-  /** A voter's disk is lost for good, and an empty one takes its place. False when that would be one too many. */
+  /** Permanently replaces a voter's disk with an empty one. Returns false if the quorum cannot spare a voter. */
   loseDisk(): boolean {
     const { members, checker, random, replace } = this.#parts
     if (!this.canSpareOne()) return false
@@ -55,14 +57,17 @@ export class RaftOperator {
     return true
   }
 
-  /** The disk of this node has lost batches. Nothing is changed that would leave too few voters beside it. */
+  /**
+   * Records that a node has lost batches. Until it recovers, the operator makes no change that would leave too few
+   * intact voters.
+   */
   noteDamage(node: SimRaftNode): void {
     this.#damaged.add(node)
   }
 
   /**
-   * Whether the voters can do without one of them, for a while or for ever: they are three or more, all have
-   * their disks with all that was on them, and none is being added or removed.
+   * Whether the quorum can lose one voter, temporarily or permanently: it has at least three voters, all of their disks
+   * are intact, and no voter change is in progress.
    */
   canSpareOne(): boolean {
     const voters = this.#voters()
@@ -78,14 +83,14 @@ export class RaftOperator {
     const spare = members.controllers().filter((node) => !voters.has(node.key))
     const added = spare[random.below(Math.max(1, spare.length))]
     const removed = voters.voters[random.below(count)]
-    // Three voters by preference.
+    // Prefer three voters.
     if (added !== undefined && random.chance(count < 3 ? 0.9 : 0.4)) {
       return { api: 'add-voter', ...added.key }
     }
     return removed && { api: 'remove-voter', nodeId: removed.nodeId }
   }
 
-  /** The set that is committed, whatever one leader thinks. */
+  /** Returns the committed voter set, regardless of any single leader's view. */
   #voters(): VoterSet {
     return this.#parts.checker.voters() ?? this.#parts.members.firstVoters
   }

@@ -1,7 +1,7 @@
-/** The plan of one seed, drawn at its start: the shape of the quorum, and which faults strike how often. */
+/** Draws the configuration of one `raft` seed: the size of the quorum, and the kinds and rates of faults. */
 import { type Random } from '../../base/random.ts'
 
-/** Events that come again and again. */
+/** Recurring actions. Their names are part of the random seeds, so renaming one changes every history. */
 export const deeds = [
   'clients',
   'crash',
@@ -15,46 +15,49 @@ export const deeds = [
   'damage snapshot',
 ] as const
 
-/** One of them. */
 export type Deed = (typeof deeds)[number]
 
-/** Faults and rates of one run. Probabilities are per message. */
+/** The faults and rates of one run. Probabilities are per message. */
 export interface RaftPlan {
   readonly voterCount: number
-  /** Controllers that are no voters at first. */
+  /** Number of controllers that are not voters initially. */
   readonly spareCount: number
   readonly observerCount: number
   readonly faultMs: number
   readonly delayMsMax: number
   readonly dropRate: number
   readonly duplicateRate: number
-  /** Chance that a message takes ten times as long: it is overtaken by others. */
+  /** Probability that a message takes ten times as long, so that others overtake it. */
   readonly stragglerRate: number
   readonly syncMsMax: number
   readonly perSecond: Readonly<Record<Deed, number>>
   readonly batchesPerFetchMax: number
-  /** Chance that a voter loses power just after it granted a vote. */
+  /** Probability that a voter loses power just after granting a vote. */
   readonly crashAfterVoteRate: number
-  /** With short ones, several voters become candidates at the same time. */
+  /** With a short timeout, several voters become candidates at the same time. */
   readonly electionTimeoutMs: number
   /**
-   * Whether one voter, the leader by preference, stays cut off for a while after all other faults have ended:
-   * the others must go on without it.
+   * Whether one voter, preferably the leader, stays isolated for a while after all other faults have ended. The others
+   * must make progress without it.
    */
   readonly healsMajorityFirst: boolean
   /** Whether one voter's disk loses synced batches at one of its restarts. */
   readonly losesSynced: boolean
-  /** Whether snapshots let logs be cut. Without it, old nodes are in the cluster. */
+  /**
+   * Whether nodes delete the log prefix that a snapshot covers. False models a cluster that has nodes of an older
+   * release.
+   */
   readonly cutsLogs: boolean
-  /** Whether one voter may lose its only snapshot. */
+  /** Whether one voter may lose all of its snapshots. */
   readonly losesState: boolean
 }
 
-/** Draws a plan: each fault is on in some seeds only, so that each is also seen alone. */
+/** Draws a plan. Each fault is enabled in only some seeds, so that each also occurs in isolation. */
 export function drawPlan(random: Random): RaftPlan {
   const some = (chance: number, most: number): number =>
     random.chance(chance) ? random.next() * most : 0
-  // Voters become candidates at the same time, and lose power just after they voted, which puts votes at risk.
+  // In a contested seed, voters become candidates simultaneously and lose power just after voting, which tests that
+  // votes are durable.
   const isContested = random.chance(0.3)
   const voterCount = [1, 3, 3, 3, 5][random.below(5)] ?? 3
   const plan = {
@@ -92,7 +95,7 @@ export function drawPlan(random: Random): RaftPlan {
     perSecond: {
       ...plan.perSecond,
       'change voters': changesVoters ? 0.3 + random.next() * 2 : 0,
-      // Two disks of three may not lose records at the same time.
+      // Off with `losesSynced`: two of three disks must not lose records at the same time.
       'lose disk': losesDisks ? 0.3 : 0,
       'take snapshot': takesSnapshots ? 0.5 + snapshots.next() * 8 : 0,
       'damage snapshot': takesSnapshots && snapshots.chance(0.3) ? 0.3 : 0,
@@ -100,7 +103,7 @@ export function drawPlan(random: Random): RaftPlan {
   }
 }
 
-/** The plan after all faults: all messages arrive, and nothing breaks. */
+/** Returns the plan for the time after the faults: all messages arrive, and nothing fails. */
 export function healed(plan: RaftPlan): RaftPlan {
   return {
     ...plan,
@@ -109,7 +112,7 @@ export function healed(plan: RaftPlan): RaftPlan {
     duplicateRate: 0,
     stragglerRate: 0,
     syncMsMax: 5,
-    // With one batch a fetch, a node that was away all the time would not catch up with the clients before the end.
+    // With one batch per fetch, a node that missed the entire fault phase could not catch up before the run ends.
     batchesPerFetchMax: Math.max(3, plan.batchesPerFetchMax),
     perSecond: {
       clients: plan.perSecond.clients,

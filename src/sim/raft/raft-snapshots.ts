@@ -1,6 +1,6 @@
 /**
- * The state machine of a simulated node, and its snapshots: applies what is committed, takes snapshots of that,
- * and gathers the pieces of a leader's. A node begins with the newest sound snapshot and what its log has behind it.
+ * The state machine of a simulated quorum node, and its snapshots. It applies committed batches, takes snapshots, and
+ * assembles the chunks of a leader's snapshot. A node starts from its newest valid snapshot and the entries after it.
  */
 import { present } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
@@ -21,13 +21,13 @@ import {
   type SimState,
 } from './sim-batch.ts'
 
-/** A piece of a snapshot on the network. A batch counts as a byte. */
+/** A chunk of a snapshot on the network. One batch counts as one byte. */
 export interface SimPiece {
   readonly snapshot: SnapshotId
   readonly position: number
   readonly sizeBytes: number
   readonly batches: readonly SimBatch[]
-  /** Its checksum: the state that all pieces together give. */
+  /** Serves as the checksum: the state that all chunks together must produce. */
   readonly state: SimState
   readonly voters: VoterSet
 }
@@ -35,7 +35,10 @@ export interface SimPiece {
 export class RaftSnapshots {
   readonly #disk: RaftDisk
   #state: SimState = emptyState
-  /** The batches that the state is made of. A snapshot comes from memory: it is whole even when the disk has lost the one before. */
+  /**
+   * The applied batches. Snapshots are taken from memory, so they are complete even if the disk has lost the previous
+   * one.
+   */
   #applied: SimBatch[] = []
   #hasLostState = false
   #gathered: { readonly snapshot: SnapshotId; readonly batches: readonly SimBatch[] } | undefined
@@ -46,17 +49,17 @@ export class RaftSnapshots {
     this.#disk = disk
   }
 
-  /** Everything that the node has applied. */
+  /** Returns the state after all applied batches. */
   state(): SimState {
     return this.#state
   }
 
-  /** Whether no sound snapshot reached the start of the log when this life began. */
+  /** Whether no valid snapshot reached the log start when this incarnation started. */
   hasLostState(): boolean {
     return this.#hasLostState
   }
 
-  /** Begins a life: finds where the log stands, and repairs it after an interrupted installation. */
+  /** Recovers the log's state at startup, and repairs the log after an interrupted snapshot installation. */
   start(): RaftLog {
     const disk = this.#disk
     const { start, batches } = disk.contents()
@@ -92,7 +95,9 @@ export class RaftSnapshots {
     return { start: plan.start, snapshots: plan.snapshots, endOffset, epochs, voterSets, ...common }
   }
 
-  /** Applies what is committed. Where the log starts behind the state, that comes from the leader's snapshot. */
+  /**
+   * Applies the committed batches. If the log starts above the applied offset, it first loads the leader's snapshot.
+   */
   applyTo(highWatermark: Offset): void {
     const { start, batches } = this.#disk.contents()
     const installed = this.#loaded.get(start)
@@ -105,7 +110,7 @@ export class RaftSnapshots {
     }
   }
 
-  /** A snapshot of the state; undefined when there is a sound one already. */
+  /** Returns a snapshot of the state, or undefined if a valid one already exists. */
   take(votersAt: (endOffset: Offset) => VoterSet): SimSnapshot | undefined {
     const state = this.#state
     const sound = this.#disk.snapshots().findLast(({ isDamaged }) => !isDamaged)
@@ -118,7 +123,7 @@ export class RaftSnapshots {
     return { id, state, voters: votersAt(state.offset), batches, isDamaged: false }
   }
 
-  /** The batches of one piece; undefined when the snapshot is gone or damaged. */
+  /** Reads one chunk. Returns undefined if the snapshot is deleted or corrupt. */
   piece(read: {
     readonly snapshot: SnapshotId
     readonly position: number
@@ -132,7 +137,7 @@ export class RaftSnapshots {
     return { snapshot, position, sizeBytes: found.batches.length, batches, state, voters }
   }
 
-  /** Adds a piece that has come, and says how far the snapshot is here. */
+  /** Adds a received chunk, and returns the download's progress. */
   gather(piece: SimPiece): Pick<SnapshotAnswer, 'position' | 'loaded' | 'error'> {
     const { snapshot, sizeBytes, state, voters } = piece
     const before =
@@ -151,12 +156,12 @@ export class RaftSnapshots {
     return { position: sizeBytes, loaded: { snapshot, voters } }
   }
 
-  /** A snapshot that was received from a leader. */
+  /** Returns a snapshot that was received from a leader. */
   loaded({ endOffset }: SnapshotId): SimSnapshot {
     return present(this.#loaded.get(endOffset), 'the loaded snapshot')
   }
 
-  /** The process ends. */
+  /** Discards all volatile state. */
   crash(): void {
     this.#gathered = undefined
     this.#loaded.clear()

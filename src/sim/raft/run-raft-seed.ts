@@ -1,7 +1,7 @@
 /**
- * Runs one seed of the raft core alone: voters and observers on a network that delays, drops, duplicates and
- * cuts, on disks that lose unsynced batches, in processes that crash, pause and fail. The checker looks after
- * every event. At the end all faults are over, and all nodes must agree and go on.
+ * Runs one seed of the `raft` scenario, which tests the Raft core alone. The network delays, drops and duplicates
+ * messages and is partitioned, disks lose unsynced batches, and processes crash, pause and fail. The checker runs after
+ * every event. When the faults have ended, all nodes must converge and make progress.
  */
 import { Heap } from '../../base/heap.ts'
 import { Defect, present } from '../../base/assert.ts'
@@ -17,14 +17,13 @@ import { RaftOperator } from './raft-operator.ts'
 import { type Deed, deeds, drawPlan, healed, type RaftPlan } from './raft-plan.ts'
 import { type SimBatch } from './sim-batch.ts'
 
-/** Work that is due at a time. */
 interface SimEvent {
   readonly atMs: number
   readonly tieBreak: number
   readonly number: number
-  /** The node whose event it is; absent for events of the simulation itself. */
+  /** The node that the event belongs to. Absent for events of the simulation itself. */
   readonly node: SimRaftNode | undefined
-  /** The life of the node for which the event is; a later life does not get it. */
+  /** The node's incarnation when the event was scheduled. A later incarnation does not receive it. */
   readonly life: number
   readonly work: () => void
 }
@@ -37,7 +36,7 @@ interface SimRequest {
   readonly requestId: number
 }
 
-/** Left out when the node has begun another life by then. */
+/** Work to schedule. It is skipped if `node` has crashed or restarted by then. */
 interface Work {
   readonly node?: SimRaftNode
   readonly work: () => void
@@ -49,7 +48,6 @@ const majorityMs = 12_000
 const quietMs = 3000
 const eventCountMax = 400_000
 
-/** Runs one seed from beginning to end. */
 export async function runRaftSeed(options: { readonly seed: number }): Promise<SeedResult> {
   const world = new RaftWorld(options.seed)
   return Promise.resolve(world.run())
@@ -162,7 +160,7 @@ class RaftWorld {
         this.#count('acknowledged')
       },
       changeAnswered: (answer) => {
-        // In an event of its own: the checker hears of a commit when the present one is over.
+        // Deferred to a new event, because the checker only learns of the commit when the current event ends.
         this.#at(this.#nowMs, { work: this.#checker.changed.bind(this.#checker, answer) })
         this.#count(answer.outcome.ok ? 'voters changed' : `change: ${answer.outcome.code}`)
       },
@@ -225,7 +223,7 @@ class RaftWorld {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
   }
 
-  /** A Poisson process of one kind of event; it stops by itself when its rate is zero. */
+  /** Schedules one kind of action as a Poisson process, which stops when its rate drops to zero. */
   #every(deed: Deed): void {
     const random = seededRandom(`raft ${this.#seed} ${deed}`)
     const rate = (): number =>
@@ -256,7 +254,7 @@ class RaftWorld {
     else if (this.#operator.loseDisk()) this.#count('disks lost')
   }
 
-  // Messages.
+  // Sends a request over the simulated network.
 
   #post(from: SimRaftNode, send: RaftSend): void {
     const to = this.#find(send)
@@ -321,7 +319,7 @@ class RaftWorld {
     return controllers[this.#network.below(controllers.length)]
   }
 
-  /** How many copies of a message arrive. */
+  /** Draws how many copies of a message arrive. */
   #copies(): number {
     if (this.#network.chance(this.#plan.dropRate)) return 0
     return this.#network.chance(this.#plan.duplicateRate) ? 2 : 1
@@ -332,7 +330,7 @@ class RaftWorld {
     return this.#network.chance(this.#plan.stragglerRate) ? ms * 10 : ms
   }
 
-  // Clients and faults.
+  // Proposes records to a random node that considers itself the leader.
 
   #propose(): void {
     const leaders = this.#members.all().filter((node) => node.raft()?.status().role === 'leader')
@@ -348,7 +346,7 @@ class RaftWorld {
     node.takeSnapshot(this.#plan.cutsLogs)
   }
 
-  /** Near the end no new records come, so that the present ones can be committed on all nodes. */
+  /** No records are proposed near the end of the run, so that all nodes can commit the existing ones. */
   #isQuiet(): boolean {
     return this.#nowMs > this.#endMs - quietMs
   }
@@ -358,7 +356,7 @@ class RaftWorld {
     return nodes[this.#faults.below(nodes.length)]
   }
 
-  /** A node loses power. Sometimes that is the leader by choice, sometimes all nodes. */
+  /** Cuts the power of a random node, the leader, or all nodes. */
   #crash(): void {
     const isEverybody = this.#faults.chance(0.05)
     const one = this.#faults.chance(0.4) ? this.#members.leader() : this.#someone()
@@ -388,7 +386,7 @@ class RaftWorld {
     })
   }
 
-  /** A node comes back with an empty disk, as another replica. */
+  /** Restarts a node with an empty disk, as a different replica. */
   #replace(lost: SimRaftNode): void {
     if (lost.isUp()) this.#takeDown(lost)
     const added = this.#members.replace(lost)
@@ -405,7 +403,7 @@ class RaftWorld {
     this.#dropRequestsTo(node)
   }
 
-  /** Most nodes that wait for an answer of a dead process learn that the connection is gone. */
+  /** Most nodes that are waiting for a response from a dead process notice that the connection has closed. */
   #dropRequestsTo(node: SimRaftNode): void {
     for (const [incomingId, incoming] of this.#incoming) {
       if (incoming.to !== node) continue
@@ -429,7 +427,7 @@ class RaftWorld {
     this.#someone()?.stall(this.#nowMs + this.#faults.next() * 3000)
   }
 
-  /** Cuts one node off from some others, one way or both, for a while. */
+  /** Partitions one node from some of the others for a while, in one direction or both. */
   #cut(): void {
     this.#count('cuts')
     const one = this.#faults.chance(0.5) ? this.#members.leader() : this.#someone()
@@ -442,7 +440,7 @@ class RaftWorld {
     }
   }
 
-  /** The disk of a node fails: the node takes no part until it is started again. */
+  /** Fails a node's disk. The node stops participating until it is restarted. */
   #halt(): void {
     this.#count('halts')
     this.#someone()?.step({ type: 'halt' })
@@ -453,7 +451,7 @@ class RaftWorld {
     this.#members.leader()?.step({ type: 'resign' })
   }
 
-  /** Ends all faults, and starts nodes again whose disk had failed. */
+  /** Ends all faults, and restarts nodes that are down or halted. */
   #heal(): void {
     this.#plan = healed(this.#plan)
     this.#cuts.clear()
@@ -467,7 +465,7 @@ class RaftWorld {
     }
   }
 
-  /** Keeps one voter cut off from all others: they must elect a leader and acknowledge records without it. */
+  /** Keeps one voter isolated. The others must elect a leader and acknowledge records without it. */
   #healMajority(): void {
     const voters = this.#voters()
     const leader = voters.find((node) => node.raft()?.status().role === 'leader')
@@ -478,7 +476,7 @@ class RaftWorld {
     this.#runUntil(untilMs - majorityMs / 2)
     const before = this.#acknowledged.length
     this.#runUntil(untilMs)
-    // A voter whose disk lost batches does not count until it has them again.
+    // A voter that lost batches does not count until it has recovered them.
     const isWhole = voters.every((node) => node.raft()?.isShortOfMark() !== true)
     if (!isWhole || !canGoOn) return
     if (this.#acknowledged.length === before && this.#checker.violations.length === 0) {
@@ -486,7 +484,7 @@ class RaftWorld {
     }
   }
 
-  /** Those whose votes count, by what is committed. */
+  /** Returns the voters of the committed voter set. */
   #voters(): readonly SimRaftNode[] {
     return this.#members.voters(this.#checker.voters() ?? this.#members.firstVoters)
   }
@@ -498,7 +496,7 @@ class RaftWorld {
   #judgeEnd(acknowledgedBefore: number): void {
     if (this.#checker.violations.length > 0) return
     if (this.#acknowledged.length === acknowledgedBefore) {
-      this.#checker.broken('liveness', 'healed, and nothing more was acknowledged')
+      this.#checker.broken('liveness', 'nothing was acknowledged after healing')
     }
     const statuses = this.#members.all().flatMap((node) => {
       const status = node.raft()?.status()

@@ -1,5 +1,5 @@
 /**
- * Batches and snapshots of a simulated metadata log. The state that the batches add up to is a hash of them, so
+ * The batches and snapshots of a simulated metadata log. The state machine's state is a hash chain over the batches, so
  * two nodes have the same state exactly if they applied the same batches in the same order.
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
@@ -8,19 +8,18 @@ import { type FetchedRun } from '../../core/raft/event.ts'
 import { type VoterSet, type VoterSetEntry } from '../../core/raft/voter-set.ts'
 import { type EpochEntry } from '../../core/record/epoch-history.ts'
 
-/** One batch of the simulated log. */
 export interface SimBatch {
   readonly baseOffset: Offset
   readonly endOffset: Offset
   readonly epoch: Epoch
-  /** Stands for the batch's bytes. */
+  /** Stands in for the batch's contents. */
   readonly id: number
-  /** Hash of this batch and all before it. */
+  /** Hash of this batch and all earlier ones. */
   readonly chain: number
   readonly voters?: VoterSet
 }
 
-/** The state of a node's metadata: everything below `offset`. */
+/** A node's metadata state after applying all batches below `offset`. */
 export interface SimState {
   readonly offset: Offset
   readonly chain: number
@@ -29,15 +28,14 @@ export interface SimState {
 /** The state before the first batch. */
 export const emptyState: SimState = { offset: offset(0), chain: 0x811c9dc5 }
 
-/** A snapshot. */
 export interface SimSnapshot {
   readonly id: SnapshotId
   readonly state: SimState
-  /** The voter set in force at its end. */
+  /** The effective voter set at the snapshot's end offset. */
   readonly voters: VoterSet
-  /** The batches below its end: what travels in pieces, and what the rules look at. A node starts from `state`. */
+  /** The covered batches, which are sent in chunks and inspected by the checker. A node restores from `state` alone. */
   readonly batches: readonly SimBatch[]
-  /** Whether its checksum is wrong. */
+  /** Whether the snapshot fails its checksum. */
   readonly isDamaged: boolean
 }
 
@@ -51,12 +49,12 @@ export function applied(state: SimState, batch: Omit<SimBatch, 'chain'>): SimSta
   return { offset: batch.endOffset, chain }
 }
 
-/** The batch with the hash of all batches up to it. */
+/** Completes a batch with the hash of the log up to and including it. */
 export function chained(before: SimState, batch: Omit<SimBatch, 'chain'>): SimBatch {
   return { ...batch, chain: applied(before, batch).chain }
 }
 
-/** The first batch of every voter's log, which names the voters. */
+/** The first batch of every initial voter's log. It contains the voter set. */
 export function bootstrapBatch(voters: VoterSet): SimBatch {
   return chained(emptyState, {
     baseOffset: offset(0),
@@ -81,7 +79,7 @@ export function voterSetsOf(batches: readonly SimBatch[]): readonly VoterSetEntr
   )
 }
 
-/** The facts about fetched batches that the core needs. */
+/** Summarizes fetched batches for the Raft core. */
 export function runOf(batches: readonly SimBatch[]): FetchedRun | undefined {
   const [first] = batches
   if (first === undefined) return undefined

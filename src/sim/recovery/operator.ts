@@ -9,7 +9,9 @@ import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
 
 const timeoutMs = 3000
 
-/** Asks each surviving controller where its metadata ends, and recovers the quorum on the one that has the most. */
+/**
+ * Finds out where each surviving controller's metadata log ends, and recovers the quorum on the most up-to-date one.
+ */
 export async function recoverOnBest(
   survivors: readonly ClusterNode[],
   lostBrokers: readonly number[] | undefined,
@@ -51,7 +53,9 @@ export async function formatLost(cluster: SimCluster, node: ClusterNode): Promis
   node.machine.kill()
 }
 
-/** One step towards a quorum of all controllers with their present disks. True when there is none left to take. */
+/**
+ * Takes one step toward a quorum of all controllers with their current directories. Returns true when no step is left.
+ */
 export async function restoreVoter(
   { admin }: ClusterClient,
   controllers: readonly number[],
@@ -72,7 +76,7 @@ export async function restoreVoter(
   return (await orUndefined(step)) ?? false
 }
 
-/** Requests unclean elections; without `partitions`, wherever there is no leader. */
+/** Requests unclean leader elections, by default for every partition without a leader. */
 export async function electUnclean(
   { admin }: ClusterClient,
   partitions?: readonly { readonly topic: string; readonly partition: number }[],

@@ -26,7 +26,7 @@ export class RecordLedger {
     this.#topics = topics
   }
 
-  /** Sends a record to every partition from a new producer. With `mustSurvive`, a failed send is thrown. */
+  /** Sends a record to every partition from a new producer. With `mustSurvive`, a failed send throws. */
   async sendToAll(client: ClusterClient, { mustSurvive = false } = {}): Promise<void> {
     const producer = client.producer({ deliveryTimeoutMs: mustSurvive ? 30_000 : 3000 })
     const send = async (topic: string, partition: number): Promise<void> => {
@@ -48,7 +48,7 @@ export class RecordLedger {
     await producer.close()
   }
 
-  /** Notes a replica whose disk survives, at the moment when its broker stops. */
+  /** Records a replica whose disk will survive. Call it at the moment when its broker stops. */
   noteSurvivor(broker: number, { topicName, partition, log }: HostedPartition): void {
     const name = `${topicName}-${partition}`
     this.#survivors.set(name, [...this.survivorsOf(name), broker])

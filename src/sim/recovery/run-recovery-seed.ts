@@ -1,7 +1,8 @@
 /**
- * One seed of disk loss and the documented recovery. Nodes stop one after the other under load, so that logs and copies of
- * the metadata end at different points. Then any set of disks is lost, and an operator follows the runbooks to their end.
- * Every acknowledged record that a surviving disk had must be readable afterwards, at its offset.
+ * Runs one seed of the `recovery` scenario: disk loss, followed by the documented recovery. Nodes stop one after
+ * another under load, so that their data and metadata logs end at different offsets. Then a random set of disks is
+ * lost, and an operator follows the runbooks. Every acknowledged record that was on a surviving disk must then be
+ * readable at its offset.
  */
 import { type Random } from '../../base/random.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -105,7 +106,7 @@ class RecoveryRun {
     return violations
   }
 
-  /** Writes records while the nodes stop, one after the other or several at once. */
+  /** Writes records while the nodes stop, one after another or several at once. */
   async #fillAndStop(): Promise<void> {
     const client = this.#newClient()
     for (const { name, replicationFactor, allowsUnclean } of this.#shape.topics) {

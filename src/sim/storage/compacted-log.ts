@@ -1,6 +1,6 @@
 /**
- * Checks a log that may have been compacted: knows how far, and whether the log has all records that were
- * appended, except those that compaction may remove.
+ * Checks a log that may have been compacted. It tracks how far compaction may have reached, and verifies that the log
+ * has every appended record except those that compaction may remove.
  */
 import { offset } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -18,7 +18,7 @@ const keyCount = 7
 const tombstoneShare = 0.15
 const foreverMs = 1e12
 
-/** A stretch of a log: as it was appended, and as it was found. */
+/** An offset range of a log, as it was appended and as it was found. */
 export interface ComparedLog {
   /** The batches as they were appended. */
   readonly appended: Uint8Array
@@ -26,23 +26,20 @@ export interface ComparedLog {
   readonly start: number
 }
 
-/** How far a log may have been compacted. */
+/** The compaction state of one log. */
 export class CompactedLog {
   readonly #tombstonesStay: boolean
   readonly #offers: (upTo: number) => void
-  /** Records from here on were never given to compaction. */
+  /** Records at or above this offset were never eligible for compaction. */
   compactedTo = 0
 
-  /**
-   * `tombstonesStay`: no tombstone is ever old enough to be removed. `offers` is called before each
-   * compaction begins.
-   */
+  /** `keepsTombstones` means that no tombstone ever expires. `onCompact` is called before each compaction starts. */
   constructor(tombstonesStay: boolean, offers: (upTo: number) => void = () => undefined) {
     this.#tombstonesStay = tombstonesStay
     this.#offers = offers
   }
 
-  /** Compacts all segments that may be compacted. From then on the log is not cut below their end. */
+  /** Compacts all eligible segments. From then on, the log is never truncated below their end. */
   async compact(log: PartitionLog, clock: Clock): Promise<void> {
     const durable = log.durableOffset()
     const sealed = log.segments().filter(({ isActive, next }) => !isActive && next <= durable)
@@ -53,7 +50,7 @@ export class CompactedLog {
     await log.compact(compactionTask(log, clock, { upTo, deleteRetentionMs }))
   }
 
-  /** Why a log does not have the records that it must have; undefined when it has them. */
+  /** Describes how the log differs from the records that it must have. Returns undefined if it is correct. */
   mismatch({ appended, found, start }: ComparedLog): string | undefined {
     const before = recordsFrom(appended, start)
     const after = recordsFrom(found, start)
@@ -64,22 +61,22 @@ export class CompactedLog {
       (each) => each.offset >= this.compactedTo && !left.has(each.offset),
     )
     if (untouched !== undefined)
-      return `@${untouched.offset} is gone, compacted to ${this.compactedTo}`
-    // Records above the offset up to which compaction was offered supersede nothing.
+      return `@${untouched.offset} is missing, but compaction only reached ${this.compactedTo}`
+    // Records above `compactedTo` do not supersede anything.
     const offered = before.filter((record) => record.offset < this.compactedTo)
     const newest = new Map(offered.map((record) => [record.key, record]))
     for (const record of newest.values()) {
       const mayGo = record.value === undefined && !this.#tombstonesStay
-      if (!left.has(record.offset) && !mayGo) return `the newest of ${record.key} is gone`
+      if (!left.has(record.offset) && !mayGo) return `the newest record of ${record.key} is missing`
     }
     const values = valuesByKey(after)
     const expected = valuesByKey(before)
     const other = [...values].find(([key, value]) => expected.get(key) !== value)
-    return other === undefined ? undefined : `${other[0]} is back with ${other[1]}`
+    return other === undefined ? undefined : `${other[0]} has reappeared with ${other[1]}`
   }
 }
 
-/** A batch of records of few keys, some of them tombstones. */
+/** Draws a batch of records with few distinct keys, including some tombstones. */
 export function drawKeyedBatch(
   of: {
     readonly base: number
@@ -98,7 +95,7 @@ export function drawKeyedBatch(
   return keyedBatch(of.base, records, of.epoch)
 }
 
-/** A record of `after` that is missing in `before` or differs there. */
+/** Describes the first record of `after` that is missing from `before` or differs there. */
 export function firstUnlike(
   before: readonly KeyedRecord[],
   after: readonly KeyedRecord[],
@@ -108,10 +105,10 @@ export function firstUnlike(
     const appended = known.get(record.offset)
     return appended?.key !== record.key || appended.value !== record.value
   })
-  return unlike && `other than was appended at ${unlike.offset}`
+  return unlike && `the record at ${unlike.offset} differs from the appended one`
 }
 
-/** The records of batches from offset `from` on. */
+/** Returns the records at or above offset `from`. */
 export function recordsFrom(batches: Uint8Array, from: number): readonly KeyedRecord[] {
   return keyedRecordsOf([batches]).filter((record) => record.offset >= offset(from))
 }

@@ -1,8 +1,7 @@
 /**
- * The points at which a crash can hit a write ("lines" of the crash matrix). When a directory is opened again
- * after a crash, its journals, rows and segment files tell, before recovery changes anything, at which points
- * it was hit. The campaigns count them, in the simulator and on real files, and fail when a point that they
- * can hit was never hit.
+ * Classifies crashes by the point of the write path that they interrupted (the rows of the crash matrix). The journals,
+ * table rows and segment files of a crashed directory reveal these points before recovery changes anything. The
+ * simulator and the crash tests on real files count them, and fail if a reachable point was never hit.
  */
 import { uint32At } from '../../base/fields.ts'
 import { type DirectoryId } from '../../base/id.ts'
@@ -29,19 +28,19 @@ import { decodeLogRow, decodeTailRow } from '../../engine/storage/table/rows.ts'
 import { isRun } from '../../engine/storage/log/run.ts'
 import { segmentHeaderBytes, sharedOwner } from '../../engine/storage/files/segment-files.ts'
 
-/** Points that the files show. */
+/** Crash points that can be detected from the files. */
 export const fileLines = [
-  'after the journal write, before settling',
+  'after the journal write, before the checkpoint',
   'after the run write, before its table batch',
   'after the table batch, before the journal is used again',
   'first write of a reused journal torn',
   'during a truncation, a start move or a delete',
   'a group torn, or not all of its files durable',
-  'crash again after such a cut',
+  'second crash after a torn group was truncated',
   'direct bytes durable, journal row torn',
 ] as const
 
-/** Points that are known only to the code that ends the process and the power. */
+/** Crash points that only the harness that kills the process or cuts the power can detect. */
 export const endingLines = [
   'a new file’s name lost',
   'killed, opened again, then power lost',
@@ -50,7 +49,7 @@ export const endingLines = [
 
 type FileLine = (typeof fileLines)[number]
 
-/** A directory as a crash left it. */
+/** The contents of a log directory after a crash. */
 export interface CrashedDirectory {
   readonly directoryId: DirectoryId
   /** All rows of the table. */
@@ -63,19 +62,19 @@ export interface CrashedDirectory {
 
 interface JournalGroup extends ReadGroup {
   readonly bytes: Uint8Array
-  /** Set when a later life of the file says that the group does not count. */
+  /** Set if a later journal generation says that the group was discarded. */
   isVoid: boolean
 }
 
-/** An entry that counts, of a log that was not dropped. */
+/** A valid journal entry of a log that was not dropped. */
 interface Counting {
   readonly entry: JournalEntry
   readonly group: JournalGroup
-  /** Whether the table has the entry's records too. */
+  /** Whether the table already reflects the entry. */
   readonly isReflected: boolean
 }
 
-/** The points at which the directory was hit. */
+/** Returns the crash points that the directory shows. */
 export function linesOf(directory: CrashedDirectory): ReadonlySet<FileLine> {
   const lines = new Set<FileLine>()
   const modes: readonly FlushMode[] = ['ack', 'interval']
@@ -94,7 +93,7 @@ export function linesOf(directory: CrashedDirectory): ReadonlySet<FileLine> {
       (file) => file.groups.length > 0 && decodeGroup(file.bytes, 0, seed) === undefined,
     )
     if (isReusedTorn) lines.add('first write of a reused journal torn')
-    if (groups.some(({ isVoid }) => isVoid)) lines.add('crash again after such a cut')
+    if (groups.some(({ isVoid }) => isVoid)) lines.add('second crash after a torn group was truncated')
     if (endsTorn(groups, seed, directory))
       lines.add('a group torn, or not all of its files durable')
     counting.push(...countingIn(groups, mode, directory))
@@ -114,7 +113,7 @@ function groupsIn(bytes: Uint8Array, seed: number): readonly JournalGroup[] {
   return groups
 }
 
-/** True when the newest group is not complete, or another one was begun after it. */
+/** Whether the newest journal group is incomplete, or is followed by a partly written one. */
 function endsTorn(
   groups: readonly JournalGroup[],
   seed: number,
@@ -174,11 +173,11 @@ function lineOfEntry(
     const isNeeded = all.some((other) => !other.isReflected && other.group.life === group.life)
     return isNeeded ? ['after the table batch, before the journal is used again'] : []
   }
-  if (entry.kind === 'held') return ['after the journal write, before settling']
+  if (entry.kind === 'held') return ['after the journal write, before the checkpoint']
   return entry.kind === 'extent' ? [] : ['during a truncation, a start move or a delete']
 }
 
-/** Points that are shown by bytes at the end of a segment file which no row names. */
+/** Returns the crash points shown by bytes at the end of a segment file that no row references. */
 function linesOfDeadBytes(
   { rows, segments }: CrashedDirectory,
   counting: readonly Counting[],
@@ -224,7 +223,7 @@ function linesOfDeadBytes(
         entry.run.first === base &&
         entry.run.epoch === leaderEpoch(bytes, at),
     )
-    // Bytes that a truncation left behind have no row either.
+    // Bytes that a truncation left behind are also unreferenced.
     const wasCut = counting.some(
       ({ entry }) =>
         entry.logId === logId && (entry.kind === 'truncate' || entry.kind === 'restart'),
@@ -236,7 +235,7 @@ function linesOfDeadBytes(
   return lines
 }
 
-/** The log of a segment file, by its header. */
+/** Returns the ID of the log that owns a segment file, from the file's header. */
 function ownerOf(segment: Uint8Array): number {
   return uint32At(segment, 44)
 }

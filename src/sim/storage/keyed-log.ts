@@ -1,6 +1,5 @@
 /**
- * Keyed records for tests and seeds of compaction: appends them, reads them back, and finds the values that a
- * reader by key ends up with.
+ * Keyed records for compaction tests and seeds: builds batches, reads them back, and computes each key's final value.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
@@ -14,14 +13,14 @@ import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { simCompressor } from '../sim-compressor.ts'
 import { readAll } from './storage-world.ts'
 
-/** A record with a key; without a value it is a tombstone. */
+/** A record with a key. It is a tombstone if it has no value. */
 export interface KeyedRecord {
   readonly offset: Offset
   readonly key: string
   readonly value: string | undefined
 }
 
-/** A batch of records at `base`. */
+/** Builds a batch whose first offset is `base`. */
 export function keyedBatch(
   base: number,
   records: readonly (readonly [key: string, value: string | undefined])[],
@@ -38,7 +37,7 @@ export function keyedBatch(
   })
 }
 
-/** All records of plain batches. */
+/** Decodes the records of all uncompressed batches. */
 export function keyedRecordsOf(slices: readonly Uint8Array[]): readonly KeyedRecord[] {
   const records: KeyedRecord[] = []
   for (const slice of slices)
@@ -53,12 +52,12 @@ export function keyedRecordsOf(slices: readonly Uint8Array[]): readonly KeyedRec
   return records
 }
 
-/** All records of a log. */
+/** Reads all records of a log. */
 export async function readKeyed(log: PartitionLog): Promise<readonly KeyedRecord[]> {
   return keyedRecordsOf(await readAll(log))
 }
 
-/** Each key's newest value. */
+/** Returns the newest value of each key that is not deleted. */
 export function valuesByKey(records: readonly KeyedRecord[]): ReadonlyMap<string, string> {
   const values = new Map<string, string>()
   for (const { key, value } of records) {
@@ -68,7 +67,7 @@ export function valuesByKey(records: readonly KeyedRecord[]): ReadonlyMap<string
   return values
 }
 
-/** A compaction of the whole log, unless `task` says otherwise. */
+/** Returns a task that compacts the entire log, with overrides from `task`. */
 export function compactionTask(
   log: PartitionLog,
   clock: Clock,

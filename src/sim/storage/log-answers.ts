@@ -1,6 +1,6 @@
 /**
- * Checks what a log tells about its records: its segments, on which retention works, and its timestamps, by
- * which readers seek. Each function returns a sentence when the log is wrong.
+ * Checks the log queries that retention and timestamp lookups rely on: the segment list and the search by time. Each
+ * check returns a description of the error, or undefined if the log is correct.
  */
 import { offset } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -12,7 +12,6 @@ import {
 } from '../../core/record/batch-header.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 
-/** The offsets, timestamp and length of a batch. */
 interface Claim {
   readonly base: number
   readonly next: number
@@ -20,7 +19,7 @@ interface Claim {
   readonly bytes: number
 }
 
-/** Looks for a random timestamp in the log. `held` has its batches from `from` to the end. */
+/** Looks up a random timestamp in the log. `appended` holds the log's batches from `from` to the end. */
 export async function wrongTimes(
   log: PartitionLog,
   { from, held }: { readonly from: number; readonly held: Uint8Array },
@@ -49,14 +48,14 @@ export async function wrongTimes(
   return isRight ? undefined : `greatest time under ${timestampMs} is ${greatest}, not ${expected}`
 }
 
-/** Checks the segments of a log that was just opened against `held`, which has all its batches. */
+/** Checks the segments of a newly opened log against `appended`, which holds all of its batches. */
 export function wrongSegments(log: PartitionLog, held: Uint8Array): string | undefined {
   const segments = log.segments()
   const claims = claimsOf(held)
   for (const [index, { base, next, bytes, maxTimestampMs: greatestMs }] of segments.entries()) {
     const end = segments[index + 1]?.base ?? log.endOffset()
     if (next !== end) return `the segment at ${base} ends at ${next}, not ${end}`
-    // The first segment may have batches that are no longer in the log.
+    // The first segment may contain batches below the log start offset.
     if (base < log.startOffset()) continue
     const within = claims.filter((claim) => claim.base >= base && claim.next <= next)
     const heldBytes = within.reduce((sum, claim) => sum + claim.bytes, 0)

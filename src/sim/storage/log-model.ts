@@ -1,7 +1,7 @@
 /**
- * A naive model of one log, with which seeds compare the storage engine. It knows what was asked of the log
- * and what was answered. A log has one *timeline* at a time, a gapless list of batches. A cut that was not
- * answered leaves two, and after a crash either is right.
+ * A naive reference model of one log, against which seeds compare the storage engine. It tracks which operations were
+ * requested and which were acknowledged. A *timeline* is one possible state of the log: a gapless list of batches. An
+ * unacknowledged truncation leaves two timelines, and either is correct after a crash.
  */
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import {
@@ -25,30 +25,30 @@ interface ModelBatch {
 interface Timeline {
   readonly start: number
   readonly batches: ModelBatch[]
-  /** All records below this were answered as durable. */
+  /** All records below this offset were acknowledged as durable. */
   acked: number
-  /** The batch that ended at the log's present start, if it is known. */
+  /** The batch that ended at the current log start offset, if known. */
   readonly below?: Uint8Array | undefined
   /**
-   * Set when the start was moved after a snapshot of producers was saved, since no such snapshot can be made
-   * from the batches that are left.
+   * Set if the log start advanced after a producer snapshot was saved. The snapshot must then survive, because it
+   * cannot be rebuilt from the remaining batches.
    */
   needsProducers?: boolean
 }
 
 const timelinesMax = 40
 
-/** A log as it was found after its directory was opened. */
+/** The state of a log after its directory was opened. */
 export interface FoundLog {
   readonly start: number
   readonly end: number
   readonly durable: number
-  /** All batches from its start to its end. */
+  /** All batches from the log start to the log end. */
   readonly bytes: Uint8Array
   readonly producers?: ProducersSnapshot | undefined
 }
 
-/** Reads a whole log. */
+/** Reads an entire log. */
 export async function foundIn(log: PartitionLog): Promise<FoundLog> {
   const bytes = concatBytes(await readAll(log))
   return {
@@ -62,17 +62,17 @@ export async function foundIn(log: PartitionLog): Promise<FoundLog> {
 
 export class LogModel {
   readonly index: number
-  /** Present when the log is compacted. */
+  /** Set if the log is compacted. */
   readonly compacted: CompactedLog | undefined
   flush: FlushMode
-  /** False while a change of the flush mode is not answered: the log may be in either mode. */
+  /** False while a change of the flush mode is unacknowledged, so that the log may be in either mode. */
   isModeKnown = true
-  /** Leader epochs never go back, even when the log has no batch left with the last one. */
+  /** Leader epochs never decrease, even if no batch of the last epoch remains. */
   epoch = 0
-  /** Whether the log must be there, may be there, or must not. */
+  /** Whether the log must exist, may exist, or must not exist. */
   presence: 'there' | 'maybe' | 'gone' = 'gone'
   #timelines: Timeline[] = [{ start: 0, batches: [], acked: 0 }]
-  /** Timelines that were cut off for good. An unclean log may still have one of them. */
+  /** Timelines that an acknowledged change has superseded. An unclean log may still match one of them. */
   #former: Timeline[] = []
 
   constructor(index: number, flush: FlushMode, compacted?: CompactedLog) {
@@ -81,33 +81,33 @@ export class LogModel {
     this.flush = flush
   }
 
-  /** The offset of the next batch. */
+  /** Returns the log end offset. */
   end(): number {
     return endOf(this.#current())
   }
 
-  /** The first offset. */
+  /** Returns the log start offset. */
   start(): number {
     return this.#current().start
   }
 
-  /** A new log begins. The old one may still be there until `keepOnlyNewest`. */
+  /** Starts a new log. The old log may still be recovered until `keepOnlyNewest` is called. */
   begin(): void {
     this.#push({ start: 0, batches: [], acked: 0 })
   }
 
-  /** A batch was handed to the log. */
+  /** Records that a batch was submitted to the log. */
   append(base: number, next: number, bytes: Uint8Array): void {
     this.#current().batches.push({ base, next, bytes })
   }
 
-  /** The log answered that all records below `end` are durable. */
+  /** Records that the log acknowledged all records below `end` as durable. */
   acknowledge(end: number): void {
     const current = this.#current()
     current.acked = Math.max(current.acked, end)
   }
 
-  /** A truncation begins. Returns the new end, which is the start of the batch with `offset`. */
+  /** Starts a truncation. Returns the new end offset: the base offset of the batch that contains `offset`. */
   cut(offset: number): number {
     const { start, batches, below } = this.#current()
     const kept = batches.filter(({ next }) => next <= offset)
@@ -117,31 +117,31 @@ export class LogModel {
     return timeline.acked
   }
 
-  /** A move of the start begins. */
+  /** Starts advancing the log start offset. */
   moveStart(offset: number): void {
     const { start, batches, acked } = this.#current()
     if (offset > start) this.#push(startedAt({ start: offset, batches, acked }))
   }
 
-  /** A restart at `offset` begins. */
+  /** Starts emptying the log, which then continues at `offset`. */
   restart(offset: number): void {
     this.#push({ start: offset, batches: [], acked: offset })
   }
 
-  /** The change was answered. In mode `ack`, no older timeline may come back. */
+  /** Records that the last change was acknowledged. In `ack` mode, no older timeline may be recovered after that. */
   isAnswered(): void {
     if (this.flush !== 'ack') return
     this.#former = [...this.#former, ...this.#timelines.slice(0, -1)].slice(-timelinesMax)
     this.#timelines = [this.#current()]
   }
 
-  /** No older timeline may come back from now on, in any mode. */
+  /** Forbids the recovery of any older timeline, in every flush mode. */
   keepOnlyNewest(): void {
     this.#timelines = [this.#current()]
     this.#former = []
   }
 
-  /** The bytes that a read from the batch over `from` must start with: whole batches, until there are `enoughBytes`. */
+  /** Returns the bytes with which a read at `from` must start: complete batches, until there are `enoughBytes`. */
   bytesFrom(from: number, enoughBytes = Infinity): Uint8Array {
     const taken: Uint8Array[] = []
     let length = 0
@@ -154,34 +154,34 @@ export class LogModel {
     return concatBytes(taken)
   }
 
-  /** The start was moved, and that was answered, after a snapshot of producers was saved. */
+  /** Records that an advance of the log start was acknowledged after a producer snapshot was saved. */
   needsProducers(): void {
     this.#current().needsProducers = true
   }
 
-  /** Why a snapshot of producers does not fit the log; undefined when it fits. */
+  /** Describes how a producer snapshot contradicts the log. Returns undefined if it matches. */
   wrongProducers(snapshot: ProducersSnapshot): string | undefined {
     return producersMismatch(this.#current(), snapshot)
   }
 
-  /** An offset inside a random batch, or the end. */
+  /** Maps `share` in [0, 1) to an offset between the log start and the log end, inclusive. */
   offsetAt(share: number): number {
     const start = this.start()
     return start + Math.floor(share * (this.end() - start + 1))
   }
 
-  /** Compares the log that was found after the directory was opened, undefined if there is none; see `#compare`. */
+  /** Checks the log that was found after the directory was opened. `found` is undefined if there is none. */
   check(found: FoundLog | undefined, isExcused: boolean): string | undefined {
     const { presence } = this
     this.presence = found === undefined ? 'gone' : 'there'
-    if (found === undefined) return presence === 'there' ? `log ${this.index} is gone` : undefined
-    if (presence === 'gone') return `log ${this.index} came back`
+    if (found === undefined) return presence === 'there' ? `log ${this.index} is missing` : undefined
+    if (presence === 'gone') return `dropped log ${this.index} has reappeared`
     return this.#compare(found, isExcused)
   }
 
   /**
-   * Compares the recovered log with the possible timelines, and goes on with the one that fits. Returns a
-   * sentence when none does. `isExcused`: the directory reported the log as unclean.
+   * Compares the recovered log with the possible timelines, and continues with the one that matches. Describes the
+   * mismatch if none does. `isUnclean` means that the directory reported the log as unclean.
    */
   #compare(found: FoundLog, isExcused: boolean): string | undefined {
     const { end } = found
@@ -204,7 +204,7 @@ export class LogModel {
     return `log ${this.index} (${this.flush}): ${tried.join('; ')}`
   }
 
-  /** Goes on with the log that was found, without comparing it. */
+  /** Continues with the recovered log without checking it. */
   adopt(found: FoundLog): void {
     const batches: ModelBatch[] = []
     forEachBatch(found.bytes, (at, length) => {
@@ -220,7 +220,7 @@ export class LogModel {
     const why = endMismatch(timeline, found, isExcused)
     if (why !== undefined) return why
     const mayLack = timeline.needsProducers !== true || isExcused || this.flush !== 'ack'
-    if (found.producers === undefined && !mayLack) return 'its producers are forgotten'
+    if (found.producers === undefined && !mayLack) return 'its producer snapshot is lost'
     const wrong = found.producers && producersMismatch(timeline, found.producers)
     if (wrong !== undefined) return wrong
     if (this.compacted === undefined) return bytesMismatch(kept, found)
@@ -228,7 +228,7 @@ export class LogModel {
     return this.compacted.mismatch({ ...found, appended, found: found.bytes })
   }
 
-  /** The table may have a move of the start, though the journal lost the batches before it. */
+  /** The table may have recorded a new log start although the journal lost the batches before it. */
   #withStart(timeline: Timeline, start: number): Timeline {
     const wasMovedThere = this.#timelines.some((later) => later.start === start)
     const isInside = timeline.start < start && start <= endOf(timeline)
@@ -252,7 +252,7 @@ function startedAt({ start, batches, acked }: Timeline): Timeline {
   return { start, batches: batches.filter(({ next }) => next > start), acked, below }
 }
 
-/** Stands for a snapshot of producers after a batch: the batch's header, which no other history has. */
+/** Returns a stand-in for the producer snapshot after a batch: the batch's header, which is unique to its history. */
 export function producersAfter(batch: Uint8Array): Uint8Array {
   return batch.slice(0, batchHeaderBytes)
 }
@@ -263,7 +263,7 @@ function producersMismatch(
 ): string | undefined {
   const last = endOffset === start ? below : batches.find(({ next }) => next === endOffset)?.bytes
   const isRight = last !== undefined && compareBytes(producersAfter(last), bytes) === 0
-  return isRight ? undefined : `producers at ${endOffset} are of another log`
+  return isRight ? undefined : `the producer snapshot at ${endOffset} is from a different history`
 }
 
 function endOf({ start, batches }: Timeline): number {
@@ -282,7 +282,7 @@ function bytesMismatch(kept: readonly ModelBatch[], found: FoundLog): string | u
   let at = 0
   for (const { base, bytes } of kept) {
     if (compareBytes(bytes, found.bytes.subarray(at, at + bytes.length)) !== 0)
-      return `other bytes than were appended at ${base}, of ${found.end}`
+      return `the batch at ${base} differs from the appended one (log end ${found.end})`
     at += bytes.length
   }
   return at === found.bytes.length ? undefined : `${found.bytes.length - at} bytes too many`

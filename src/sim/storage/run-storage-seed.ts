@@ -1,7 +1,7 @@
 /**
- * Runs one seed of a log directory: users append, read, cut and drop logs while the process is killed, the
- * machine loses power, and writes and syncs fail. After each opening every log is read whole and compared
- * with its model.
+ * Runs one seed of the `storage` scenario on a single log directory. Actors append to, read, truncate and drop logs
+ * while the process is killed, the machine loses power, and writes and syncs fail. After each recovery, every log is
+ * read in full and compared with its model.
  */
 import { seededRandom, type Random } from '../../base/random.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
@@ -20,7 +20,6 @@ import { drawSettings, partition, StorageWorld, topicOf } from './storage-world.
 const roundCount = 7
 const kib = 1024
 
-/** Runs one seed from beginning to end. */
 export async function runStorageSeed(options: {
   readonly seed: number
   readonly host: SimHost
@@ -38,10 +37,10 @@ class StorageRun {
   readonly #models: readonly LogModel[]
   readonly #violations: Violation[] = []
   readonly #counts = new Map<string, number>()
-  /** How the last process ended. After a power loss, `interval` logs may have lost anything. */
+  /** How the last process ended. After a power loss, `interval` logs may have lost any unsynced data. */
   #lastEnding: ProcessEnd = 'close'
   #hadIoFault = false
-  /** True when the process before this one was killed and the power stayed on. */
+  /** Whether the previous process was killed without a power loss. */
   #isSinceKill = false
 
   constructor(options: { readonly seed: number; readonly host: SimHost }) {
@@ -95,7 +94,7 @@ class StorageRun {
     if (directory !== undefined) await this.#compare(directory)
   }
 
-  /** Opens the directory; undefined when a crash or a fault hit the opening itself. */
+  /** Opens the directory. Returns undefined if a crash interrupts the recovery. */
   async #open(random: Random): Promise<LogDirectory | undefined> {
     this.#world.machine.disk.faults.clear()
     if (!random.chance(0.2)) return this.#opening()
@@ -108,7 +107,7 @@ class StorageRun {
     return undefined
   }
 
-  /** Opens the directory, and notes at which points the last crash hit it. */
+  /** Opens the directory, and counts the crash points that the last crash hit. */
   async #opening(): Promise<LogDirectory> {
     return this.#world.open(undefined, ({ files, stores }) => ({
       files,
@@ -163,7 +162,7 @@ class StorageRun {
       if (directory.state() === 'online') await this.#close(directory)
     }
     const state = directory.state()
-    if (state !== 'online' && !isTold) this.#violated(`${state} without a reason`)
+    if (state !== 'online' && !isTold) this.#violated(`the directory is ${state} without an injected fault`)
     if (state === 'offline') this.#hadIoFault = true
     this.#count(directory.state())
     this.#end(ending === 'close' ? 'kill' : ending)
@@ -197,7 +196,7 @@ class StorageRun {
     if (before.some((path) => !after.has(path))) this.#count('a new file’s name lost')
   }
 
-  /** Checks that every log is there and has what it may have. */
+  /** Checks that every log exists as expected and matches its model. */
   async #compare(directory: LogDirectory): Promise<void> {
     const { uncleanLogs } = directory.report
     for (const model of this.#models) {
@@ -205,7 +204,7 @@ class StorageRun {
       const log = directory.find(topicId, partition)
       const unclean = uncleanLogs.find((each) => each.topicId === topicId)
       if (unclean?.reason === 'corrupt' && !this.#hadIoFault)
-        this.#violated(`log ${model.index} was called corrupt`)
+        this.#violated(`log ${model.index} was reported as corrupt`)
       if (unclean?.reason === 'interval') this.#count('interval, power lost')
       const found = log === undefined ? undefined : await foundIn(log)
       const why = model.check(found, unclean !== undefined)
@@ -242,7 +241,7 @@ class StorageRun {
   }
 }
 
-/** Writes under way fail when the process ends or the directory is closed. */
+/** Writes in flight fail when the process ends or the directory is closed. */
 function assertFault(cause: unknown): void {
   if (!(cause instanceof StorageFault)) throw cause
 }

@@ -1,11 +1,13 @@
-/** Checks the table's rows on shared files against the extents that the table has in them. */
+/** Checks the table's accounting of shared segment files against the extents that it lists in them. */
 import { type KeyValueEntry } from '../../engine/ports/key-value-store.ts'
 import { decodeExtent } from '../../engine/storage/table/extent.ts'
 import { idOf, rangeOfKind, type RowKind } from '../../engine/storage/table/keys.ts'
 import { decodeSharedRow } from '../../engine/storage/table/rows.ts'
 import { SharedTally } from '../../engine/storage/files/shared-tally.ts'
 
-/** A sentence that says what is wrong; undefined when each file has as many live bytes as its extents. */
+/**
+ * Describes a file whose recorded live bytes differ from the sum of its extents. Returns undefined if there is none.
+ */
 export function wrongSharedRows(rows: readonly KeyValueEntry[]): string | undefined {
   const named = new SharedTally()
   for (const row of ofKind(rows, 'extent')) {
@@ -16,7 +18,7 @@ export function wrongSharedRows(rows: readonly KeyValueEntry[]): string | undefi
   for (const fileId of new Set([...said.keys(), ...named.added.keys()])) {
     const live = said.get(fileId)?.live
     const due = named.added.get(fileId) ?? 0
-    if (live !== due) return `shared file ${fileId} is said to hold ${live} live bytes, not ${due}`
+    if (live !== due) return `shared file ${fileId} records ${live} live bytes, expected ${due}`
   }
   return undefined
 }

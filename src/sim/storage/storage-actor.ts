@@ -1,6 +1,6 @@
 /**
- * One user of one log in a storage seed. It appends, reads, cuts, drops and makes the log again, at random,
- * and tells the model what it asked and what was answered. It ends with its process.
+ * Drives one log in a storage seed. It appends, reads, truncates, drops and recreates the log at random, and reports
+ * each request and acknowledgement to the model. It ends with its process.
  */
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
@@ -16,12 +16,12 @@ import { wrongTimes } from './log-answers.ts'
 import { producersAfter, type LogModel } from './log-model.ts'
 import { makeBatch, makeLog, partition, topicOf } from './storage-world.ts'
 
-/** Share of rounds in which an actor compacts, if its log is compacted. */
+/** Fraction of steps in which an actor compacts, if its log is compacted. */
 const compactShare = 0.06
-/** Share of reads that look for a timestamp. */
+/** Fraction of reads that look up a timestamp. */
 const seekShare = 0.1
 
-/** The functions of a model that an actor calls. */
+/** The parts of a model that an actor uses. */
 export type ActorModel = Pick<
   LogModel,
   | 'index'
@@ -43,28 +43,26 @@ export type ActorModel = Pick<
   Partial<Pick<LogModel, 'compacted' | 'wrongProducers' | 'needsProducers'>>
 
 export interface ActorParts {
-  /** Lets virtual time pass. */
   readonly pass: (ms: number) => Promise<void>
   readonly directory: LogDirectory
   readonly model: ActorModel
   readonly random: Random
   readonly segmentBytes: number
-  /** Present where logs are compacted. */
+  /** Required for compacted logs. */
   readonly clock?: Clock
-  /** Counts what was done, by name. */
+  /** Increments a named counter. */
   readonly count: (what: string) => void
-  /** Called with a sentence when a rule is broken. */
   readonly violated: (message: string) => void
-  /** Whether it is a metadata log: these are never dropped, and keep their flush mode. */
+  /** Whether the log is a metadata log, which is never dropped and keeps its flush mode. */
   readonly isMetadata: boolean
 }
 
-/** Uses a log until `isStopped`, or until the directory takes no writes. */
+/** Drives a log until `isStopped` is set or the directory stops accepting writes. */
 export class StorageActor {
   readonly #parts: ActorParts
-  /** Random numbers for compacted logs only. */
+  /** Random stream that only compacted logs use. */
   readonly #keyed: Random
-  /** Random numbers for work besides the main acts. */
+  /** Random stream for secondary decisions, which must not shift the main stream. */
   readonly #beside: Random
   #epoch = 0
   #tag = 0
@@ -77,7 +75,7 @@ export class StorageActor {
     this.#beside = parts.random.fork('beside')
   }
 
-  /** Uses the log. Resolves when the actor was stopped or its directory failed. */
+  /** Resolves when the actor has been stopped or its directory has failed. */
   async run(): Promise<void> {
     const { directory, model, violated } = this.#parts
     try {
@@ -125,7 +123,7 @@ export class StorageActor {
     return log
   }
 
-  /** A few appends at once, some small, some large. */
+  /** Runs a few concurrent appends of mixed sizes. */
   async #append(log: PartitionLog): Promise<void> {
     const { model, random, count } = this.#parts
     if (random.chance(0.03)) this.#epoch += 1
@@ -149,7 +147,7 @@ export class StorageActor {
       if (end > base) model.append(base, end, batch)
       appended.push(
         durable.then((durableEnd) => {
-          if (durableEnd < end) this.#parts.violated(`append to ${end} answered ${durableEnd}`)
+          if (durableEnd < end) this.#parts.violated(`an append up to ${end} was acknowledged only up to ${durableEnd}`)
           model.acknowledge(end)
           count('acknowledged')
         }),
@@ -161,7 +159,7 @@ export class StorageActor {
     if (this.#beside.chance(0.1)) this.#saveProducers(log)
   }
 
-  /** Saves a snapshot of producers. The last batch stands for all that they had written. */
+  /** Saves a producer snapshot. The last batch stands in for the producer state. */
   #saveProducers(log: PartitionLog): boolean {
     const endOffset = log.endOffset()
     const lastEpoch = log.lastEpoch()
@@ -190,7 +188,10 @@ export class StorageActor {
     count('seeks')
   }
 
-  /** Reads while `cut` is under way. The read returns the old batches or is refused; it must not find any damage. */
+  /**
+   * Reads concurrently with `change`. The read must return the old batches or be rejected, and must not report
+   * corruption.
+   */
   async #readDuring(log: PartitionLog, cut: () => Promise<void>): Promise<void> {
     const { model, violated, pass } = this.#parts
     const from = offset(model.offsetAt(this.#beside.next()))
@@ -200,7 +201,7 @@ export class StorageActor {
       await pass(pauseMs)
       const { slices } = await log.read({ from, bytesMax: 20_000 })
       if (!this.#isHeld(concatBytes(slices), held, from))
-        violated(`log ${model.index}: wrong bytes from ${from} during a cut`)
+        violated(`log ${model.index}: wrong bytes from ${from} during a truncation`)
     }
     const reading = this.#beside.chance(0.4) ? read().catch(assertNotCorrupt) : undefined
     await cut()
@@ -246,13 +247,13 @@ export class StorageActor {
     count('truncations')
   }
 
-  /** Moves the start, often to the end, while appends and reads are under way. */
+  /** Advances the log start, often to the log end, concurrently with appends and reads. */
   async #moveStart(log: PartitionLog): Promise<void> {
     const { model, random, violated, count } = this.#parts
     const isAll = random.chance(0.2)
     const at = offset(isAll ? log.endOffset() : model.offsetAt(random.next()))
     this.#wasCut = true
-    // After this the deleted batches cannot be read again.
+    // After this, the deleted batches can no longer be read.
     const isSaved = this.#beside.chance(0.5) && this.#saveProducers(log)
     model.moveStart(at)
     const work = [log.startAt(at)]
@@ -265,15 +266,15 @@ export class StorageActor {
     count('start moves')
   }
 
-  /** Compacts while appends and reads go on. */
+  /** Compacts concurrently with appends and reads. */
   async #compact(log: PartitionLog): Promise<void> {
     const { model, count, clock } = this.#parts
     if (model.compacted === undefined || clock === undefined) return
     const before = log.segments()
     const compacted = model.compacted.compact(log, clock).catch((cause: unknown) => {
-      // Segments that a cut or a move of the start drops may go while compaction reads them.
+      // A truncation or an advance of the log start may delete segments while compaction is reading them.
       if (!this.#wasCut || !(cause instanceof StorageFault) || cause.code !== 'closed') throw cause
-      count('compactions given up')
+      count('compactions aborted')
     })
     const work = [compacted]
     if (this.#keyed.chance(0.7)) work.push(this.#append(log))
@@ -299,13 +300,13 @@ export class StorageActor {
   async #flush(log: PartitionLog): Promise<void> {
     const { model, count } = this.#parts
     const mode = model.flush === 'ack' ? 'interval' : 'ack'
-    // Until the change is answered, only the weaker promise holds.
+    // Until the change is acknowledged, only the weaker guarantee holds.
     model.flush = 'interval'
     const wasKnown = model.isModeKnown
     model.isModeKnown = false
     await log.configure(plainPolicy(mode, this.#parts.segmentBytes))
     model.flush = mode
-    // A log that was in that mode already had nothing to settle.
+    // A log that was already in that mode had nothing to checkpoint.
     if (wasKnown) model.keepOnlyNewest()
     else model.isAnswered()
     model.isModeKnown = true
@@ -328,7 +329,7 @@ function sumOf(segments: readonly { readonly bytes: number }[]): number {
   return segments.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** Batches that were cut off may be refused, but not as corrupt. */
+/** A read of truncated batches may be rejected, but not as corrupt. */
 function assertNotCorrupt(cause: unknown): void {
   if (!(cause instanceof StorageFault) || cause.code === 'corrupt') throw cause
 }

@@ -1,7 +1,6 @@
 /**
- * One simulated machine with one log directory, for tests and seeds of the storage engine. It formats and
- * opens the directory, kills the process and takes the power away; it also makes batches and reads whole
- * logs.
+ * A test fixture for the storage engine: one simulated machine with one log directory. It formats and opens the
+ * directory, kills the process and cuts the power. This file also has helpers that build batches and read entire logs.
  */
 import { present } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
@@ -32,7 +31,7 @@ import { type CrashedDirectory } from './crash-lines.ts'
 
 const kib = 1024
 
-/** Small sizes, so that everything happens often. */
+/** Small sizes, so that rolls, checkpoints and evictions happen often. */
 export const smallStorage: StorageSettings = {
   journalBytes: 64 * kib,
   journalFirstBytes: 32 * kib,
@@ -52,7 +51,7 @@ export const smallStorage: StorageSettings = {
   openFilesMax: 6,
 }
 
-/** Settings for one seed. */
+/** Draws the storage settings of one seed. */
 export function drawSettings(random: Random): StorageSettings {
   const directBytesMin = random.chance(0.5) ? 4 * kib : 1 * kib
   const settings = {
@@ -65,7 +64,7 @@ export function drawSettings(random: Random): StorageSettings {
     journalBytes: smallStorage.journalFirstBytes * (1 + random.below(3)),
     flushIntervalMs: 5 + random.below(60),
   }
-  // Between the extremes that all large writes get files of their own, and that none does.
+  // Ranges from giving every large write a dedicated file to giving none.
   return {
     ...settings,
     ownFileBytesMin: (directBytesMin * settings.openFilesMax) / 4,
@@ -76,7 +75,6 @@ export function drawSettings(random: Random): StorageSettings {
 const path = '/sluice/data'
 const cluster = clusterId('C'.repeat(22))
 
-/** The storage ports. */
 type Disk = Pick<Ports, 'files' | 'stores'>
 
 export class StorageWorld {
@@ -105,12 +103,12 @@ export class StorageWorld {
     return path
   }
 
-  /** The clock of the present process. */
+  /** The clock of the current process. */
   get clock(): Clock {
     return present(this.#clock, 'a running process')
   }
 
-  /** Formats the directory, in a process of its own. */
+  /** Formats the directory in a separate process. */
   async format(): Promise<void> {
     const { ports, process } = this.machine.start()
     const { files, stores, entropy } = ports
@@ -125,7 +123,7 @@ export class StorageWorld {
     process.kill()
   }
 
-  /** Starts a process that opens the directory. `over` may wrap the ports of its disk. */
+  /** Starts a process that opens the directory. `wrap` may intercept its storage ports. */
   async open(
     settings: StorageSettings = this.settings,
     over: (disk: Disk) => Disk = (disk) => disk,
@@ -144,7 +142,7 @@ export class StorageWorld {
     })
   }
 
-  /** The files of the directory as they are on the disk now. */
+  /** Returns the directory's files and rows as they are on disk now, without recovery. */
   asItLies(): CrashedDirectory {
     const { disk } = this.machine
     const journals = new Map<string, Uint8Array>()
@@ -164,17 +162,16 @@ export class StorageWorld {
     return { directoryId, rows, journals, segments }
   }
 
-  /** Ends the process as `kill -9` does. */
+  /** Kills the process, like `kill -9`. */
   kill(): void {
     this.machine.kill()
   }
 
-  /** Takes the power away. */
   powerOff(): void {
     this.machine.powerOff()
   }
 
-  /** Lets virtual time pass in the present process. */
+  /** Lets virtual time pass in the current process. */
   async pass(ms: number): Promise<void> {
     await new Promise<void>((resolve) => {
       present(this.#process, 'a running process').after(ms, resolve)
@@ -182,15 +179,15 @@ export class StorageWorld {
   }
 }
 
-/** The `index`th topic of a world. */
+/** Returns the ID of the fixture's `index`th topic. */
 export function topicOf(index: number): TopicId {
   return topicId(`topic${String(index).padStart(17, '0')}`)
 }
 
-/** The only partition that these worlds use. */
+/** The only partition index that the fixture uses. */
 export const partition: PartitionIndex = partitionIndex(0)
 
-/** A log of the world. */
+/** Creates the log of the `index`th topic, or returns it if it exists. */
 export async function makeLog(
   directory: LogDirectory,
   index: number,
@@ -204,7 +201,7 @@ export async function makeLog(
   })
 }
 
-/** One batch of `count` records at `base`, about `bytes` long; `tag` is in its records. */
+/** Builds a batch of `count` records at offset `base`, about `bytes` long. The values repeat `tag`. */
 export function makeBatch(of: {
   readonly base: number
   readonly tag: string
@@ -237,7 +234,7 @@ export async function appendTo(
   return log.append(makeBatch({ base: log.endOffset(), tag, ...of }))
 }
 
-/** All bytes of a log from its start to its end, in slices. */
+/** Reads a log from its start to its end. */
 export async function readAll(
   log: PartitionLog,
   bytesMax = 16 * kib,

@@ -1,4 +1,4 @@
-/** One process of the application, on a machine that may be killed or held up. */
+/** One process of the Streams application under test, on a machine that may be killed or paused. */
 import { ClusterClient } from '../../engine/client/client.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
@@ -9,24 +9,21 @@ import { type SimMachine } from '../sim-machine.ts'
 import { expected } from '../transactions/writer.ts'
 import { type OperatorPlan, topologyOf } from './planned-topology.ts'
 
-/** The options that all processes of a seed have. */
+/** Options shared by all processes of a seed. */
 export interface ApplicationPlan {
   readonly operators: OperatorPlan
-  /** Whether the application runs with exactly-once. */
   readonly isExact: boolean
-  /** Whether stores are on the disk of the machine, which outlives the process. */
+  /** Whether state stores are on the machine's disk, which outlives the process. */
   readonly hasDisk: boolean
   readonly standbyReplicas: number
   readonly commitIntervalMs: number
-  /** Whether memory is so short that rows leave it all the time. */
+  /** Whether the store cache is so small that rows are constantly evicted. */
   readonly isCramped: boolean
 }
 
 const restartPauseMs = 100
 
-/** One life of a process. */
 export class Application {
-  /** Where it runs. */
   readonly machine: SimMachine
   readonly #plan: ApplicationPlan
   readonly #client: ClusterClient
@@ -34,7 +31,7 @@ export class Application {
   #app: StreamsApp | undefined
   #isStopped = false
 
-  /** `on` is the machine of the process before, if that had one of its own. */
+  /** `previous` is the machine of the preceding process, if its disk is to be reused. */
   constructor(cluster: SimCluster, plan: ApplicationPlan, on: SimMachine | undefined) {
     const { machine, ports } = cluster.clientMachine(on)
     this.machine = machine
@@ -48,7 +45,7 @@ export class Application {
     })
   }
 
-  /** Runs until `stop`. An application that gave up is started again, as a supervisor does. */
+  /** Runs until `stop` is called. An application that fails is restarted, as a supervisor would do. */
   async run(): Promise<void> {
     const { operators, isExact, hasDisk, standbyReplicas, commitIntervalMs } = this.#plan
     while (!this.#isStopped) {
@@ -73,13 +70,12 @@ export class Application {
     this.machine.kill()
   }
 
-  /** Closes the application. */
   stop(): void {
     this.#isStopped = true
     this.#app?.close().catch(expected)
   }
 
-  /** The tasks of this process. */
+  /** Returns the metrics of this process's tasks. */
   tasks(): readonly TaskMetrics[] {
     return this.machine.process() === undefined ? [] : (this.#app?.metrics() ?? [])
   }

@@ -1,11 +1,10 @@
 /**
- * Computes the results of a topology anew from its whole input, with the test driver, and compares them with
- * those that the application wrote while its processes and the cluster were failing.
+ * The oracle of the `streams` scenario. It recomputes a topology's results from its entire input with the test driver,
+ * and compares them with the results that the application wrote under faults.
  *
- * With exactly-once both are equal. With at-least-once a record may have been processed again after a crash:
- * then results are equal once every name in them counts once, and only the last result of a window and key is
- * looked at, since results may be sent again too. Sliding windows and sessions have rules of their own for that
- * (`repeated-windows.ts`).
+ * With exactly-once, the two must be equal. With at-least-once, a record may have been reprocessed after a crash, so
+ * duplicate names within a result are ignored. Results may also be emitted twice, so only the last one for each window
+ * and key is compared. Sliding and session windows need further rules (`repeated-windows.ts`).
  */
 import { TopologyTestDriver } from '../../core/topology/test-driver.ts'
 import {
@@ -19,7 +18,7 @@ import {
 import { repeatedDifference } from './repeated-windows.ts'
 import { type InputRecords, type TextRecord, type Results } from './results.ts'
 
-/** The results for this input, in the form in which `differenceOf` compares them. */
+/** Computes the expected results for this input, in the form that `differenceOf` compares. */
 export function batchResults(
   plan: OperatorPlan,
   input: { readonly lefts: InputRecords; readonly rights: InputRecords },
@@ -37,14 +36,14 @@ export function batchResults(
       for (const { key = '', value = '' } of driver.read(resultTopics[name]))
         addResult(results, name, { key, value })
   }
-  // A driver for each partition, since each task has a stream time of its own.
+  // One driver per partition, because each task has its own stream time.
   const ofOneTask = plan.results.filter((name) => name !== 'digits')
   for (const partition of input.lefts.keys()) run([partition], ofOneTask)
   if (plan.results.includes('digits')) run(input.lefts.keys(), ['digits'])
   return results
 }
 
-/** Adds one written record to the results. */
+/** Adds one output record to the results. */
 export function addResult(
   results: Map<ResultTopic, Map<string, string[]>>,
   name: ResultTopic,
@@ -57,7 +56,7 @@ export function addResult(
   else values.push(value)
 }
 
-/** A sentence about the first result that is not that of the batch; undefined when all are equal. */
+/** Describes the first result that differs from the batch result. Returns undefined if all are equal. */
 export function differenceOf(
   found: Results,
   batch: Results,
@@ -79,13 +78,13 @@ export function differenceOf(
     for (const key of new Set([...(mine?.keys() ?? []), ...(other?.keys() ?? [])])) {
       const [written, expected] = [form(mine?.get(key) ?? []), form(other?.get(key) ?? [])]
       if (written === expected) continue
-      return `${name} has for '${key}' ${shown(written)}, and the batch ${shown(expected)}`
+      return `${name} for '${key}' is ${shown(written)}, expected ${shown(expected)}`
     }
   }
   return undefined
 }
 
-/** Puts the results for one key into a text that is equal for results that count as equal. */
+/** Normalizes one key's results to a string that is equal for equivalent results. */
 type ResultForm = (values: readonly string[]) => string
 
 const inOrder: ResultForm = (values) => values.join(' | ')
@@ -98,8 +97,8 @@ const sorted: ResultForm = (values) => values.toSorted().join(' ')
 const sortedOnce: ResultForm = (values) => [...new Set(values)].sort().join(' ')
 
 /**
- * Where records of several tasks or topics meet, their order is left to chance, and so is which of the two
- * sides of `newest` changes first.
+ * Where records from several tasks or topics meet, their order is nondeterministic. So is which side of `newest` is
+ * updated first.
  */
 const forms: Readonly<
   Record<ResultTopic, { readonly exact: ResultForm; readonly repeated: ResultForm }>

@@ -1,7 +1,7 @@
 /**
- * The topology of a seed: windows of one kind, and by chance a regrouped aggregate and joins. Values are names
- * of records, such as `l17`, and each aggregate is the list of names that went into it: so a result tells which
- * record was lost, repeated or counted in the wrong window.
+ * The topology of a seed: one kind of window, and optionally a repartitioned aggregate and joins. Values are record
+ * names such as `l17`, and each aggregate is the list of names that went into it. A result therefore shows which record
+ * was lost, duplicated or assigned to the wrong window.
  */
 import { type Random } from '../../base/random.ts'
 import { type KGroupedStream, type KStream } from '../../core/topology/builder/faces.ts'
@@ -12,32 +12,33 @@ import { serde } from '../../engine/client/serde.ts'
 import { topic } from '../../engine/client/topic-handle.ts'
 
 const texts = { key: serde.string, value: serde.string }
-/** No record of a seed comes later than this, so joins leave none out. */
+/** No record of a seed is later than this, so joins drop none. */
 const longMs = 600_000
 
-/** The topics that the topology reads. */
+/** The input topics. */
 export const lefts = topic('lefts', texts)
 export const rights = topic('rights', texts)
 
-/** The topics with results, one for each kind of operator. */
+/** The output topics, one for each kind of operator. */
 export const resultTopics = {
   /** The lists of names by key and window. */
   windows: topic('windows', texts),
-  /** The lists of names by the last digit of the name, which brings records of all tasks together. */
+  /** The lists of names by the name's last digit, which repartitions records across all tasks. */
   digits: topic('digits', texts),
-  /** Pairs of a left and a right record with the same key and nearly the same time. */
+  /** Pairs of a left and a right record with the same key and nearly the same timestamp (stream-stream join). */
   pairs: topic('pairs', texts),
-  /** By key the newest left and the newest right record. */
+  /** The newest left and right record of each key (table-table join). */
   newest: topic('newest', texts),
 } as const
 
-/** One of the result topics. */
 export type ResultTopic = keyof typeof resultTopics
 
 /** The operators of a seed. */
 export interface OperatorPlan {
   readonly window: TimeWindow['type'] | 'session'
-  /** When a window's result is sent: at each change, or once at its end by either of two operators. */
+  /**
+   * When a window's result is emitted: on every update, or once when it closes, by the emit strategy or by `suppress`.
+   */
   readonly sends: 'changes' | 'final' | 'suppressed'
   readonly sizeMs: number
   readonly graceMs: number
@@ -57,7 +58,7 @@ export function plannedOperators(random: Random): OperatorPlan {
   }
 }
 
-/** Builds the topology of a plan, for the application and for the batch recomputation alike. */
+/** Builds a plan's topology. The application and the batch recomputation both use it. */
 export function topologyOf(plan: OperatorPlan): Topology {
   const builder = new StreamsBuilder()
   const left = builder.stream(lefts)
@@ -121,7 +122,7 @@ function noNames(): string {
   return ''
 }
 
-/** A space behind each name, so that lists can be put together. */
+/** Appends a space after each name, so that lists can be merged by concatenation. */
 function addName(names: string, name: string): string {
   return `${names}${name} `
 }

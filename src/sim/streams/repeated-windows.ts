@@ -1,18 +1,18 @@
 /**
- * Judges sliding windows and sessions when records were processed again after a crash. Which of these windows
- * there are depends on the records in them, so a record that the batch leaves out, since it came too late, may
- * get into a window when it comes again. With a difference of 10 and a grace of 2, at stream time 30:
+ * Checks sliding and session windows when records were reprocessed after a crash. Which of these windows exist depends
+ * on their records, so a late record that the batch drops may enter a window when it is reprocessed. With a time
+ * difference of 10 and a grace period of 2, at stream time 30:
  *
- *     late@22 comes: its window [12, 22] is closed, and there is no other      nothing
- *     next@31 comes                                                            [21, 31] next
- *     late@22 comes again: [21, 31] is open                                    [21, 31] next late, [23, 33] next
+ *     late@22 arrives: its window [12, 22] is closed, and there is no other    no result
+ *     next@31 arrives                                                          [21, 31] next
+ *     late@22 is reprocessed: [21, 31] is open                                 [21, 31] next late, [23, 33] next
  *
- * Kafka Streams does the same. All records that were not late count as in the batch.
+ * Kafka Streams behaves the same way. Records that were not late must count exactly as in the batch.
  */
 import { type OperatorPlan } from './planned-topology.ts'
 import { type InputRecords, type Results } from './results.ts'
 
-/** A record of the input. When it came first, windows that end before `closedMs` took no more records. */
+/** An input record. When it first arrived, windows that end before `closedMs` were closed. */
 interface Arrival {
   readonly name: string
   readonly timestampMs: number
@@ -28,7 +28,7 @@ interface Result {
   readonly names: ReadonlySet<string>
 }
 
-/** A sentence about the first window that repeated records do not explain; undefined when there is none. */
+/** Describes the first window that reprocessing cannot explain. Returns undefined if there is none. */
 export function repeatedDifference(
   found: Results,
   batch: Results,
@@ -47,8 +47,8 @@ export function repeatedDifference(
 }
 
 /**
- * Each result of the batch was written for the same window, with the same names in the same order and perhaps
- * late ones between them. A session may have become part of a longer one.
+ * Checks that each batch result was written for the same window, with the same names in the same order, possibly with
+ * late names in between. A session may have been merged into a longer one.
  */
 function lostFrom(
   written: readonly Result[],
@@ -61,14 +61,14 @@ function lostFrom(
     if (same !== undefined && holds(same, result)) continue
     const isPart = written.some((longer) => isIn(result, longer) && holds(longer, result))
     if (kind === 'session' && isPart) continue
-    return `windows has for '${result.window}' ${shown(same)}, and the batch ${shown(result)}`
+    return `window '${result.window}' is ${shown(same)}, expected ${shown(result)}`
   }
   return undefined
 }
 
 /**
- * Each written result has all records that were in time, and of the late ones only those that came while the
- * window could take records. Only a late record makes a window that the batch has not.
+ * Checks that each written result has all on-time records, and only those late records that arrived while the window
+ * was open. Only a late record can create a window that the batch lacks.
  */
 function addedTo(
   written: readonly Result[],
@@ -84,9 +84,9 @@ function addedTo(
       (one) => !isLate(one) && isBetween(one, startMs, endMs) && !names.has(one.name),
     )
     if (lost !== undefined)
-      return `windows has for '${window}' ${shown(result)} without ${lost.name}`
-    // A late record may have no sliding window that begins right after it. Then the next window, which is copied
-    // from one with that record, has it too, though it begins later. Kafka Streams does the same.
+      return `window '${window}' is ${shown(result)}, without ${lost.name}`
+    // A late record may have no sliding window that starts right after it. The next window is then copied from one that
+    // contains the record, and so includes it despite starting later. Kafka Streams behaves the same way.
     const fromMs = kind === 'session' ? startMs : startMs - sizeMs
     const mayHave = how.arrivals.filter((one) =>
       isLate(one)
@@ -94,21 +94,21 @@ function addedTo(
         : isBetween(one, startMs, endMs),
     )
     const strange = [...names].find((name) => !mayHave.some((one) => one.name === name))
-    if (strange !== undefined) return `windows has ${strange} in '${window}', where it cannot be`
-    // A late record is in the session that it made, and just before the sliding window that it made.
+    if (strange !== undefined) return `${strange} cannot be in window '${window}'`
+    // A late record lies inside the session that it created, or just before the sliding window that it created.
     const isMadeBy = ({ name, timestampMs }: Arrival): boolean =>
       kind === 'session' ? names.has(name) : timestampMs === startMs - 1
     if (!ofBatch.has(window) && !late.some(isMadeBy))
-      return `windows has for '${window}' ${shown(result)}, and the batch nothing`
-    // A final result stays, even if its session grows when records come again.
+      return `window '${window}' is ${shown(result)}, expected nothing`
+    // A final result is not retracted, even if its session grows during reprocessing.
     const outer = written.find((other) => other !== result && isIn(result, other))
     if (kind === 'session' && sends === 'changes' && outer !== undefined)
-      return `windows still has '${window}', which became part of '${outer.window}'`
+      return `window '${window}' still exists, but was merged into '${outer.window}'`
   }
   return undefined
 }
 
-/** Whether the windows that end with the record were closed when it came first. */
+/** Whether the windows that end with the record were closed when it first arrived. */
 function isLate({ timestampMs, closedMs }: Arrival): boolean {
   return timestampMs < closedMs
 }
@@ -125,7 +125,7 @@ function isIn(inner: Result, outer: Result): boolean {
   return inner.startMs >= outer.startMs && inner.endMs <= outer.endMs
 }
 
-/** The last results by key. Deleted ones are left out. */
+/** Returns the last result of each window, by key. Deleted windows are omitted. */
 function lastResults(results: Results): ReadonlyMap<string, readonly Result[]> {
   const byKey = new Map<string, Result[]>()
   for (const [window, values] of results.get('windows') ?? []) {

@@ -1,7 +1,7 @@
-/** Records as topics have them: the input of an application, and its results. */
+/** Types for the input and output records of the `streams` scenario. */
 import { type ResultTopic } from './planned-topology.ts'
 
-/** A record as it stands in a topic. */
+/** A record with a string key and value. */
 export interface TextRecord {
   readonly key: string
   readonly value: string

@@ -1,7 +1,7 @@
 /**
- * One seed of stream processing: the faults of the cluster scenario while an application aggregates and joins
- * streams, and its processes are killed, held up and started again. In the end its results are those of a
- * batch over the same input.
+ * Runs one seed of the `streams` scenario. An application aggregates and joins streams under the faults of the cluster
+ * scenario, while its own processes are killed, paused and restarted. At the end, its results must equal those of a
+ * batch computation over the same input.
  */
 import { type Random } from '../../base/random.ts'
 import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
@@ -13,7 +13,6 @@ interface StreamsShape extends ClusterShape {
   readonly streams: StreamsPlan
 }
 
-/** The streams scenario. */
 export const runStreamsSeed = clusterScenario({
   name: 'streams',
   shapeOf: streamsShape,
@@ -21,7 +20,7 @@ export const runStreamsSeed = clusterScenario({
   judgesNodes: false,
 })
 
-/** Sessions are short, so that they end while a seed runs. */
+/** Sessions are short, so that they expire during a run. */
 function streamsShape(random: Random): StreamsShape {
   const shape = keepingShape(random)
   const own = random.fork('streams')

@@ -1,8 +1,8 @@
 /**
- * Runs an application on a cluster that is being broken. A producer writes its input; each place has one
- * process after the other, which leaves, is killed, loses power or is held up. When the faults are over every
- * task has to run somewhere and to reach the end of its input, and the results are compared with a batch over all
- * of it. Only then the application is stopped: what a task has not read by then is in no result.
+ * The workload of the `streams` scenario. A producer writes the input. Each slot runs a succession of application
+ * processes, which shut down, are killed, lose power or are paused. When the faults have ended, every task must be
+ * running and must reach the end of its input, and the results are compared with a batch computation. The application
+ * is only stopped after that, because input that a task has not read appears in no result.
  */
 import { type Random } from '../../base/random.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
@@ -21,12 +21,12 @@ import { addResult, batchResults, differenceOf } from './batch-result.ts'
 import { type InputRecords, type TextRecord } from './results.ts'
 import { lefts, type ResultTopic, resultTopics, rights, topologyOf } from './planned-topology.ts'
 
-/** The streams of one seed. */
+/** The configuration of a seed's application and input. */
 export interface StreamsPlan extends ApplicationPlan {
   /** The number of partitions of each topic. */
   readonly partitionCount: number
   readonly processCount: number
-  /** How long a process lives at most, in ms. */
+  /** Maximum time until a process's next fault, in ms. */
   readonly stayMsMax: number
   /** Mean pause between two records, in ms. */
   readonly sendPauseMs: number
@@ -48,7 +48,6 @@ const differMsMax = 20_000
 const stallMsMax = 5000
 const endings = ['leave', 'kill', 'kill', 'power-loss', 'stall'] as const
 
-/** The streams of one seed. */
 export class StreamsWork implements Guests {
   readonly topics: readonly WorkTopic[]
   readonly #place: WorkloadPlace
@@ -57,18 +56,18 @@ export class StreamsWork implements Guests {
   readonly #consumers: Consumer[] = []
   readonly #stopReading = new AbortController()
   readonly #reading: Promise<unknown>[] = []
-  /** The input as its readers got it, by topic and partition. */
+  /** The input as the workload's consumers received it, by topic and partition. */
   readonly #input = new Map(
     [lefts, rights].map((topic) => [topic, new Map<number, TextRecord[]>()]),
   )
-  /** The values of the last record of each partition of the input. */
+  /** The value of the last record in each input partition. */
   readonly #lastValues = new Set<string>()
   readonly #results = new Map<ResultTopic, Map<string, string[]>>()
   readonly #living = new Set<Application>()
   readonly #counts = new Map<string, number>()
   #readCount = 0
   #isFinishing = false
-  #missing: string | undefined = 'the application goes on'
+  #missing: string | undefined = 'the application is still running'
   #failure: { readonly cause: unknown } | undefined
   #violation: Violation | undefined
 
@@ -120,10 +119,10 @@ export class StreamsWork implements Guests {
   }
 
   counts(): Readonly<Record<string, number>> {
-    return { ...Object.fromEntries(this.#counts), 'read of streams': this.#readCount }
+    return { ...Object.fromEntries(this.#counts), 'streams records read': this.#readCount }
   }
 
-  /** Writes records with few keys until the faults are over. Some are older than those before them. */
+  /** Writes records with few distinct keys until the faults have ended. Some timestamps are out of order. */
   async #write(random: Random): Promise<void> {
     const { clock } = this.#place.cluster
     const producer = this.#client.producer({ deliveryTimeoutMs: 8000, requestTimeoutMs: 1000 })
@@ -155,8 +154,8 @@ export class StreamsWork implements Guests {
   }
 
   /**
-   * Ends a partition of the input with a record that is acknowledged. Requests that were given up may be on their way
-   * to the partition until then; behind a later record of the producer it refuses them.
+   * Ends an input partition with an acknowledged record. Until then, requests that timed out may still reach the
+   * partition. After a later record from the same producer, the partition rejects them.
    */
   async #writeLast(
     producer: Producer,
@@ -177,7 +176,7 @@ export class StreamsWork implements Guests {
     this.#lastValues.add(value)
   }
 
-  /** One process after the other; resolves with the last one when the faults are over. */
+  /** Runs a succession of processes in one slot. Resolves with the last one when the faults have ended. */
   async #fill(random: Random): Promise<RunningApplication> {
     const { cluster } = this.#place
     let machine: SimMachine | undefined
@@ -191,7 +190,7 @@ export class StreamsWork implements Guests {
         await sleep(cluster.clock, random.next() * this.#plan.stayMsMax)
         if (this.#isFinishing) return { life, ended }
         ending = endings[random.below(endings.length)] ?? 'leave'
-        // Without transactions nothing stops a process that went on after the group had given its tasks away.
+        // Without transactions, nothing fences a process that resumes after its tasks were reassigned.
         if (ending === 'stall' && !this.#plan.isExact) ending = 'kill'
         this.#count(`${ending} in streams`)
         if (ending === 'stall') await this.#stall(life.machine, random)
@@ -226,7 +225,7 @@ export class StreamsWork implements Guests {
       if (this.#missing === undefined) break
       await sleep(clock, lookAgainMs)
     }
-    this.#missing = 'the results are not compared yet'
+    this.#missing = 'the results have not been compared yet'
     let different = await this.#difference()
     for (const { life } of running) life.stop()
     await Promise.all(running.map(async ({ ended }) => ended))
@@ -235,7 +234,7 @@ export class StreamsWork implements Guests {
     this.#missing = undefined
   }
 
-  /** A sentence about a task that runs nowhere or is behind; undefined when there is none. */
+  /** Describes a task that is not running or is lagging. Returns undefined if there is none. */
   #idleTask(): string | undefined {
     const tasks = [...this.#living].flatMap((life) => life.tasks())
     const running = new Map(
@@ -244,13 +243,13 @@ export class StreamsWork implements Guests {
     for (const { id } of topologyOf(this.#plan.operators).subtopologies)
       for (let partition = 0; partition < this.#plan.partitionCount; partition++) {
         const task = running.get(`${id}_${partition}`)
-        if (task === undefined) return `task ${id}_${partition} runs nowhere`
+        if (task === undefined) return `task ${id}_${partition} is not running`
         if (task.lag > 0) return `task ${task.task} is ${task.lag} records behind`
       }
     return undefined
   }
 
-  /** Waits until the results are those of the batch; gives the difference when they do not become so. */
+  /** Waits until the results equal those of the batch. On timeout, describes the difference. */
   async #difference(): Promise<string | undefined> {
     const { clock } = this.#place.cluster
     const { operators, isExact } = this.#plan
@@ -274,14 +273,14 @@ export class StreamsWork implements Guests {
     }
   }
 
-  /** A sentence about a part of the input that its readers have not got yet; undefined when they have all. */
+  /** Describes input that the workload's consumers have not received yet. Returns undefined if they have all of it. */
   #unread(input: Readonly<Record<'lefts' | 'rights', InputRecords>>): string | undefined {
     const read = [...input.lefts.values(), ...input.rights.values()].map((all) => all.at(-1)?.value)
     const missing = [...this.#lastValues].find((value) => !read.includes(value))
-    return missing === undefined ? undefined : `the input is not read up to ${missing}`
+    return missing === undefined ? undefined : `the input has not been read up to ${missing}`
   }
 
-  /** Reads a topic from its beginning on. */
+  /** Consumes a topic from the beginning, in the background. */
   #read(topic: TextTopic, take: (partition: number, record: TextRecord) => void): void {
     const { signal } = this.#stopReading
     const consumer = this.#client.consumer({ from: 'beginning', requestTimeoutMs: 1000 })
@@ -302,7 +301,7 @@ export class StreamsWork implements Guests {
     this.#reading.push(read())
   }
 
-  /** Runs `work` without waiting for it: the promises of a killed process never settle. */
+  /** Runs `work` without awaiting it, because the promises of a killed process never settle. */
   #spawn(work: Promise<unknown>): void {
     work.catch((cause: unknown) => {
       this.#failure ??= { cause }

@@ -1,12 +1,15 @@
 /**
- * The bucket under watch, at every change of it and whenever a replica is looked at:
+ * Checks the tiered storage bucket at every change, and whenever a replica is inspected:
  *
- * - O1 a manifest names only objects that are there: they come before it names them, and go after it has ceased to.
- * - O2 a manifest's leader epoch, start and end never go back, and nothing is set aside: no election here is unclean.
- * - O3 no replica has deleted a record that the bucket lacks, unless the partition starts later.
- * - O4 in the end there is nothing in the bucket that no manifest names, and the manifests reach to the ends of the logs.
- * - O5 no leader takes a later offset for the first than the manifest's start, whether it has seen the manifest or not.
- * - O6 no bit that flips on its way from the store reaches a reader. Readers would ask again, and so hide it.
+ * - O1: a manifest references only objects that exist. They are written before it references them, and deleted only
+ *   after it has stopped referencing them.
+ * - O2: a manifest's leader epoch, start and end never decrease. Nothing is set aside, because no election here is
+ *   unclean.
+ * - O3: no replica deletes a record that the bucket lacks, unless the partition starts above it.
+ * - O4: at the end, every object in the bucket is referenced by a manifest, and the manifests reach the log ends.
+ * - O5: no leader reports a log start offset above the manifest's start, whether or not it has loaded the manifest.
+ * - O6: a bit that flips in transit from the store never reaches a consumer. Consumers would retry, which would hide
+ *   it.
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { isUuid } from '../../base/id.ts'
@@ -19,26 +22,26 @@ import { type Violation } from '../checker/history.ts'
 import { type SimObjectStore } from '../sim-object-store.ts'
 import { manifestAt } from './stored-batches.ts'
 
-/** Violations that are kept; further ones would say the same. */
+/** Limit on the violations that are kept. Later ones usually repeat the first. */
 const violationCountMax = 5
 
 export class BucketRules {
   readonly violations: Violation[] = []
   readonly #store: SimObjectStore
-  /** By `TOPIC-ID/PARTITION`, as `HostedPartition.key` has it. */
+  /** Keyed by `TOPIC-ID/PARTITION`, like `HostedPartition.key`. */
   readonly #manifests = new Map<string, Manifest>()
 
   constructor(store: SimObjectStore) {
     this.#store = store
   }
 
-  /** A key was written or removed. */
+  /** Called when a key is written or removed. */
   changed(key: string, isRemoved: boolean): void {
     const { prefix, partition, name } = partsOf(key)
     const before = this.#manifests.get(partition)
     if (name !== manifestName) {
       if (isRemoved && before !== undefined && namesIn(before).has(name))
-        this.#broken('O1', `${key} was removed while the manifest names it`)
+        this.#broken('O1', `${key} was removed while the manifest references it`)
       return
     }
     const after = manifestAt(this.#store, prefix)
@@ -48,43 +51,43 @@ export class BucketRules {
     }
     this.#manifests.set(partition, after)
     const lacking = [...namesIn(after)].find((each) => !this.#store.objects.has(prefix + each))
-    if (lacking !== undefined) this.#broken('O1', `${key} names ${lacking}, which is not there`)
+    if (lacking !== undefined) this.#broken('O1', `${key} references ${lacking}, which does not exist`)
     const numbersOf = (of: Manifest): readonly number[] => [of.leaderEpoch, of.start, endOf(of)]
     const [was, is] = [numbersOf(before ?? after), numbersOf(after)]
     if (is.some((value, index) => value < (was[index] ?? 0)) || after.setAside.length > 0)
       this.#broken('O2', `epoch, start and end of ${key} went from ${was.join()} to ${is.join()}`)
   }
 
-  /** Looks at a replica of a topic that uses the store. */
+  /** Checks a replica of a tiered topic (O3 and O5). */
   lookAt(host: string, hosted: HostedPartition): void {
     const name = `${hosted.topicName}-${hosted.partition}`
     const [localStart, end] = [hosted.log.startOffset(), this.endOf(hosted.key)]
     if (localStart > end)
-      this.#broken('O3', `${host} has ${name} from ${localStart} on, and the bucket up to ${end}`)
+      this.#broken('O3', `${name} starts at ${localStart} on ${host}, but the bucket ends at ${end}`)
     const [first, start] = [hosted.firstOffset(), this.#manifests.get(hosted.key)?.start ?? 0]
     if (hosted.state.leader() !== undefined && first > start)
-      this.#broken('O5', `${host} leads ${name} from ${first} on, and the bucket has ${start}`)
+      this.#broken('O5', `leader ${host} starts ${name} at ${first}, but the bucket starts at ${start}`)
   }
 
-  /** Looks at an answer to a reader, in a cluster on whose disks no bits flip. */
+  /** Checks a fetch response (O6). Only valid in a cluster without bit rot on its disks. */
   fetched({ partitions }: FetchResponse): void {
     for (const { topicId, partition, records } of partitions) {
       const run = concatBytes(records)
       forEachBatch(run, (at) => {
         const wrong = verifyBatch(run, at)
         const place = `${topicId}/${partition} at ${baseOffset(run, at)}`
-        if (wrong !== undefined) this.#broken('O6', `a reader of ${place} got: ${wrong}`)
+        if (wrong !== undefined) this.#broken('O6', `a consumer of ${place} received a corrupt batch: ${wrong}`)
       })
     }
   }
 
-  /** Where the bucket's records of a partition end. */
+  /** Returns the end offset of a partition's records in the bucket. */
   endOf(key: string): number {
     const manifest = this.#manifests.get(key)
     return manifest === undefined ? 0 : endOf(manifest)
   }
 
-  /** A key of a partition that its manifest does not name, or of a topic that is gone. */
+  /** Returns a key that its partition's manifest does not reference, or that belongs to a deleted topic. */
   litter(isLive: (topicId: string) => boolean): string | undefined {
     return [...this.#store.objects.keys()].find((key) => {
       const { topicId, partition, name } = partsOf(key)

@@ -1,10 +1,13 @@
 /**
- * Backup followed by restore. The bucket is copied at a random moment of a seed, as a disaster would leave it. At the end each topic is
- * restored from that copy under a new name, while the store fails and the restore is interrupted, and is compared with the original:
+ * Checks backup and restore. The bucket is copied at a random moment of a seed, as a disaster would leave it. At the
+ * end, each topic is restored from that copy under a new name, with store faults and interruptions, and is compared
+ * with the original:
  *
- * - B1 the restored topic has the original's records at their offsets, up to the end of the backup.
- * - B2 a reader of committed records gets the same from both, unless the restore reported a transaction that it had to abort.
- * - B3 a group gets its offset and commit metadata back. An offset beyond the backup is moved to its end, and that is reported.
+ * - B1: the restored topic has the original's records at their offsets, up to the end of the backup.
+ * - B2: a read_committed consumer gets the same records from both, unless the restore reported that it aborted a
+ *   transaction.
+ * - B3: a group gets back its offset and commit metadata. An offset beyond the backup is moved to its end, and that is
+ *   reported.
  */
 import { present } from '../../base/assert.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -32,7 +35,7 @@ const pollMs = 100
 const interruptionChance = 0.05
 const storeFaultChance = 0.05
 const attemptCountMax = 10
-/** The restored topic has to stay as it is while it is compared. */
+/** The restored topic must not change while it is compared. */
 const config = { 'remote.storage.enable': 'false', 'retention.ms': '-1', 'retention.bytes': '-1' }
 
 interface SeenRecord {
@@ -53,14 +56,14 @@ export class RestoreCheck {
 
   constructor(place: WorkloadPlace) {
     this.#place = place
-    // It first connects after the faults, as the command's new process would.
+    // The client first connects after the faults, as the restore command's new process would.
     const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient(place.cluster.clientPorts(), { bootstrap })
     this.#random = place.cluster.scheduler.random.fork('restore')
     this.#copy = new SimObjectStore(place.cluster.scheduler)
   }
 
-  /** Copies the bucket as it is now, in place of an earlier copy. */
+  /** Copies the bucket as it is now, replacing any earlier copy. */
   takeBackup(): void {
     this.#copy.objects.clear()
     for (const [key, bytes] of this.#place.cluster.objectStore.objects)
@@ -78,7 +81,7 @@ export class RestoreCheck {
     )
     const { topics, unreadable } = await backups.list()
     const violations = [...unreadable, ...topics.flatMap(({ damaged }) => damaged)].map(
-      ({ reason }) => ({ rule: 'B1', message: `the backup is damaged: ${reason}` }),
+      ({ reason }) => ({ rule: 'B1', message: `the backup is corrupt: ${reason}` }),
     )
     for (const backup of topics) {
       const committed = await this.#commitAtEnd(backup)
@@ -165,7 +168,7 @@ export class RestoreCheck {
         await this.#read(facts.name, isolation),
         await this.#read(name, isolation),
       ]
-      // Asked after the read: retention may have moved the start meanwhile.
+      // Queried after the read, because retention may have advanced the log start meanwhile.
       const starts = await this.#client.admin.listOffsets(facts.name, { type: 'earliest' })
       for (const [partition, { end }] of partitions.entries()) {
         const start = starts[partition]?.offset ?? 0

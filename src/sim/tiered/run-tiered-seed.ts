@@ -1,6 +1,7 @@
 /**
- * One seed of a cluster whose topics keep old records in an object store: the faults of the cluster scenario, and those of the store. In a
- * third of the seeds the clients work in transactions, so that aborted records are read from the store. Most seeds end with a restore (`restore-check.ts`).
+ * Runs one seed of the `tiered` scenario: topics with tiered storage, under the faults of the cluster scenario and
+ * those of the object store. In a third of the seeds the clients use transactions, so that aborted records are read
+ * from the store. Most seeds end with a restore (`restore-check.ts`).
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterShape, clusterShape } from '../cluster/cluster-shape.ts'
@@ -15,7 +16,6 @@ interface TieredShape extends ClusterShape {
   readonly transactions?: TransactionPlan
 }
 
-/** The tiered scenario. */
 export const runTieredSeed = clusterScenario({
   name: 'tiered',
   shapeOf: tieredShape,
@@ -45,7 +45,7 @@ function tieredShape(random: Random): TieredShape {
       'remote.storage.enable': 'true',
       'segment.bytes': '16384',
       'segment.ms': between(100, 1000),
-      // Never more than the retention of the whole, which would be refused.
+      // Never above the total retention, which would be rejected.
       'local.retention.ms': between(0, 500),
       'local.retention.bytes': own.chance(0.5) ? '0' : '-2',
     },
@@ -58,7 +58,7 @@ function tieredShape(random: Random): TieredShape {
   }
 }
 
-/** Compacted topics stay on the brokers. */
+/** Disables compaction, because compacted topics are not tiered. */
 function plainShape(random: Random): ClusterShape {
   const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = clusterShape(random)
   delete shape.compaction

@@ -1,4 +1,4 @@
-/** Looks into the simulated bucket directly, without a request and without the brokers' reader, for the rules. */
+/** Reads the simulated bucket directly for the checkers, bypassing both requests and the brokers' remote reader. */
 import { present } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { decodeManifest, decodePage, withPages } from '../../core/tiered/documents.ts'
@@ -11,7 +11,7 @@ interface PartitionPlace {
   readonly partition: number
 }
 
-/** The manifest below a partition's prefix; undefined when there is none. Throws when it is not sound. */
+/** Returns the manifest under a partition's prefix, or undefined if there is none. Throws if it is invalid. */
 export function manifestAt({ objects }: SimObjectStore, prefix: string): Manifest | undefined {
   const bytes = objects.get(prefix + manifestName)
   if (bytes === undefined) return undefined
@@ -23,7 +23,7 @@ export function manifestAt({ objects }: SimObjectStore, prefix: string): Manifes
   )
 }
 
-/** The prefix of a partition that has a manifest. */
+/** Returns the key prefix of a partition that has a manifest. */
 export function prefixOf(
   store: SimObjectStore,
   { topicId, partition }: PartitionPlace,
@@ -32,7 +32,7 @@ export function prefixOf(
   return [...store.objects.keys()].find((key) => key.endsWith(end))?.slice(0, -manifestName.length)
 }
 
-/** All batches that a partition's manifest names; undefined when it has none. */
+/** Returns all batches that a partition's manifest references, or undefined if it has no manifest. */
 export function storedBatches(
   store: SimObjectStore,
   place: PartitionPlace,

@@ -1,6 +1,7 @@
 /**
- * The object store of one seed: its faults, its rules, and readers that begin at the first offset again and again, so that they read what only
- * the store has. Their records are judged with those of all other clients. Other guests may run inside of it.
+ * The workload of the `tiered` scenario. It injects object store faults, runs the bucket checker, and repeatedly starts
+ * consumers at the earliest offset, so that they read records that only the store has. Their reads are part of the
+ * shared history. It can wrap another scenario's workload.
  */
 import { type Random } from '../../base/random.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
@@ -17,12 +18,12 @@ import { wrapRequests } from '../wrap-requests.ts'
 import { BucketRules } from './bucket-rules.ts'
 import { RestoreCheck } from './restore-check.ts'
 
-/** How the store of one seed fails. */
+/** The object store faults of one seed. */
 export interface StorePlan {
   readonly faultKinds: readonly StoreFaultKind[]
-  /** Share of requests that fail. */
+  /** Fraction of requests that fail. */
   readonly faultChance: number
-  /** Whether there are times in which all requests fail, or all of one node. */
+  /** Whether there are periods in which all requests fail, or all requests of one node. */
   readonly hasOutages: boolean
   /** Whether the topics are restored from a copy of the bucket at the end. */
   readonly isRestored: boolean
@@ -31,7 +32,7 @@ export interface StorePlan {
 const lookMs = 20
 const readerStayMsMax = 2500
 const outageMsMax = 2500
-/** On average. The last copy is the one that is restored. */
+/** Mean interval between copies of the bucket. The last copy is restored. */
 const backupEveryMs = 3000
 
 export class TieredWork implements Guests {
@@ -45,7 +46,7 @@ export class TieredWork implements Guests {
   readonly #restore: RestoreCheck | undefined
   readonly #running: Promise<unknown>[] = []
   #reader: ConsumerWork | undefined
-  /** The reader that began after the faults, and reads to the end. */
+  /** The consumer that started after the faults, and reads to the end. */
   #lastReader: ConsumerWork | undefined
   #outage: { readonly untilMs: number; readonly host: string | undefined } | undefined
   #phase: 'faults' | 'finishing' | 'closed' = 'faults'
@@ -86,7 +87,7 @@ export class TieredWork implements Guests {
   }
 
   missing(): string | undefined {
-    // A broken rule need not wait for what may never come.
+    // After a violation, do not wait for convergence, which may never happen.
     if (this.#rules.violations.length > 0) return undefined
     return this.#inner?.missing() ?? this.#unfinished()
   }
@@ -121,7 +122,7 @@ export class TieredWork implements Guests {
     return faultKinds[this.#random.below(faultKinds.length)]
   }
 
-  /** Looks at all replicas, begins outages, and copies the bucket. */
+  /** Periodically inspects all replicas, starts outages, and copies the bucket. */
   async #watch(): Promise<void> {
     const { cluster } = this.#place
     const random = this.#random.fork('outages')
@@ -175,7 +176,7 @@ export class TieredWork implements Guests {
   #unfinished(): string | undefined {
     const { cluster, watch, history, shape } = this.#place
     const image = watch.image()
-    if (image === undefined || cluster.objectStore.pendingCount > 0) return 'the store is at work'
+    if (image === undefined || cluster.objectStore.pendingCount > 0) return 'the object store has requests in flight'
     for (const { topic, topicId, partition } of partitionsOf(image)) {
       if (!asksForStore(image, topic)) continue
       const name = `${topic}-${partition}`
@@ -184,10 +185,10 @@ export class TieredWork implements Guests {
       if (stored < end) return `O4: ${name} is uploaded to ${stored} of ${end}`
       const read = Math.max(this.#lastReader?.position(name) ?? 0, history.deletedTo(name))
       const isRead = read >= end || !topicsOf(shape).some((own) => own.name === topic)
-      if (!isRead) return `${name} is read once more to ${read} of ${end}`
+      if (!isRead) return `${name} has been reread to ${read} of ${end}`
     }
     const ids = new Set<string>(image.topics.keys())
     const litter = this.#rules.litter((topicId) => ids.has(topicId))
-    return litter === undefined ? undefined : `O4: nothing names ${litter}`
+    return litter === undefined ? undefined : `O4: no manifest references ${litter}`
   }
 }

@@ -1,7 +1,7 @@
 /**
- * A member of a group that copies records in transactions: each copy and the offset of its record count
- * together. One object is one life of the member. Some lives use `consumer.run` with a producer, the others a
- * loop of their own over batches that fill for a while.
+ * A consume-transform-produce loop: a group member that copies records in transactions, so that each copy commits
+ * atomically with the offset of its record. One object is one incarnation of the member. Some incarnations use
+ * `consumer.run` with a producer, and the others use their own loop over batches.
  */
 import { type Random } from '../../base/random.ts'
 import { type ConsumedRecord } from '../../engine/client/consumed-record.ts'
@@ -14,14 +14,13 @@ import { expected, type Life, TransactionalClient, type WriterPlace } from './wr
 
 const handlerErrorShare = 0.02
 
-/** One life. */
 export class Copier {
   readonly #place: WriterPlace
   readonly #name: string
   readonly #random: Random
   readonly #client: TransactionalClient
   readonly #consumer: GroupConsumer
-  /** The name of each transaction in the events for the rules. */
+  /** The name of each transaction in the checker's events. */
   readonly #names = new WeakMap<Transaction, string>()
   readonly #stop = new AbortController()
   #count = 0
@@ -39,12 +38,11 @@ export class Copier {
     })
   }
 
-  /** Where it runs. */
   get machine(): SimMachine {
     return this.#client.machine
   }
 
-  /** Copies until `stop`. */
+  /** Copies records until `stop` is called. */
   async run(): Promise<void> {
     const { signal } = this.#stop
     const hasOwnLoop = this.#random.chance(0.5)
@@ -59,7 +57,7 @@ export class Copier {
     await this.#client.close()
   }
 
-  /** Ends after the transaction under way. */
+  /** Stops after the current transaction. */
   stop(): void {
     this.#stop.abort()
   }
@@ -105,7 +103,7 @@ export class Copier {
     record({ type: 'got', partition: `${ledger.name}-${partition}`, records, transaction })
     record({ type: 'copied', value, copy })
     record({ type: 'wrote', transaction, value: copy })
-    // The copier does not see the commit, which may be asked for any time after it.
+    // The copier does not see the commit, which may be requested at any time from now on.
     record({ type: 'ending', transaction })
     await tx.send(copies.name, {
       value: copy,

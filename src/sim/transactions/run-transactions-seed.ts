@@ -1,6 +1,6 @@
 /**
- * One seed of transactions: the faults of the cluster scenario while producers write in transactions and a
- * group copies what they wrote, exactly once.
+ * Runs one seed of the `transactions` scenario: under the faults of the cluster scenario, producers write in
+ * transactions and a consumer group copies their records exactly once.
  */
 import { type Random } from '../../base/random.ts'
 import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
@@ -11,14 +11,13 @@ export interface TransactionsShape extends ClusterShape {
   readonly transactions: TransactionPlan
 }
 
-/** The transactions scenario. */
 export const runTransactionsSeed = clusterScenario({
   name: 'transactions',
   shapeOf: transactionsShape,
   guests: (place, shape) => new TransactionWork(place, shape.transactions),
 })
 
-/** Time-outs and sessions are short, so that they pass while a seed runs. */
+/** Timeouts and sessions are short, so that they expire during a run. */
 export function transactionsShape(random: Random): TransactionsShape {
   const shape = keepingShape(random)
   const own = random.fork('transactions')

@@ -1,4 +1,4 @@
-/** Records for the rules which requests of a producer with a transactional id are granted. */
+/** Records which requests of a transactional producer the brokers accept, as events for the transaction checker. */
 import { present } from '../../base/assert.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type ProduceRequest, type ProduceResponse } from '../../core/api/produce.ts'
@@ -9,7 +9,7 @@ import { type ProducerName, type TransactionEvent } from '../checker/transaction
 import { type ClusterWatch } from '../cluster/cluster-watch.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 
-/** Where a tap records its events, and where it reads the high watermarks. */
+/** Where the recorder sends its events, and where it reads the high watermarks. */
 export interface TransactionTap {
   readonly record: (event: TransactionEvent) => void
   readonly watch: ClusterWatch
@@ -17,7 +17,7 @@ export interface TransactionTap {
 
 type Grant = Omit<Extract<TransactionEvent, { type: 'acted' }>, 'type' | 'askedAtMs' | 'what'>
 
-/** The same transport, but each granted request of a producer is recorded for the rules. */
+/** Wraps a transport, so that each accepted request of a transactional producer is recorded. */
 export function tapped(
   transport: Transport,
   clock: Clock,
@@ -25,7 +25,7 @@ export function tapped(
 ): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     const askedAtMs = clock.nowMs()
-    // Read before the request is sent: its bytes are used again.
+    // Parses the request before it is sent, because its buffers are reused.
     const grantsIn = grantReaderOf(api, request)
     const outcome = await channel.request(api, request, how)
     if (!outcome.ok) return outcome
@@ -42,7 +42,9 @@ export function tapped(
   })
 }
 
-/** Returns a function that finds the grants in the answer to a request: a write has one for each entry that was taken. */
+/**
+ * Returns a function that extracts the acceptances from a request's response. A write has one per accepted partition.
+ */
 function grantReaderOf(
   api: ApiName,
   request: Apis[ApiName]['request'],
@@ -68,7 +70,7 @@ function writeReaderOf({
     })
 }
 
-/** The producer for which a request commits offsets or ends a transaction; undefined for other requests. */
+/** Returns the producer of a transactional offset commit or of an EndTxn, and undefined for other requests. */
 function producerOf(api: ApiName, request: Apis[ApiName]['request']): ProducerName | undefined {
   if (api === 'end-transaction') return nameOf(request as Apis[typeof api]['request'])
   if (api !== 'commit-offsets') return undefined
@@ -80,7 +82,7 @@ function nameOf({ transactionalId, producerId: id, producerEpoch: epoch }: Produ
   return { transactionalId, producerId: id, producerEpoch: epoch }
 }
 
-/** An answer that lists partitions may refuse all of them. */
+/** A response with per-partition results may have rejected every partition. */
 function isGranted(answer: unknown): boolean {
   const { partitions } = answer as { readonly partitions?: readonly { readonly error?: unknown }[] }
   return partitions === undefined || partitions.some(({ error }) => error === undefined)

@@ -1,8 +1,9 @@
 /**
- * Runs transactions on a cluster that is being broken: writers write to a ledger, members of a group copy it,
- * and a reader of committed records looks on. Each writer and copier has one life after the other under the
- * same transactional id; some are killed, some sleep, some go on as zombies beside the next. When the faults
- * are over the older lives end, the last transaction must not hold up anybody, and everything is read once more.
+ * The workload of the `transactions` scenario. Writers write to a ledger topic, members of a group copy it, and a
+ * read_committed consumer observes both topics. Each writer and copier is a succession of incarnations with one
+ * transactional ID. Some are killed, some are paused, and some keep running as zombies beside their successor. When the
+ * faults have ended, the older incarnations stop, no open transaction may block consumers, and both topics are read
+ * once more.
  */
 import { ClusterClient } from '../../engine/client/client.ts'
 import { type Producer } from '../../engine/client/producer.ts'
@@ -17,14 +18,14 @@ import { type SimMachine } from '../sim-machine.ts'
 import { Copier } from './copier.ts'
 import { expected, type Life, Writer, type WriterPlace } from './writer.ts'
 
-/** The transactions of one seed. */
+/** The configuration of a seed's transactions. */
 export interface TransactionPlan {
   readonly ledger: WorkTopic
   readonly copies: WorkTopic
   readonly writerCount: number
   readonly copierCount: number
   readonly transactionTimeoutMs: number
-  /** How long a life is at most, in ms. */
+  /** Maximum time until an incarnation is replaced, in ms. */
   readonly stayMsMax: number
 }
 
@@ -44,10 +45,9 @@ type NewLife = (who: Life) => SimWorker
 
 const lookAgainMs = 50
 const endings = ['leave', 'kill', 'kill', 'stall', 'zombie'] as const
-/** Between the value and the transaction that copied it. */
+/** Separates a copied value from the name of the transaction that copied it. */
 const copyMark = ' by '
 
-/** All transactions of one seed. */
 export class TransactionWork implements Guests {
   readonly topics: readonly WorkTopic[]
   readonly #place: WorkloadPlace
@@ -58,13 +58,13 @@ export class TransactionWork implements Guests {
   readonly #client: ClusterClient
   readonly #reader: ConsumerWork
   readonly #lastReader: ConsumerWork
-  /** The records of the last reader, by partition. */
+  /** The records of the final read, by partition. */
   readonly #last = new Map<string, SeenRecord[]>()
   readonly #seen = new Set<string>()
   readonly #copied = new Set<string>()
   readonly #running: Promise<unknown>[] = []
   #isFinishing = false
-  #missing: string | undefined = 'transactions go on'
+  #missing: string | undefined = 'transactions are still running'
   #failure: { readonly cause: unknown } | undefined
 
   constructor(place: WorkloadPlace, plan: TransactionPlan) {
@@ -133,7 +133,7 @@ export class TransactionWork implements Guests {
     return { ...Object.fromEntries(this.#counts), copies: this.#copied.size }
   }
 
-  /** One life after the other in each place; resolves with those that are left when the faults are over. */
+  /** Runs a succession of incarnations in each slot. Resolves with those that remain when the faults have ended. */
   async #fillPlaces(
     kind: string,
     count: number,
@@ -190,16 +190,16 @@ export class TransactionWork implements Guests {
     this.#missing = 'writers have not ended'
     await ended(await writers)
     const producer = this.#client.producer({ deliveryTimeoutMs: 3000, requestTimeoutMs: 1000 })
-    this.#missing = `${ledger.name} is not read to its end`
+    this.#missing = `${ledger.name} has not been read to its end`
     await this.#allSeen(await endOf(ledger, producer))
-    this.#missing = `${ledger.name} is not copied to its end`
+    this.#missing = `${ledger.name} has not been copied to its end`
     await this.#until(() => this.#isCopied())
     this.#missing = 'copiers have not ended'
     await ended(await copiers)
-    this.#missing = `${copies.name} is not read to its end`
+    this.#missing = `${copies.name} has not been read to its end`
     const ends = await endOf(copies, producer)
     await this.#allSeen(ends)
-    this.#missing = 'not everything is read once more'
+    this.#missing = 'the final read is incomplete'
     this.#begin(this.#lastReader)
     await this.#until(() => {
       const lastValues = new Set([...this.#last.values()].map((records) => records.at(-1)?.value))
@@ -246,7 +246,7 @@ export class TransactionWork implements Guests {
     for (const { name } of this.topics) this.#spawn(reader.run(name))
   }
 
-  /** Runs `work` without waiting for it: the promises of a killed process never settle. */
+  /** Runs `work` without awaiting it, because the promises of a killed process never settle. */
   #spawn(work: Promise<unknown>): void {
     work.catch((cause: unknown) => {
       this.#failure ??= { cause }
@@ -263,7 +263,7 @@ async function ended(running: readonly RunningWorker[]): Promise<void> {
   await Promise.all(running.map(async (one) => one.ended))
 }
 
-/** Sends a record to the end of each partition; gives their values. */
+/** Appends a sentinel record to each partition, and returns their values. */
 async function endOf(
   { name, partitionCount }: WorkTopic,
   producer: Producer,

@@ -1,7 +1,7 @@
 /**
- * A producer that writes in transactions: each to several partitions, some aborted, some slower than their
- * time-out. One object is one life of it: its machine may be killed or held up, and the next life may begin
- * before it has ended.
+ * A transactional producer. Each transaction writes to several partitions. Some are aborted, and some outlast the
+ * transaction timeout. One object is one incarnation: its machine may be killed or paused, and the next incarnation may
+ * start before it has ended.
  */
 import { Defect } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
@@ -20,19 +20,19 @@ import { tapped, type TransactionTap } from './transaction-tap.ts'
 /** Shared by all writers and copiers. */
 export interface WriterPlace extends TransactionTap {
   readonly cluster: SimCluster
-  /** Transactions write here. */
+  /** The topic that writers write to. */
   readonly ledger: WorkTopic
-  /** Records of the ledger are copied to it. */
+  /** The topic that copiers copy the ledger to. */
   readonly copies: WorkTopic
   readonly transactionTimeoutMs: number
 }
 
-/** One life under a transactional ID. */
+/** One incarnation of a transactional ID. */
 export interface Life {
   readonly name: string
   readonly transactionalId: string
   readonly random: Random
-  /** False once the next life has begun. */
+  /** False once the next incarnation has started. */
   readonly isNewest: () => boolean
 }
 
@@ -42,10 +42,10 @@ class PlannedAbort extends Error {}
 const abortShare = 0.2
 const slowShare = 0.05
 const recordCountMax = 5
-/** How often a fenced producer retries before its life ends. */
+/** Number of times that an outdated incarnation may be fenced before it stops. */
 const fencedCountMax = 5
 
-/** A client on a machine of its own, with a producer that has a transactional id. */
+/** A client with a transactional producer, on its own machine. */
 export class TransactionalClient {
   readonly machine: SimMachine
   readonly clock: Clock
@@ -77,8 +77,8 @@ export class TransactionalClient {
   }
 
   /**
-   * Takes the error of a transaction, and returns whether the life continues. An older life whose first request came
-   * late can fence the newest, which then starts a new instance, as a restarted program does.
+   * Handles a transaction's error, and returns whether this incarnation continues. An older incarnation whose first
+   * request arrives late can fence the newest one, which then creates a new producer, as a restarted program would.
    */
   survives(cause: unknown): boolean {
     expected(cause)
@@ -88,14 +88,13 @@ export class TransactionalClient {
     return true
   }
 
-  /** Ends the client and its machine. */
+  /** Closes the client, and kills its process. */
   async close(): Promise<void> {
     await this.client.close({ timeoutMs: 1000 }).catch(expected)
     this.machine.kill()
   }
 }
 
-/** One life. */
 export class Writer {
   readonly #place: WriterPlace
   readonly #name: string
@@ -111,12 +110,11 @@ export class Writer {
     this.#client = new TransactionalClient(place, who)
   }
 
-  /** Where it runs. */
   get machine(): SimMachine {
     return this.#client.machine
   }
 
-  /** One transaction after the other, until `stop`. */
+  /** Runs one transaction after another until `stop` is called. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
       await this.#transact()
@@ -125,7 +123,7 @@ export class Writer {
     await this.#client.close()
   }
 
-  /** Ends after the transaction under way. */
+  /** Stops after the current transaction. */
   stop(): void {
     this.#isStopped = true
   }
@@ -155,7 +153,7 @@ export class Writer {
       record({ type: 'wrote', transaction, value })
       const partition = this.#random.below(ledger.partitionCount)
       const sent = tx.send(ledger.name, { value, partition })
-      // A send that nobody awaits still ends the transaction when it fails.
+      // A failed send aborts the transaction even if it is not awaited.
       if (this.#random.chance(0.5)) await sent
       else sent.catch(() => undefined)
       await sleep(this.#client.clock, this.#random.next() * 20)
@@ -166,7 +164,7 @@ export class Writer {
   }
 }
 
-/** Errors of the SDK are expected while the cluster is being broken; anything else is a defect. */
+/** SDK errors are expected while faults are injected. Any other error is a defect. */
 export function expected(cause: unknown): void {
   if (!(cause instanceof SluiceError))
     throw new Defect(`a producer failed: ${String(cause)}`, { cause })
