@@ -113,7 +113,10 @@ async function ask(worker: ChildProcess, task: SeedTask): Promise<SeedAnswer> {
     }
     const ended = (code: number | null, signal: string | null): void => {
       const how = signal ?? `status ${String(code)}`
-      done({ eventCount: 0, broken: [`process: the worker exited with ${how} while running the seed`] })
+      done({
+        eventCount: 0,
+        broken: [`process: the worker exited with ${how} while running the seed`],
+      })
     }
     worker.once('message', done).once('exit', ended)
     worker.send(task)

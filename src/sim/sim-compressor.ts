@@ -52,7 +52,8 @@ function runAt(plain: Uint8Array, at: number): number {
 
 /** Decompresses a block. Throws `StorageFault('corrupt')` if its tag is not `tag`. */
 function unpacked(tag: number, bytes: Uint8Array, plainBytesMax: number): Uint8Array {
-  if (bytes[0] !== tag) throw new StorageFault('corrupt', `the block was not compressed with codec ${tag}`)
+  if (bytes[0] !== tag)
+    throw new StorageFault('corrupt', `the block was not compressed with codec ${tag}`)
   const out: number[] = []
   let at = 1
   while (at < bytes.length && out.length <= plainBytesMax) {
@@ -65,6 +66,7 @@ function unpacked(tag: number, bytes: Uint8Array, plainBytesMax: number): Uint8A
       at += 2
     }
   }
-  if (out.length > plainBytesMax) throw new StorageFault('too-large', 'the decompressed block exceeds the size limit')
+  if (out.length > plainBytesMax)
+    throw new StorageFault('too-large', 'the decompressed block exceeds the size limit')
   return Uint8Array.from(out)
 }

@@ -137,7 +137,8 @@ export class SimNetwork {
     return {
       request: async (api, request, how) => {
         if (isClosed) throw new TransportFault('closed', 'the channel is closed')
-        if (how.signal?.aborted === true) throw new TransportFault('cancelled', 'aborted before sending')
+        if (how.signal?.aborted === true)
+          throw new TransportFault('cancelled', 'aborted before sending')
         peer = answered() ?? peer
         if (connection?.isUsable !== true) connection = this.#connect(from, options)
         return connection.request(api, request, how)

@@ -171,7 +171,8 @@ export class SimScheduler {
     if (this.#eventCount > 0) for (const observe of this.#observers) observe()
     if (settled.outcome !== undefined) return true
     const event = this.#next()
-    if (event === undefined) throw new SimStuckError('the work is not done, but no event is scheduled')
+    if (event === undefined)
+      throw new SimStuckError('the work is not done, but no event is scheduled')
     if (this.#eventCount >= eventEnd)
       throw new SimStuckError(`not done after ${this.#eventCount} events`)
     if (event.atMs > endAtMs) throw new SimStuckError(`not done at ${endAtMs} ms of virtual time`)

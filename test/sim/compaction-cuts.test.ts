@@ -1,4 +1,4 @@
-/** Cuts and start moves of a log while a slow compaction holds extents whose files go meanwhile. */
+/** Truncates a log, or advances its start, while a slow compaction is reading extents whose files are being deleted. */
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { Throttle } from '../../src/engine/runtime/throttle.ts'
@@ -30,7 +30,7 @@ for (const { name, afterMs, change } of [
     change: async (log: PartitionLog) => log.startAt(offset(55)),
   },
 ])
-  test(`a log that is ${name} under a slow compaction is not taken for damaged`, async () => {
+  test(`a log that is ${name} during a slow compaction is not reported as corrupt`, async () => {
     await inWorld(
       name,
       async (world) => {

@@ -1,4 +1,4 @@
-/** Compacts logs on the simulated disk while readers read, and with a crash or a fault at every write and sync. */
+/** Compacts logs on the simulated disk, with concurrent readers and with a crash or a fault at every write and sync. */
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { StorageFault } from '../../src/engine/ports/fault.ts'
@@ -31,7 +31,7 @@ interface Stage {
   readonly before: readonly KeyedRecord[]
 }
 
-/** Runs with a log of many versions of few keys, in several segments and two epochs, all of it settled. */
+/** Runs a test on a fully checkpointed log that has many versions of a few keys, in several segments and two epochs. */
 async function staged(
   seed: string,
   run: (stage: Stage) => Promise<void>,
@@ -50,7 +50,7 @@ async function staged(
   )
 }
 
-/** Five records of 13 keys by turns; key 7 has tombstones alone. */
+/** Appends five records, cycling through 13 keys. Key 7 only has tombstones. */
 async function appendKeyed(log: PartitionLog, leaderEpoch: number): Promise<void> {
   const base = log.endOffset()
   const records = Array.from({ length: 5 }, (_, index) => {
@@ -67,7 +67,7 @@ async function compact(
   await log.compact(compactionTask(log, world.clock, task))
 }
 
-/** The log as the next opening has it; nothing of the compaction is left over. */
+/** Reopens the directory, checks that the compaction left no stray files, and returns the log. */
 async function reopened(world: StorageWorld): Promise<PartitionLog> {
   const directory = await world.open()
   expect(directory.report.uncleanLogs).toEqual([])
@@ -78,7 +78,7 @@ async function reopened(world: StorageWorld): Promise<PartitionLog> {
   return log
 }
 
-/** Checks that the records are in order and unchanged, and that a reader by key sees the same state. */
+/** Checks that the records are unchanged and in order, and that every key has the same final value. */
 async function expectSame(log: PartitionLog, before: readonly KeyedRecord[]): Promise<void> {
   const after = await readKeyed(log)
   expect(valuesByKey(after)).toEqual(valuesByKey(before))
@@ -95,7 +95,7 @@ async function expectSame(log: PartitionLog, before: readonly KeyedRecord[]): Pr
   ])
 }
 
-test('a reader by key sees the same, in less room, now and after a restart', async () => {
+test('compaction keeps the final value of each key in less space, also after a restart', async () => {
   await staged('same', async ({ world, log, before }) => {
     const bytesBefore = segmentBytes(world)
     await compact({ world, log })
@@ -110,7 +110,7 @@ test('a reader by key sees the same, in less room, now and after a restart', asy
   })
 })
 
-test('a log that memory has all of is compacted for its readers too', async () => {
+test('readers see the compacted log even if the tail cache held all of it', async () => {
   const run = async ({ world, log, before }: Stage): Promise<void> => {
     await compact({ world, log })
     await expectSame(log, before)
@@ -119,7 +119,7 @@ test('a log that memory has all of is compacted for its readers too', async () =
   await staged('in memory', run, 1024 * kib)
 })
 
-test('a read from inside what was compacted gives the next batch', async () => {
+test('a read at a compacted offset returns the next batch', async () => {
   await staged('inside', async ({ world, log }) => {
     await compact({ world, log })
     const kept = (await readKeyed(log)).map((record) => record.offset)
@@ -131,7 +131,7 @@ test('a read from inside what was compacted gives the next batch', async () => {
   })
 })
 
-test('the active segment is never touched, and what is appended later is compacted later', async () => {
+test('compaction skips the active segment, and a later run compacts newer records', async () => {
   await staged('later', async ({ world, log, before }) => {
     await compact({ world, log })
     const first = log.cleanedTo()
@@ -169,7 +169,7 @@ test('tombstones stay for delete.retention.ms after the compaction that first ke
   })
 })
 
-test('with room for a few keys it stops where they end, and goes on there', async () => {
+test('compaction stops when the key map is full, and resumes there', async () => {
   await inWorld(
     'few keys',
     async (world) => {
@@ -199,7 +199,7 @@ test('with room for a few keys it stops where they end, and goes on there', asyn
   )
 })
 
-test('readers that are under way go on while the files under them are swapped', async () => {
+test('readers continue while compaction swaps their files', async () => {
   await staged('readers', async ({ world, log, before }) => {
     const expected = valuesByKey(before)
     let isOver = false
@@ -208,7 +208,7 @@ test('readers that are under way go on while the files under them are swapped', 
       while (!isOver) {
         expect(valuesByKey(await readKeyed(log))).toEqual(expected)
         readCount += 1
-        // From the disk, so that time passes: what was read a moment ago is there at once.
+        // Reads from disk so that virtual time advances. A recently read range would return immediately.
         await log.read({ from: log.startOffset(), bytesMax: 1, provesBodies: true })
       }
     })
@@ -220,7 +220,7 @@ test('readers that are under way go on while the files under them are swapped', 
   })
 })
 
-test('a log that is cut, emptied or dropped meanwhile is not touched by what was read of it', async () => {
+test('a compaction does not write stale data to a log that was truncated, emptied or dropped meanwhile', async () => {
   for (const [name, cut] of [
     ['truncated', async ({ log }: Stage) => log.truncateTo(offset(40))],
     ['restarted', async ({ log }: Stage) => log.restartAt(offset(1000))],
@@ -243,7 +243,7 @@ test('a log that is cut, emptied or dropped meanwhile is not touched by what was
         }
         const again = await reopened(world)
         expect(again.endOffset()).toBe(log.endOffset())
-        // Where records were compacted, a cut ends the log with the batch before them.
+        // In a compacted range, a truncation ends the log at the preceding batch.
         if (name === 'truncated') expect(again.endOffset()).toBeLessThanOrEqual(40)
         else expect(again.endOffset()).toBe(1000)
         expect(again.cleanedTo()).toBeLessThanOrEqual(again.endOffset())
@@ -254,7 +254,7 @@ function acts({ machine }: StorageWorld): number {
   return machine.disk.faults.count('write') + machine.disk.faults.count('sync')
 }
 
-/** True when the compaction came to its end before so many writes and syncs. */
+/** Returns true if the compaction finishes within `limit` writes and syncs. */
 async function endsBefore(stage: Stage, actCount: number): Promise<boolean> {
   const { world } = stage
   const last = acts(world) + actCount
@@ -269,7 +269,7 @@ async function endsBefore(stage: Stage, actCount: number): Promise<boolean> {
   return state.has('over')
 }
 
-test('a crash at any write or sync of a compaction leaves the log whole, and nothing behind', async () => {
+test('a crash at any write or sync of a compaction leaves the log intact and no stray files', async () => {
   const ended: boolean[] = []
   while (ended.at(-1) !== true)
     await staged(`crash ${ended.length}`, async (stage) => {
@@ -312,7 +312,7 @@ test('a fault at any write or sync of a compaction loses nothing', async () => {
   }
 })
 
-test('interval: a power loss beside a compaction takes a suffix, never an older value with the newer one', async () => {
+test('with flush=interval, a power loss during compaction loses only a suffix, never the newest surviving value of a key', async () => {
   const shortened = new Set<boolean>()
   for (let step = 0; step < 40; step++)
     await inWorld(

@@ -1,4 +1,6 @@
-/** Elections of voters whose answers take about as long as the time-outs: on a starved machine, or from far away. */
+/**
+ * Tests leader election when responses take about as long as the timeouts, as on a CPU-starved host or a slow network.
+ */
 import { expect, test } from 'vitest'
 import { clusterId, directoryId, nodeId } from '../../src/base/id.ts'
 import { Heap } from '../../src/base/heap.ts'
@@ -25,17 +27,17 @@ const times = {
 const requestTimeoutMs = 1000
 const twoMinutesMs = 120_000
 
-test('two voters of three are not without a leader for a minute, though answers take longer than time-outs', () => {
+test('two of three voters elect a leader within a minute, although responses outlast the timeouts', () => {
   const longestMs = Array.from({ length: 40 }, (_, seed) => longestWithoutLeader(seed, 600))
   expect(Math.max(...longestMs)).toBeLessThan(60_000)
 })
 
-test('voters that are near each other have a leader within three seconds', () => {
+test('voters with low latency elect a leader within three seconds', () => {
   const longestMs = Array.from({ length: 10 }, (_, seed) => longestWithoutLeader(seed, 20))
   expect(Math.max(...longestMs)).toBeLessThan(3000)
 })
 
-/** The longest time in two minutes without an active controller; the third voter is down throughout. */
+/** Returns the longest period without an active controller in two minutes. The third voter is down throughout. */
 function longestWithoutLeader(seed: number, delayMsMean: number): number {
   const random = seededRandom(`far voters ${seed}`)
   const delays = random.fork('delays')

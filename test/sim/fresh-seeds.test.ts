@@ -1,3 +1,4 @@
+/** Tests `npm run sim -- --fresh` as a child process, with a mutant that makes some seeds fail. */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
@@ -5,9 +6,9 @@ import { type Mutant } from './mutants/mutant.ts'
 
 const root = new URL('../../', import.meta.url).pathname
 
-/** Odd seeds break a rule, and every fourth one ends its process. */
+/** Odd seeds report a violation, and every fourth seed exits its process. */
 const planted: Mutant = {
-  name: 'odd seeds break a rule',
+  name: 'odd seeds report a violation',
   file: 'src/sim/raft/run-raft-seed.ts',
   find: 'return Promise.resolve(world.run())',
   replacement: `if (options.seed % 4 === 2) globalThis.process.exit(9)
@@ -17,7 +18,7 @@ const planted: Mutant = {
   seedCountMax: 8,
 }
 
-// The first process only starts others. It loads the scenario as well, since `plant.ts` fails where the edit has no use.
+// The parent process only forks workers. It loads the scenario anyway, because `plant.ts` fails if its edit is unused.
 const imports = [
   '--import',
   `${root}test/sim/mutants/plant.ts`,
@@ -27,7 +28,7 @@ const imports = [
 const sim = [...imports, 'scripts/sim.ts', '--fresh', '--scenario', 'raft']
 const env = { PATH: process.env['PATH'], SLUICE_SIM_MUTANT: JSON.stringify(planted) }
 
-test('fresh seeds go on after a failure, and end with how many ran and how to replay what broke', () => {
+test('--fresh continues after a failure, and ends with the seed count and replay commands', () => {
   const { status, stdout } = spawnSync(process.execPath, [...sim, '--seeds', '8'], {
     cwd: root,
     encoding: 'utf8',
@@ -50,7 +51,7 @@ test('fresh seeds go on after a failure, and end with how many ran and how to re
   )
 })
 
-test('Ctrl-C ends fresh seeds with how many ran, and breaks none of them', async () => {
+test('Ctrl-C ends --fresh with the seed count, and interrupted seeds do not count as failures', async () => {
   const child = spawn(process.execPath, [...sim, '--minutes', '5'], {
     cwd: root,
     env,
@@ -60,7 +61,7 @@ test('Ctrl-C ends fresh seeds with how many ran, and breaks none of them', async
   child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
   const closed = once(child, 'close')
   await once(child.stdout, 'data')
-  // A terminal sends it to the whole process group.
+  // A terminal sends SIGINT to the entire process group.
   process.kill(-Number(child.pid), 'SIGINT')
   expect(await closed).toEqual([1, null])
   expect(stdout).not.toContain('SIGINT')

@@ -1,3 +1,6 @@
+/**
+ * Tests the mutation testing itself: every mutant still matches the source, and the simulator detects a sample of them.
+ */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { mutants } from './mutants/all.ts'
@@ -13,7 +16,7 @@ const harmless: Mutant = {
   seedCountMax: 2,
 }
 
-test('every planted bug has its place in the source', () => {
+test('every mutant matches its source file exactly once', () => {
   const root = new URL('../../', import.meta.url)
   const lost = mutants.filter(
     ({ file, find }) => readFileSync(new URL(file, root), 'utf8').split(find).length !== 2,
@@ -21,7 +24,7 @@ test('every planted bug has its place in the source', () => {
   expect(lost.map(({ name }) => name)).toEqual([])
 })
 
-test('an edit that no longer matches, or in a module that is not used, proves nothing', async () => {
+test('a mutant that does not match, or that edits an unused module, is reported as stale', async () => {
   const findings = await findMutants([
     harmless,
     { ...harmless, find: 'text that stands nowhere' },
@@ -31,12 +34,12 @@ test('an edit that no longer matches, or in a module that is not used, proves no
   expect(findings.map(({ verdict }) => verdict)).toEqual(['missed', 'stale', 'stale', 'stale'])
 })
 
-test('ten scenarios find a planted bug each; npm run sim -- --mutants looks for all', async () => {
+test('ten scenarios each detect one mutant; npm run sim -- --mutants runs them all', async () => {
   const sample = mutants.filter(({ inGate }) => inGate)
   expect(new Set(sample.map(({ scenario }) => scenario)).size).toBe(10)
   const findings = await findMutants(
     sample.map((mutant) => ({ ...mutant, seedCountMax: Math.min(10, mutant.seedCountMax) })),
-    { hasControl: false }, // other tests run the first seeds of each scenario on the clean tree
+    { hasControl: false }, // Other tests run the first seeds of each scenario without mutants.
   )
   const blind = findings.filter(({ verdict }) => verdict !== 'found')
   expect(blind.map(({ mutant, verdict, evidence }) => [mutant.name, verdict, evidence])).toEqual([])

@@ -1,9 +1,10 @@
+/** Runs fixed seeds of the `recovery` scenario. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runRecoverySeed } from '../../src/sim/recovery/run-recovery-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 
-test('after the loss of disks and the documented recovery, every record of a surviving disk is readable', async () => {
+test('after disk loss and the documented recovery, every record on a surviving disk is readable', async () => {
   const verdict = await runSeeds(runRecoverySeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
   expect(verdict.broken).toBeUndefined()
   expect(verdict.counts['quorum recoveries']).toBeGreaterThan(0)

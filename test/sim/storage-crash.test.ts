@@ -1,6 +1,6 @@
 /**
- * The crash matrix of the storage engine, one test a line: crashes. They hit at many moments, since
- * it is the moment between two writes that counts. Faults and rot are in `storage-faults.test.ts`.
+ * The crash rows of the storage engine's crash matrix, one test per row. Many tests sweep the time of the crash,
+ * because the exact moment between two writes matters. Disk faults and bit rot are in `storage-faults.test.ts`.
  */
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
@@ -22,7 +22,7 @@ import {
   Writer,
 } from './storage-matrix.ts'
 
-test('after the journal write, before settling: the journal is replayed', async () => {
+test('crash after the journal write, before the checkpoint: the journal is replayed', async () => {
   await inWorld(1, async (world) => {
     const writer = new Writer(await makeLog(await world.open(), 0))
     await writer.append(20, 200)
@@ -33,11 +33,11 @@ test('after the journal write, before settling: the journal is replayed', async 
   })
 })
 
-test('after the run write, before its table batch: dead bytes, and replay writes behind them', async () => {
+test('crash after the run write, before its table batch: replay writes after the dead bytes', async () => {
   await inWorld(2, async (world) => {
     const writer = new Writer(await makeLog(await world.open(), 0))
     await writer.append(45, 200)
-    await world.pass(200) // the file has a name in the table now
+    await world.pass(200) // The table now references the file.
     const named = segmentBytes(world)
     await writer.append(45, 200)
     while (segmentBytes(world) < named + 8 * 1024) await world.pass(0.2)
@@ -54,7 +54,7 @@ test('after the run write, before its table batch: dead bytes, and replay writes
   })
 })
 
-test('after the table batch, before the journal is used again: the journal’s entries are ignored', async () => {
+test('crash after the table batch, before the journal is reused: its entries are ignored', async () => {
   await inWorld(3, async (world) => {
     const writer = new Writer(await makeLog(await world.open(), 0))
     await writer.append(60, 200)
@@ -64,7 +64,7 @@ test('after the table batch, before the journal is used again: the journal’s e
   })
 })
 
-test('the first write of a reused journal is torn: the life before is below the floor', async () => {
+test('torn first write to a reused journal: the previous generation is below the floor', async () => {
   const settings = { journalBytes: 32 * 1024, settleBytes: 4 * 1024 }
   let reusedCount = 0
   for (let syncs = 60; syncs < 260; syncs += 4) {
@@ -89,7 +89,7 @@ test('the first write of a reused journal is torn: the life before is below the 
   expect(reusedCount).toBeGreaterThan(20)
 })
 
-test('during a truncation: the log is as before or as after, and as after once it was answered', async () => {
+test('crash during a truncation: it is atomic, and durable once acknowledged', async () => {
   for (let step = 0; step < 24; step++) {
     await inWorld(`truncation ${step}`, async (world) => {
       const writer = new Writer(await makeLog(await world.open(), 0))
@@ -109,7 +109,7 @@ test('during a truncation: the log is as before or as after, and as after once i
   }
 })
 
-test('during a move of the log start: the log is as before, or empty at the new start', async () => {
+test('crash during a log restart: the log is unchanged, or empty at the new start offset', async () => {
   for (let step = 0; step < 16; step++) {
     await inWorld(`restart ${step}`, async (world) => {
       const writer = new Writer(await makeLog(await world.open(), 0))
@@ -128,7 +128,7 @@ test('during a move of the log start: the log is as before, or empty at the new 
   }
 })
 
-test('during delete and re-create: the new log never shows the old one’s bytes', async () => {
+test('crash during delete and recreate: the new log never shows bytes of the old one', async () => {
   for (let step = 0; step < 24; step++) {
     await inWorld(`drop ${step}`, async (world) => {
       const directory = await world.open()
@@ -151,7 +151,7 @@ test('during delete and re-create: the new log never shows the old one’s bytes
   }
 })
 
-test('a torn group, or one whose files are not all durable, is cut as a whole', async () => {
+test('a journal group that is torn, or whose files are not all durable, is discarded entirely', async () => {
   let cutCount = 0
   for (let step = 0; step < 40; step++) {
     await inWorld(
@@ -164,7 +164,7 @@ test('a torn group, or one whose files are not all durable, is cut as a whole', 
         )
         for (const [index, writer] of writers.entries()) await writer.append(3, sizes[index] ?? 1)
         await world.pass(200)
-        // All in one turn: one group. The power goes while its files are being written.
+        // Appends in one turn form one group. The power fails while its files are being written.
         const before = writers.map((writer) => writer.batches.length)
         const appended = writers.map(async (writer, index) => writer.append(1, sizes[index] ?? 1))
         await Promise.race([...appended, passOutside(world, 0.02 + step * 0.005)])
@@ -187,7 +187,7 @@ test('a torn group, or one whose files are not all durable, is cut as a whole', 
   expect(cutCount).toBeGreaterThan(3)
 })
 
-test('a crash right after such a cut leaves what the first one left, and what was cut stays cut', async () => {
+test('a second crash during recovery gives the same log, and discarded groups stay discarded', async () => {
   for (let step = 0; step < 30; step++) {
     await inWorld(`twice ${step}`, async (world) => {
       const directory = await world.open()
@@ -212,7 +212,7 @@ test('a crash right after such a cut leaves what the first one left, and what wa
   }
 })
 
-test('direct bytes that no journal row names are never used again', async () => {
+test('directly written bytes that no journal entry references are never reused', async () => {
   await inWorld(8, async (world) => {
     const writer = new Writer(await makeLog(await world.open(), 0))
     await writer.append(3, 5000)
@@ -235,7 +235,7 @@ test('direct bytes that no journal row names are never used again', async () => 
   })
 })
 
-test('a new file’s name cannot be lost once something in the file was answered', async () => {
+test("a new file's directory entry is durable once any of its data is acknowledged", async () => {
   for (let seed = 0; seed < 20; seed++) {
     await inWorld(`names ${seed}`, async (world) => {
       const directory = await world.open()
@@ -249,7 +249,7 @@ test('a new file’s name cannot be lost once something in the file was answered
   }
 })
 
-test('kill -9 before the sync ended, restart, then power loss: what was vouched for is there', async () => {
+test('records that recovery reports after kill -9 survive a later power loss', async () => {
   for (let step = 0; step < 30; step++) {
     await inWorld(`vouched ${step}`, async (world) => {
       const directory = await world.open()
@@ -274,7 +274,7 @@ test('kill -9 before the sync ended, restart, then power loss: what was vouched 
   }
 })
 
-test('what was cut off stays cut, also when the close that follows is cut short', async () => {
+test('discarded records stay discarded, even if the following close is interrupted', async () => {
   const states = new Set<string>()
   for (let step = 0; step < 40; step++) {
     await inWorld(`cut short ${step}`, async (world) => {
@@ -282,7 +282,7 @@ test('what was cut off stays cut, also when the close that follows is cut short'
       const writer = new Writer(await makeLog(first, 0))
       await world.pass(60)
       await writer.append(6, 300)
-      // After a failed sync only what the mark names counts: all six are cut off.
+      // After a failed sync, only data covered by the commit mark is trusted, so all six are discarded.
       world.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0 })
       await expect(writer.append(1, 300)).rejects.toThrow()
       await world.pass(5)

@@ -1,4 +1,7 @@
-/** The crash matrix of the storage engine, one test a line: failing disks, flipped bits, lost power of unsynced modes. */
+/**
+ * The fault rows of the storage engine's crash matrix, one test per row: failing disks, bit rot, and power loss with
+ * flush=interval.
+ */
 import { expect, test } from 'vitest'
 import { directoryId, epoch, nodeId, offset } from '../../src/base/id.ts'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
@@ -15,7 +18,7 @@ const faults = [
 ] as const
 
 test.each(faults)(
-  'a $code at any k-th $on poisons: reads go on, what was answered stays',
+  'after $code on any k-th $on, reads continue and acknowledged records survive',
   async (fault) => {
     for (let k = 0; k < 60; k++) {
       await inWorld(`${fault.on} ${fault.code} ${k}`, async (world) => {
@@ -50,7 +53,7 @@ test.each(faults)(
   },
 )
 
-test('a disk without room makes the directory full; it comes back by itself when there is room', async () => {
+test('a directory becomes full when the disk does, and recovers automatically when space returns', async () => {
   await inWorld(12, async (world) => {
     const { disk } = world.machine
     const directory = await world.open()
@@ -60,7 +63,7 @@ test('a disk without room makes the directory full; it comes back by itself when
     await expect(writer.append(100, 5000)).rejects.toMatchObject({ code: 'no-space' })
     expect(directory.state()).toBe('full')
     expect(await prefixOf(writer.log, writer.batches)).toBe(writer.ackedCount)
-    disk.capacityBytes = disk.usedBytes() + 8000 // a journal file may have gone just then
+    disk.capacityBytes = disk.usedBytes() + 8000 // A journal file may have been deleted just then.
     await world.pass(5000)
     expect(directory.state()).toBe('full')
     disk.capacityBytes = Infinity
@@ -71,7 +74,7 @@ test('a disk without room makes the directory full; it comes back by itself when
   })
 })
 
-test('after a failed sync a restart in the same boot calls every log unclean and trusts only the mark', async () => {
+test('after a failed sync, a restart in the same boot reports every log as unclean and trusts only the commit mark', async () => {
   await inWorld(13, async (world) => {
     const directory = await world.open()
     const writer = new Writer(await makeLog(directory, 0))
@@ -84,7 +87,7 @@ test('after a failed sync a restart in the same boot calls every log unclean and
     const again = await world.open()
     expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
     expect(await prefixOf(await makeLog(again, 0), writer.batches)).toBeLessThanOrEqual(10)
-    // Every later start reports the log again, until the controller has taken note.
+    // Every later start reports the log again, until the controller has acknowledged the report.
     world.kill()
     const third = await world.open()
     expect(third.report.uncleanLogs).toHaveLength(1)
@@ -94,7 +97,7 @@ test('after a failed sync a restart in the same boot calls every log unclean and
   })
 })
 
-test('interval: a process kill loses nothing, a power loss a suffix, and then the log is unclean', async () => {
+test('with flush=interval, a process kill loses nothing, and a power loss loses a suffix and makes the log unclean', async () => {
   for (let seed = 0; seed < 20; seed++) {
     await inWorld(`interval ${seed}`, async (world) => {
       const directory = await world.open()
@@ -119,7 +122,7 @@ test('interval: a process kill loses nothing, a power loss a suffix, and then th
   }
 })
 
-test('a flipped bit in any row is seen: the log is cut there and unclean, or the open is refused by name', async () => {
+test('a flipped bit in any row is detected: the log is truncated and unclean, or the open fails as corrupt', async () => {
   for (let byteAt = 0; byteAt < 60; byteAt++) {
     await inWorld(`row ${byteAt}`, async (world) => {
       const directory = await world.open()
@@ -171,7 +174,7 @@ test('a table batch that LevelDB lost makes every log of the directory unclean',
   })
 })
 
-test('a flipped bit in the journal below the mark is corruption, never wrong bytes', async () => {
+test('a flipped bit in the journal below the commit mark is reported as corruption, never served', async () => {
   for (let at = 0; at < 40; at++) {
     await inWorld(
       `journal ${at}`,
@@ -181,7 +184,7 @@ test('a flipped bit in the journal below the mark is corruption, never wrong byt
         await writer.append(20, 900)
         await world.pass(100)
         world.kill()
-        // Groups of one batch of 900 bytes each, at 4 KiB boundaries, after the opening group.
+        // After the initial group, each group is one batch of 900 bytes at a 4 KiB boundary.
         const position = 4096 * (1 + (at % 6)) + ((at * 53) % 1000)
         world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, position, at % 8)
         const again = await world.open()
@@ -193,7 +196,7 @@ test('a flipped bit in the journal below the mark is corruption, never wrong byt
   }
 })
 
-test('a flipped bit in a segment file fails that range by name; the rest is served', async () => {
+test('a flipped bit in a segment file fails reads of that range as corrupt, and the rest is served', async () => {
   await inWorld(
     18,
     async (world) => {
@@ -205,7 +208,7 @@ test('a flipped bit in a segment file fails that range by name; the rest is serv
         await world.pass(100)
       }
       const path = world.machine.disk.filePaths().find((each) => each.endsWith('.segment')) ?? ''
-      // Into the header of the third batch.
+      // Corrupts the header of the third batch.
       world.machine.disk.flipBit(path, 64 + 2 * (writer.batches[0]?.length ?? 0) + 30)
       const from = async (at: number): Promise<LogRead> =>
         log.read({ from: offset(at), bytesMax: 1 })
@@ -214,7 +217,7 @@ test('a flipped bit in a segment file fails that range by name; the rest is serv
       expect((await from(4)).nextOffset).toBe(5)
       await directory.close()
       world.kill()
-      // It is remembered, and takes nothing else with it: all that was acknowledged keeps its offset.
+      // The corruption is remembered and affects nothing else: every acknowledged record keeps its offset.
       const again = await world.open()
       expect(again.report.uncleanLogs).toMatchObject([
         { topicId: topicOf(0), reason: 'damaged', endOffset: 6 },
@@ -226,7 +229,7 @@ test('a flipped bit in a segment file fails that range by name; the rest is serv
       })
       expect((await same.read({ from: offset(0), bytesMax: 1e6 })).nextOffset).toBe(2)
       expect((await same.read({ from: offset(3), bytesMax: 1e6 })).nextOffset).toBe(6)
-      // Rebuilt: cut off and written again.
+      // Rebuilds the log by truncating and rewriting it.
       await same.truncateTo(offset(2))
       const rebuilt = new Writer(same)
       rebuilt.batches.push(...writer.batches.slice(0, 2))
@@ -239,7 +242,7 @@ test('a flipped bit in a segment file fails that range by name; the rest is serv
   )
 })
 
-test('a flipped bit in a slot of the mark leaves the other slot, which is safe to use', async () => {
+test('after a flipped bit in one slot of the commit mark, the other slot is safe to use', async () => {
   for (let slot = 0; slot < 2; slot++) {
     await inWorld(
       `mark ${slot}`,
@@ -258,7 +261,7 @@ test('a flipped bit in a slot of the mark leaves the other slot, which is safe t
   }
 })
 
-test('a flipped bit in a slot of the election state cannot bring an older vote back', async () => {
+test('a flipped bit in a slot of the election state cannot restore an older vote', async () => {
   for (let slot = 0; slot < 2; slot++) {
     const world = new StorageWorld({ seed: slot, host: openSimHost() })
     await world.scheduler.run(async () => {
@@ -278,7 +281,7 @@ test('a flipped bit in a slot of the election state cannot bring an older vote b
   }
 })
 
-test('a vote that a process found when it started survives a power loss, also when it was being saved', async () => {
+test('a vote that a process loaded at startup survives a power loss, even if its save was interrupted', async () => {
   for (let seed = 0; seed < 20; seed++) {
     const world = new StorageWorld({ seed, host: openSimHost() })
     await world.scheduler.run(async () => {
@@ -301,7 +304,7 @@ test('a vote that a process found when it started survives a power loss, also wh
   }
 })
 
-test('the metadata log’s mark follows each group, and goes down before a truncation', async () => {
+test("the metadata log's commit mark follows each group, and is lowered before a truncation", async () => {
   await inWorld(
     21,
     async (world) => {
@@ -319,14 +322,14 @@ test('the metadata log’s mark follows each group, and goes down before a trunc
   )
 })
 
-test('a metadata log that lost answered groups is short of its mark until it has gone past it', async () => {
+test('a metadata log that lost acknowledged groups stays behind its commit mark until it passes it', async () => {
   await inWorld(
     22,
     async (world) => {
       const writer = new Writer(await makeLog(await world.open(), 0))
       await writer.append(8, 200, 2)
       world.kill()
-      // The last two groups rot.
+      // Corrupts the last two groups.
       for (const group of [8, 7])
         world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, group * 4096 + 5)
       const again = await world.open()

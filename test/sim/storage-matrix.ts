@@ -1,4 +1,4 @@
-/** Tools for the tests of the crash matrix: worlds, writers that remember their batches, comparisons. */
+/** Helpers for the crash matrix tests: a formatted fixture, writers that remember their batches, and comparisons. */
 import { expect } from 'vitest'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
@@ -8,13 +8,13 @@ import { type StorageSettings } from '../../src/engine/storage/storage-settings.
 import { makeBatch, makeLog, readAll, StorageWorld } from '../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
-/** Nothing settles. */
+/** Settings that disable checkpoints. */
 export const noSettle = {
   settleBytes: 1e9,
   unsettledBytesMax: 1e9,
 } satisfies Partial<StorageSettings>
 
-/** Runs work on a fresh formatted machine. */
+/** Runs `work` on a newly formatted machine. */
 export async function inWorld(
   seed: string | number,
   work: (world: StorageWorld) => Promise<void>,
@@ -27,7 +27,7 @@ export async function inWorld(
   })
 }
 
-/** Appends batches one after the other and remembers what was answered. */
+/** Appends batches sequentially, and remembers how many were acknowledged. */
 export class Writer {
   readonly log: PartitionLog
   readonly batches: Uint8Array[] = []
@@ -48,7 +48,7 @@ export class Writer {
   }
 }
 
-/** How many of the batches a log holds; they must be a prefix. */
+/** Asserts that the log holds a prefix of `batches`, and returns its length. */
 export async function prefixOf(log: PartitionLog, batches: readonly Uint8Array[]): Promise<number> {
   const found = concatBytes(await readAll(log))
   const count: number = log.endOffset()
@@ -57,7 +57,7 @@ export async function prefixOf(log: PartitionLog, batches: readonly Uint8Array[]
   return count
 }
 
-/** Opens the directory: log `index` holds what was answered to writer `index`, and no other bytes. */
+/** Opens the directory, and asserts that each log holds all acknowledged batches of its writer and no foreign bytes. */
 export async function expectWhole(
   world: StorageWorld,
   writers: readonly Writer[],
@@ -71,20 +71,20 @@ export async function expectWhole(
   return directory
 }
 
-/** Lets time pass until the disk has begun so many syncs. */
+/** Lets time pass until the disk has started `count` syncs. */
 export async function untilSyncs(world: StorageWorld, count: number): Promise<void> {
   const { faults } = world.machine.disk
   while (faults.count('sync') < count) await passOutside(world, 0.01)
 }
 
-/** Lets time pass, whatever happens to the process. */
+/** Lets time pass even if the process is killed. */
 export async function passOutside(world: StorageWorld, ms: number): Promise<void> {
   await new Promise<void>((resolve) => {
     world.scheduler.after(ms, resolve)
   })
 }
 
-/** Bytes in all segment files. */
+/** Returns the total size of all segment files. */
 export function segmentBytes(world: StorageWorld): number {
   let bytes = 0
   for (const path of world.machine.disk.filePaths()) {

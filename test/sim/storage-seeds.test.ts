@@ -1,10 +1,11 @@
+/** Runs fixed seeds of the `storage` scenario, and checks that they hit every crash point. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 import { endingLines, fileLines } from '../../src/sim/storage/crash-lines.ts'
 import { runStorageSeed } from '../../src/sim/storage/run-storage-seed.ts'
 
-test('12 seeds of one log directory lose nothing that was answered and show no wrong byte', async () => {
+test('12 storage seeds lose no acknowledged record and return no wrong byte', async () => {
   const verdict = await runSeeds(runStorageSeed, { firstSeed: 20, seedCount: 12 }, openSimHost())
   expect(verdict.broken).toBeUndefined()
   expect(verdict.counts['acknowledged']).toBeGreaterThan(10_000)

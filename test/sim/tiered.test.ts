@@ -1,9 +1,10 @@
+/** Runs fixed seeds of the `tiered` scenario. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 import { runTieredSeed } from '../../src/sim/tiered/run-tiered-seed.ts'
 
-test('records in an object store that fails, on a cluster that fails, are all there, and nothing else is', async () => {
+test('under store and cluster faults, tiered storage keeps every record and no orphaned object', async () => {
   const verdict = await runSeeds(runTieredSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
   expect(verdict.broken).toBeUndefined()
   expect(verdict.counts['objects']).toBeGreaterThan(20)

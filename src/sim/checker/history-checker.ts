@@ -195,7 +195,10 @@ export class HistoryChecker {
         this.#violated('L8', `${key} received @${record.offset}, expected @${expected ?? 0}`)
       this.#positions.set(key, record.offset + 1)
       if (event.highWatermark !== undefined && record.offset >= event.highWatermark)
-        this.#violated('L9', `${key} received @${record.offset}, but the high watermark is ${event.highWatermark}`)
+        this.#violated(
+          'L9',
+          `${key} received @${record.offset}, but the high watermark is ${event.highWatermark}`,
+        )
       this.#read(event.partition, record)
       facts.consumed.add(record.offset)
     }
@@ -225,7 +228,10 @@ export class HistoryChecker {
     for (const offset of facts.consumed) {
       if (offset < facts.deletedTo || present.has(offset)) continue
       if (rules.mayBeGone(this.#sends.get(facts.values.get(offset) ?? ''), offset)) continue
-      this.#violated('L10', `${partition}@${offset} was consumed, but is missing from the final read`)
+      this.#violated(
+        'L10',
+        `${partition}@${offset} was consumed, but is missing from the final read`,
+      )
     }
     if (!facts.isCompacted) return
     let consumedTo = -1
@@ -234,7 +240,10 @@ export class HistoryChecker {
       if (offset >= consumedTo || facts.consumed.has(offset)) continue
       // Replicas compact independently, so the replica that served the consumer may already have removed the record.
       if (rules.mayBeGone(this.#sends.get(value), offset)) continue
-      this.#violated('L8', `${partition}@${offset} was skipped by a consumer that read to @${consumedTo}`)
+      this.#violated(
+        'L8',
+        `${partition}@${offset} was skipped by a consumer that read to @${consumedTo}`,
+      )
     }
   }
 
@@ -297,7 +306,8 @@ export class HistoryChecker {
     this.#readCount += 1
     const send = this.#sends.get(record.value)
     const where = `${partition}@${record.offset}`
-    if (send === undefined) this.#violated('L4', `${where} holds ${record.value}, which was never sent`)
+    if (send === undefined)
+      this.#violated('L4', `${where} holds ${record.value}, which was never sent`)
     else if (send.outcome === 'fail')
       this.#violated('L4', `${where} holds ${record.value}, whose send definitely failed`)
     else if (send.partition !== partition)

@@ -93,7 +93,8 @@ export class LaterRules {
     const lines = new Map<string, LaterFacts[]>()
     for (const facts of this.#records.values()) {
       const { name, fate, why = '', places, line } = facts
-      if (fate === 'gone' && places.size > 0) this.#break('undead', `${name} was delivered, although ${why}`)
+      if (fate === 'gone' && places.size > 0)
+        this.#break('undead', `${name} was delivered, although ${why}`)
       if (line === undefined || fate !== 'kept') continue
       const before = lines.get(line) ?? []
       const passed = before.find(

@@ -119,13 +119,19 @@ export class QuorumRules {
     if (epoch < Math.max(said, before?.epoch ?? 0))
       this.#broken('R2', `${node} is in epoch ${epoch} after ${said}`)
     if (before !== undefined && view.highWatermark < before.highWatermark)
-      this.#broken('R4', `the high watermark of ${node} went back from ${before.highWatermark} to ${view.highWatermark}`)
+      this.#broken(
+        'R4',
+        `the high watermark of ${node} went back from ${before.highWatermark} to ${view.highWatermark}`,
+      )
     // The log end offset includes appends in flight. If one fails, the end falls back to the durable offset, possibly
     // below a high watermark that the other voters established. That is legal, because this node never acknowledged
     // those records.
     const isCut = before !== undefined && view.endOffset < before.durableOffset
     if (isCut && view.endOffset < view.highWatermark)
-      this.#broken('R8', `${node} truncated to ${view.endOffset}, below high watermark ${view.highWatermark}`)
+      this.#broken(
+        'R8',
+        `${node} truncated to ${view.endOffset}, below high watermark ${view.highWatermark}`,
+      )
     this.#checkEpochs(view)
     if (view.isLeader) this.#checkLeader(view, before)
     if (view.highWatermark > this.#committed.offset)

@@ -153,7 +153,10 @@ export class ReplicationRules {
     if (isr.some((id) => elr.includes(id)))
       this.#broken('P1', `${name}: ISR ${isr.join()} and ELR ${elr.join()} overlap`)
     if (elr.length > 0 && isr.length >= this.#minIsrOf(image, registration))
-      this.#broken('P1', `${name}: ELR ${elr.join()} is not empty, although ISR ${isr.join()} meets the minimum`)
+      this.#broken(
+        'P1',
+        `${name}: ELR ${elr.join()} is not empty, although ISR ${isr.join()} meets the minimum`,
+      )
     for (const id of isr) {
       const broker = image.brokers.get(id)
       if (isOut(broker))
@@ -168,7 +171,10 @@ export class ReplicationRules {
         `${name}: epochs went back to ${after.leaderEpoch}/${after.partitionEpoch}`,
       )
     if (after.leader !== before.leader && after.leaderEpoch === before.leaderEpoch)
-      this.#broken('P5', `${name}: new leader ${String(after.leader)} has the previous leader epoch`)
+      this.#broken(
+        'P5',
+        `${name}: new leader ${String(after.leader)} has the previous leader epoch`,
+      )
     this.#checkDeparture(name, before, after)
     const isChanged = JSON.stringify(ordered(after)) !== JSON.stringify(ordered(before))
     if (isChanged && after.partitionEpoch === before.partitionEpoch)
@@ -185,7 +191,10 @@ export class ReplicationRules {
       (id) => after.replicas.includes(id) || before.addingReplicas.includes(id),
     )
     if (!isBack && after.isr.length < after.replicas.length)
-      this.#broken('P11', `${name}: a replica was removed, leaving only ISR ${after.isr.join()} of ${before.isr.join()}`)
+      this.#broken(
+        'P11',
+        `${name}: a replica was removed, leaving only ISR ${after.isr.join()} of ${before.isr.join()}`,
+      )
   }
 
   #checkUnclean(image: MetadataImage): void {
@@ -284,7 +293,10 @@ export class ReplicationRules {
     if (isr.length < place.minIsr) return
     const missing = isr.filter((id) => !led.maximalIsr.includes(id))
     if (missing.length > 0)
-      this.#broken('P3', `${key}: the maximal ISR of leader ${String(leader)} lacks ${missing.join()}`)
+      this.#broken(
+        'P3',
+        `${key}: the maximal ISR of leader ${String(leader)} lacks ${missing.join()}`,
+      )
   }
 
   #broken(rule: string, message: string): void {

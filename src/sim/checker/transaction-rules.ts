@@ -162,7 +162,10 @@ export class TransactionRules {
       if (transaction !== undefined) this.#of(transaction).readFrom.add(writer)
       const { outcome, isEnding } = this.#of(writer)
       if (outcome === 'aborted')
-        this.#violated('G1a', `${partition}@${offset} returned ${value} of ${writer}, which had been aborted`)
+        this.#violated(
+          'G1a',
+          `${partition}@${offset} returned ${value} of ${writer}, which had been aborted`,
+        )
       else if (!isEnding)
         this.#violated('G1b', `${partition}@${offset} returned ${value} while ${writer} was open`)
     }

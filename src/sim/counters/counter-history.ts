@@ -134,7 +134,8 @@ function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
     )
       newest = Math.max(newest, one.place)
     const least = wish.type === 'read' ? newest : newest + 1
-    if (place < least) wrong.push(`${id} (${wish.type}) saw ${place} changes, after a response had shown ${newest}`)
+    if (place < least)
+      wrong.push(`${id} (${wish.type}) saw ${place} changes, after a response had shown ${newest}`)
   }
   return wrong
 }

@@ -161,7 +161,8 @@ class WorkingGroup {
   missing(endOf: (partition: PartitionName) => number): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
     const { group } = this.#place
-    if (this.#last.length < this.#plan.memberCount) return `members of ${group} are still being replaced`
+    if (this.#last.length < this.#plan.memberCount)
+      return `members of ${group} are still being replaced`
     const behind = this.#partitions.find((name) => this.#rules.committedTo(name) < endOf(name))
     if (behind === undefined) return undefined
     return `${group} is at ${this.#rules.committedTo(behind)} of ${endOf(behind)} in ${behind}`

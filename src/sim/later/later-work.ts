@@ -97,7 +97,8 @@ export class LaterWork implements Guests {
     const { jobs } = this.#plan
     for (let partition = 0; partition < jobs.partitionCount; partition++) {
       const end = this.#place.watch.highWatermarkOf(jobs.name, partition)
-      if ((this.#readTo.get(partition) ?? 0) < end) return `${jobs.name} has not been read to its end`
+      if ((this.#readTo.get(partition) ?? 0) < end)
+        return `${jobs.name} has not been read to its end`
     }
     return this.#missing ?? leftInIndexes(this.#place.cluster)
   }
@@ -268,7 +269,8 @@ export class LaterWork implements Guests {
     }
     const awaited = this.#rules.awaited()
     const [left] = await admin.scheduled.counts()
-    this.#missing = awaited === undefined ? JSON.stringify(left) : `${awaited} has not been delivered`
+    this.#missing =
+      awaited === undefined ? JSON.stringify(left) : `${awaited} has not been delivered`
     return awaited === undefined && left === undefined && this.#pending.size === 1
   }
 

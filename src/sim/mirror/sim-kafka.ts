@@ -81,7 +81,8 @@ export class SimKafka implements KafkaState {
   linesOf(process: SimProcess): KafkaLines {
     return {
       open: ({ host }) => this.#open(process, Number(host.replace('kafka-', ''))),
-      token: async () => Promise.reject(new TransportFault('refused', 'the simulator has no token endpoint')),
+      token: async () =>
+        Promise.reject(new TransportFault('refused', 'the simulator has no token endpoint')),
     }
   }
 

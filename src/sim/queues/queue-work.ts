@@ -71,7 +71,8 @@ export class QueueWork implements Guests {
 
   missing(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    if (this.#last.length < this.#plan.memberCount) return `members of ${group} are still being replaced`
+    if (this.#last.length < this.#plan.memberCount)
+      return `members of ${group} are still being replaced`
     if (this.#rules.broken() !== undefined) return undefined
     for (const [partition, end] of this.#ends().entries()) {
       const doneTo = this.#doneTo.get(partition) ?? 0

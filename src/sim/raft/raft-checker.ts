@@ -175,7 +175,10 @@ export class RaftChecker {
     const isSet = (set: VoterSet): boolean =>
       set.voters.length === voters.length && voters.every((key) => set.has(key))
     if (this.#committed.some((batch) => batch.voters !== undefined && isSet(batch.voters))) return
-    this.#broken('R11', `the voters ${voters.map(nameOf).join(', ')} were acknowledged, but are not committed`)
+    this.#broken(
+      'R11',
+      `the voters ${voters.map(nameOf).join(', ')} were acknowledged, but are not committed`,
+    )
   }
 
   /** Called when batches are appended to a node's log. Checks the Log Matching property (R6). */
@@ -194,7 +197,10 @@ export class RaftChecker {
   truncating(node: WatchedNode, endOffset: Offset): void {
     const known = this.#lifeOf(node).status?.highWatermark ?? 0
     if (endOffset < known) {
-      this.#broken('R8', `node ${node.key.nodeId} truncates to ${endOffset}, below its high watermark ${known}`)
+      this.#broken(
+        'R8',
+        `node ${node.key.nodeId} truncates to ${endOffset}, below its high watermark ${known}`,
+      )
     }
     const lost = this.#committed.find((batch) => batch.endOffset > endOffset)
     if (lost === undefined) return
@@ -225,7 +231,10 @@ export class RaftChecker {
     const last = this.#committed.findLast((batch) => batch.endOffset <= offset)
     const expected = last ?? { endOffset: emptyState.offset, chain: emptyState.chain }
     if (expected.endOffset === offset && expected.chain === chain) return
-    this.#broken('R13', `the state of node ${node.key.nodeId} at ${offset} differs from that of the log`)
+    this.#broken(
+      'R13',
+      `the state of node ${node.key.nodeId} at ${offset} differs from that of the log`,
+    )
   }
 
   /** Called when a node deletes its log below `startOffset`. A snapshot must cover the deleted prefix (R10). */
@@ -269,13 +278,19 @@ export class RaftChecker {
       return
     }
     if (!leader.node.voters().has(leader.node.key)) {
-      this.#broken('liveness', `node ${leader.node.key.nodeId} leads after healing, but is not a voter`)
+      this.#broken(
+        'liveness',
+        `node ${leader.node.key.nodeId} leads after healing, but is not a voter`,
+      )
     }
     const wrong = statuses.find(
       ({ node, status }) => status.voterCount !== node.voters().voters.length,
     )
     if (wrong !== undefined) {
-      this.#broken('R11', `node ${wrong.node.key.nodeId} uses a different voter set than its log specifies`)
+      this.#broken(
+        'R11',
+        `node ${wrong.node.key.nodeId} uses a different voter set than its log specifies`,
+      )
     }
     const chain = leader.node.log().at(-1)?.chain
     for (const { node, status } of statuses) {
@@ -331,7 +346,10 @@ export class RaftChecker {
         `leader ${node.key.nodeId} commits inside a batch at ${status.highWatermark}`,
       )
     } else if (lastBatch.epoch !== epoch && wasLeader) {
-      this.#broken('R9', `leader of epoch ${epoch} directly commits an entry of epoch ${lastBatch.epoch}`)
+      this.#broken(
+        'R9',
+        `leader of epoch ${epoch} directly commits an entry of epoch ${lastBatch.epoch}`,
+      )
     }
     this.#highestActiveEpoch = Math.max(this.#highestActiveEpoch, epoch)
   }
@@ -361,7 +379,10 @@ export class RaftChecker {
     }
     const known = this.#committed.find((one) => one.endOffset === batch.endOffset)
     if (known?.chain !== batch.chain) {
-      this.#broken('R12', `node ${node.key.nodeId} applies a different batch at ${batch.baseOffset}`)
+      this.#broken(
+        'R12',
+        `node ${node.key.nodeId} applies a different batch at ${batch.baseOffset}`,
+      )
     }
   }
 

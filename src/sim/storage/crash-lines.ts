@@ -93,7 +93,8 @@ export function linesOf(directory: CrashedDirectory): ReadonlySet<FileLine> {
       (file) => file.groups.length > 0 && decodeGroup(file.bytes, 0, seed) === undefined,
     )
     if (isReusedTorn) lines.add('first write of a reused journal torn')
-    if (groups.some(({ isVoid }) => isVoid)) lines.add('second crash after a torn group was truncated')
+    if (groups.some(({ isVoid }) => isVoid))
+      lines.add('second crash after a torn group was truncated')
     if (endsTorn(groups, seed, directory))
       lines.add('a group torn, or not all of its files durable')
     counting.push(...countingIn(groups, mode, directory))

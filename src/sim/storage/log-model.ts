@@ -174,7 +174,8 @@ export class LogModel {
   check(found: FoundLog | undefined, isExcused: boolean): string | undefined {
     const { presence } = this
     this.presence = found === undefined ? 'gone' : 'there'
-    if (found === undefined) return presence === 'there' ? `log ${this.index} is missing` : undefined
+    if (found === undefined)
+      return presence === 'there' ? `log ${this.index} is missing` : undefined
     if (presence === 'gone') return `dropped log ${this.index} has reappeared`
     return this.#compare(found, isExcused)
   }

@@ -162,7 +162,8 @@ class StorageRun {
       if (directory.state() === 'online') await this.#close(directory)
     }
     const state = directory.state()
-    if (state !== 'online' && !isTold) this.#violated(`the directory is ${state} without an injected fault`)
+    if (state !== 'online' && !isTold)
+      this.#violated(`the directory is ${state} without an injected fault`)
     if (state === 'offline') this.#hadIoFault = true
     this.#count(directory.state())
     this.#end(ending === 'close' ? 'kill' : ending)

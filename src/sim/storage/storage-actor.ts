@@ -147,7 +147,8 @@ export class StorageActor {
       if (end > base) model.append(base, end, batch)
       appended.push(
         durable.then((durableEnd) => {
-          if (durableEnd < end) this.#parts.violated(`an append up to ${end} was acknowledged only up to ${durableEnd}`)
+          if (durableEnd < end)
+            this.#parts.violated(`an append up to ${end} was acknowledged only up to ${durableEnd}`)
           model.acknowledge(end)
           count('acknowledged')
         }),

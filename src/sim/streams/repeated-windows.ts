@@ -83,8 +83,7 @@ function addedTo(
     const lost = how.arrivals.find(
       (one) => !isLate(one) && isBetween(one, startMs, endMs) && !names.has(one.name),
     )
-    if (lost !== undefined)
-      return `window '${window}' is ${shown(result)}, without ${lost.name}`
+    if (lost !== undefined) return `window '${window}' is ${shown(result)}, without ${lost.name}`
     // A late record may have no sliding window that starts right after it. The next window is then copied from one that
     // contains the record, and so includes it despite starting later. Kafka Streams behaves the same way.
     const fromMs = kind === 'session' ? startMs : startMs - sizeMs

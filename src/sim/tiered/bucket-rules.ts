@@ -51,7 +51,8 @@ export class BucketRules {
     }
     this.#manifests.set(partition, after)
     const lacking = [...namesIn(after)].find((each) => !this.#store.objects.has(prefix + each))
-    if (lacking !== undefined) this.#broken('O1', `${key} references ${lacking}, which does not exist`)
+    if (lacking !== undefined)
+      this.#broken('O1', `${key} references ${lacking}, which does not exist`)
     const numbersOf = (of: Manifest): readonly number[] => [of.leaderEpoch, of.start, endOf(of)]
     const [was, is] = [numbersOf(before ?? after), numbersOf(after)]
     if (is.some((value, index) => value < (was[index] ?? 0)) || after.setAside.length > 0)
@@ -63,10 +64,16 @@ export class BucketRules {
     const name = `${hosted.topicName}-${hosted.partition}`
     const [localStart, end] = [hosted.log.startOffset(), this.endOf(hosted.key)]
     if (localStart > end)
-      this.#broken('O3', `${name} starts at ${localStart} on ${host}, but the bucket ends at ${end}`)
+      this.#broken(
+        'O3',
+        `${name} starts at ${localStart} on ${host}, but the bucket ends at ${end}`,
+      )
     const [first, start] = [hosted.firstOffset(), this.#manifests.get(hosted.key)?.start ?? 0]
     if (hosted.state.leader() !== undefined && first > start)
-      this.#broken('O5', `leader ${host} starts ${name} at ${first}, but the bucket starts at ${start}`)
+      this.#broken(
+        'O5',
+        `leader ${host} starts ${name} at ${first}, but the bucket starts at ${start}`,
+      )
   }
 
   /** Checks a fetch response (O6). Only valid in a cluster without bit rot on its disks. */
@@ -76,7 +83,8 @@ export class BucketRules {
       forEachBatch(run, (at) => {
         const wrong = verifyBatch(run, at)
         const place = `${topicId}/${partition} at ${baseOffset(run, at)}`
-        if (wrong !== undefined) this.#broken('O6', `a consumer of ${place} received a corrupt batch: ${wrong}`)
+        if (wrong !== undefined)
+          this.#broken('O6', `a consumer of ${place} received a corrupt batch: ${wrong}`)
       })
     }
   }

@@ -176,7 +176,8 @@ export class TieredWork implements Guests {
   #unfinished(): string | undefined {
     const { cluster, watch, history, shape } = this.#place
     const image = watch.image()
-    if (image === undefined || cluster.objectStore.pendingCount > 0) return 'the object store has requests in flight'
+    if (image === undefined || cluster.objectStore.pendingCount > 0)
+      return 'the object store has requests in flight'
     for (const { topic, topicId, partition } of partitionsOf(image)) {
       if (!asksForStore(image, topic)) continue
       const name = `${topic}-${partition}`

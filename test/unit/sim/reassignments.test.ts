@@ -1,19 +1,19 @@
-/** The operator who moves partitions in a seed, and the cluster that he leaves behind when the faults are over. */
+/** Tests that the simulator's reassignment job leaves a cluster that can converge after the faults. */
 import { expect, test } from 'vitest'
 import { Reassignments } from '../../../src/sim/cluster/reassignments.ts'
 import { SideWork } from '../../../src/sim/cluster/side-work.ts'
 import { onCluster } from '../engine/client/cluster.ts'
 
-/** As a seed sets them: in the settings that each node starts with. */
+/** Static node settings, as a seed sets them. */
 const settings = {
   'leader.replication.throttled.rate': '4000',
   'follower.replication.throttled.rate': '4000',
   'replica.fetch.response.max.bytes': '1024',
 }
 
-// Seeds 10828995468, 10828995680 and 10828995740 of the cluster: the throttles stayed after healing. At 4 kB a second
-// the copies took longer than the minute after which every replica has to be in sync.
-test('a throttled move ends at once when the operator stops, though his first tries to lift the throttles fail', async () => {
+// Regression test for cluster seeds 10828995468, 10828995680 and 10828995740. If the throttles stay on after healing,
+// replication at 4 kB/s misses the one-minute deadline for all replicas to be in sync.
+test('stopping the job lets a throttled reassignment finish, even if the first attempts to remove the throttles fail', async () => {
   await onCluster(
     2,
     async ({ cluster, newClient, sleep, leaderOf }) => {

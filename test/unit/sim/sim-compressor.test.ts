@@ -1,9 +1,10 @@
+/** Tests the simulator's run-length compressor. */
 import { expect, test } from 'vitest'
 import { simCompressor } from '../../../src/sim/sim-compressor.ts'
 
 const { compress, decompress } = simCompressor()
 
-test('what was packed comes back, and what repeats gets shorter', async () => {
+test('compression round-trips, and shrinks repeated bytes', async () => {
   const spaces = new TextEncoder().encode(`value${' '.repeat(1000)}end`)
   const mixed = Uint8Array.from({ length: 1000 }, (_, index) => (index * index) % 7)
   for (const plain of [new Uint8Array(), Uint8Array.of(1), spaces, mixed]) {
@@ -13,7 +14,7 @@ test('what was packed comes back, and what repeats gets shorter', async () => {
   expect((await compress('zstd', spaces)).length).toBeLessThan(50)
 })
 
-test('a block of another codec is corrupt, one that inflates too far is too large', async () => {
+test('a block with the wrong codec is corrupt, and one that exceeds the size limit is too large', async () => {
   const bytes = await compress('lz4', new Uint8Array(1000))
   await expect(async () => decompress('gzip', bytes, 1000)).rejects.toMatchObject({
     code: 'corrupt',

@@ -1,3 +1,6 @@
+/**
+ * Tests the failure model of the simulated disk: power loss, process kills and injected faults, for files and LevelDB.
+ */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../src/edge/system/sim-host.ts'
 import { type KeyValueStore } from '../../../src/engine/ports/key-value-store.ts'
@@ -34,7 +37,7 @@ async function keysAfterReopen(machine: SimMachine): Promise<readonly number[]> 
   return entries.map(({ key }) => key[0] ?? -1)
 }
 
-test('a power loss never takes synced bytes, and may take, tear or keep the others', async () => {
+test('a power loss keeps synced bytes, and may lose, tear or keep unsynced ones', async () => {
   const outcomes = new Set<string>()
   for (const seed of seeds) {
     const after = await onMachine(seed, async (machine, ports) => {
@@ -69,7 +72,7 @@ test('a write to a durable file survives once it has returned', async () => {
   }
 })
 
-test('a killed process leaves its writes in the page cache, and the boot id as it was', async () => {
+test('a process kill keeps the page cache and the boot ID', async () => {
   for (const seed of seeds)
     await onMachine(seed, async (machine, ports) => {
       const file = await ports.files.open('/a', { mode: 'create' })
@@ -104,7 +107,7 @@ test('a new name or a rename may be lost until its directory is synced', async (
   expect(outcomes.size).toBe(4)
 })
 
-test('after a failed sync the lost pages are still read, and gone with the power', async () => {
+test('after a failed sync, the dropped pages are readable until a power loss', async () => {
   await onMachine(1, async (machine, ports) => {
     const file = await ports.files.open('/a', { mode: 'create' })
     await ports.files.syncDirectory('')
@@ -119,7 +122,7 @@ test('after a failed sync the lost pages are still read, and gone with the power
   })
 })
 
-test('a failed write that lingers never takes the place of a later synced one', async () => {
+test('a failed write in the page cache never overwrites a later synced write', async () => {
   for (const seed of seeds) {
     const after = await onMachine(seed, async (machine, ports) => {
       const file = await ports.files.open('/f', { mode: 'create', durable: true })
@@ -138,7 +141,7 @@ test('a failed write that lingers never takes the place of a later synced one', 
   }
 })
 
-test('a full disk refuses growth and takes overwrites', async () => {
+test('a full disk rejects growth and accepts overwrites', async () => {
   await onMachine(1, async (machine, ports) => {
     machine.disk.capacityBytes = 10_000
     const file = await ports.files.open('/a', { mode: 'create' })
@@ -169,7 +172,7 @@ test('the k-th write of a path fails, once or from then on', async () => {
   })
 })
 
-test('a flipped bit stays flipped', async () => {
+test('a flipped bit survives a power loss', async () => {
   await onMachine(1, async (machine, ports) => {
     const file = await ports.files.open('/a', { mode: 'create', durable: true })
     await ports.files.syncDirectory('')
@@ -182,7 +185,7 @@ test('a flipped bit stays flipped', async () => {
   })
 })
 
-test('a lock falls with its process', async () => {
+test('a lock is released when its process is killed', async () => {
   await onMachine(1, async (machine, ports) => {
     await ports.files.makeDirectory('/x')
     await ports.files.lock('/x')
@@ -191,7 +194,7 @@ test('a lock falls with its process', async () => {
   })
 })
 
-test('a power loss takes a suffix of the unsynced batches of a store and none that was synced', async () => {
+test("a power loss drops a suffix of a store's unsynced batches, and no synced batch", async () => {
   const outcomes = new Set<number>()
   for (const seed of seeds)
     await onMachine(seed, async (machine, ports) => {
@@ -207,7 +210,7 @@ test('a power loss takes a suffix of the unsynced batches of a store and none th
   expect([...outcomes].sort()).toEqual([3, 4, 5, 6])
 })
 
-test('a batch in flight at a power loss is there as a whole or not at all', async () => {
+test('a batch in flight at a power loss is atomic', async () => {
   const outcomes = new Set<number>()
   for (const seed of seeds)
     await onMachine(seed, async (machine, ports) => {
@@ -226,7 +229,7 @@ test('a batch in flight at a power loss is there as a whole or not at all', asyn
   expect([...outcomes].sort()).toEqual([0, 3])
 })
 
-test('after a failed append later synced batches are acknowledged, readable, and lost by reopening', async () => {
+test('after a failed append, later synced batches are acknowledged and readable, but lost on reopen', async () => {
   await onMachine(1, async (machine, ports) => {
     const store = await ports.stores.open('/db', { create: true })
     await put(store, 1, true)
@@ -240,7 +243,7 @@ test('after a failed append later synced batches are acknowledged, readable, and
   })
 })
 
-test('after a failed sync a store refuses writes, and the failed batch may come back', async () => {
+test('after a failed sync, a store rejects writes and the failed batch may reappear', async () => {
   const outcomes = new Set<number>()
   for (const seed of seeds)
     await onMachine(seed, async (machine, ports) => {
@@ -255,7 +258,7 @@ test('after a failed sync a store refuses writes, and the failed batch may come 
   expect([...outcomes].sort()).toEqual([1, 2])
 })
 
-test('a sync of an old write leaves what was written over it since, and is durable', async () => {
+test('syncing an old write does not undo a later overwrite', async () => {
   const after = await onMachine(1, async (machine, ports) => {
     const old = await ports.files.open('/a', { mode: 'create' })
     await ports.files.syncDirectory('')

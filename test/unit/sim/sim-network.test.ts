@@ -1,3 +1,4 @@
+/** Tests the simulated network: delivery, ordering, and how each fault appears to clients and servers. */
 import { expect, test } from 'vitest'
 import { clusterId, epoch, nodeId, offset } from '../../../src/base/id.ts'
 import { type QuorumFetchResponse } from '../../../src/core/api/quorum.ts'
@@ -18,7 +19,7 @@ const describeQuorum: QuorumFetchResponse = {
   records: [Uint8Array.of(1, 2, 3)],
 }
 
-/** Two hosts: `server` answers what `handle` says, `client` calls. */
+/** Two hosts: `client` sends requests, and `server` responds once `handle` has resolved. */
 class Fixture {
   readonly sim: SimScheduler
   readonly network: SimNetwork
@@ -96,7 +97,7 @@ async function codeOf(work: Promise<unknown>): Promise<unknown> {
   )
 }
 
-test('a request is answered, and the peer is known from its Hello', async () => {
+test('a request gets a response, and the Hello identifies the peer', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -107,7 +108,7 @@ test('a request is answered, and the peer is known from its Hello', async () => 
   })
 })
 
-test('messages are copies, their bytes are the receiver’s own', () => {
+test('messages are copied, so the receiver owns their bytes', () => {
   const records = [Uint8Array.of(1)]
   const copy = messageCopy({ records, absent: undefined })
   records[0]?.fill(9)
@@ -117,7 +118,7 @@ test('messages are copies, their bytes are the receiver’s own', () => {
   expect(() => messageCopy({ at: () => 1 })).toThrow('cannot be sent')
 })
 
-test('nobody at the port is refused, another cluster rejected, an unknown host unresolved', async () => {
+test('a closed port is refused, another cluster is rejected, and an unknown host is unresolved', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -129,7 +130,7 @@ test('nobody at the port is refused, another cluster rejected, an unknown host u
   })
 })
 
-test('a killed server disconnects what it had taken, then refuses; a powerless one is silent', async () => {
+test('a killed server disconnects its clients and refuses new ones; a powered-off server times out', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -148,7 +149,7 @@ test('a killed server disconnects what it had taken, then refuses; a powerless o
   })
 })
 
-test('a cut direction is silent, and what it held back arrives when it heals', async () => {
+test('a partitioned direction times out, and held messages arrive when it heals', async () => {
   for (const [from, to] of [
     ['client', 'server'],
     ['server', 'client'],
@@ -170,7 +171,7 @@ test('a cut direction is silent, and what it held back arrives when it heals', a
   }
 })
 
-test('a cancelled request tells the server, and so does a broken connection', async () => {
+test('cancellation and a broken connection both abort the request on the server', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -198,7 +199,7 @@ test('a cancelled request tells the server, and so does a broken connection', as
   })
 })
 
-test('resets lose requests, lose answers, and let a retry overtake what the server still works on', async () => {
+test('resets lose requests and responses, and let a retry overtake a request in progress', async () => {
   const fixture = new Fixture(5)
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -215,7 +216,7 @@ test('resets lose requests, lose answers, and let a retry overtake what the serv
   })
 })
 
-test('requests of one api arrive in their order', async () => {
+test('requests of one API arrive in order', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -232,7 +233,7 @@ test('requests of one api arrive in their order', async () => {
   })
 })
 
-test('a probe tells refusal from silence', async () => {
+test('a probe distinguishes a refused connection from silence', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
@@ -249,7 +250,7 @@ test('a probe tells refusal from silence', async () => {
   })
 })
 
-test('a handler that breaks is answered as unknown, and its defect is reported', async () => {
+test('a handler that throws causes UNKNOWN_SERVER_ERROR, and its defect is reported', async () => {
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()

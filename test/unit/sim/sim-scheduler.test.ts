@@ -1,3 +1,4 @@
+/** Tests the scheduler's determinism, its run limits, the trapped globals, and killed and paused processes. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../src/edge/system/sim-host.ts'
 import { SimMachine } from '../../../src/sim/sim-machine.ts'
@@ -19,7 +20,7 @@ async function history(seed: number, isFast: boolean): Promise<string> {
   })
 }
 
-test('the same seed gives the same trace hash, another seed another one', async () => {
+test('the same seed gives the same trace hash, and a different seed a different one', async () => {
   expect(await history(1, true)).toBe(await history(1, true))
   expect(await history(1, true)).not.toBe(await history(2, true))
 })
@@ -28,13 +29,13 @@ test('the trace hash does not depend on how microtasks are drained', async () =>
   expect(await history(7, false)).toBe(await history(7, true))
 })
 
-test('a run in which nothing is left to happen ends with an error', async () => {
+test('a run with no scheduled event left fails as stuck', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const never = new Promise<void>(() => undefined)
   await expect(sim.run(async () => never)).rejects.toThrow(SimStuckError)
 })
 
-test('a run longer than its limits ends with an error', async () => {
+test('a run that exceeds its limits fails as stuck', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const tick = (): void => {
     sim.after(10, tick)
@@ -47,7 +48,7 @@ test('a run longer than its limits ends with an error', async () => {
   await expect(sim.run(forever, { virtualMsMax: 100 })).rejects.toThrow('virtual time')
 })
 
-test('reading the real time or real chance inside a simulation is a defect', async () => {
+test('using real time or real randomness inside a simulation is a defect', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const reads: (() => unknown)[] = [
     () => Date.now(),
@@ -63,7 +64,7 @@ test('reading the real time or real chance inside a simulation is a defect', asy
   expect(Date.now()).toBeGreaterThan(0)
 })
 
-test('a killed process hears of nothing any more, a paused one hears late and in order', async () => {
+test('a killed process gets no more events, and a paused one gets them late and in order', async () => {
   const sim = new SimScheduler({ seed: 3, host: openSimHost() })
   const paused = new SimMachine(sim, 'paused').start().process
   const killed = new SimMachine(sim, 'killed').start().process

@@ -1,3 +1,4 @@
+/** Tests the transaction recorder and checker together, on a scripted history of a real simulated cluster. */
 import { expect, test } from 'vitest'
 import { present } from '../../../src/base/assert.ts'
 import {
@@ -10,7 +11,7 @@ import { wrapRequests } from '../../../src/sim/wrap-requests.ts'
 import { onCluster } from '../engine/client/cluster.ts'
 
 // Seed 179828510852236 of the scenario `transactions`.
-test('a replaced leader that answers the retry of a fenced producer with its old offset breaks no rule', async () => {
+test("a deposed leader may answer a fenced producer's retry with the original offset", async () => {
   const rules = new TransactionRules()
   const watch = new ClusterWatch(({ message }) => expect.fail(message))
   const record = (event: TransactionEvent): void => {
@@ -36,7 +37,7 @@ test('a replaced leader that answers the retry of a fenced producer with its old
       const fenced = zombie.producer({ transactionalId: 'writer' }).transaction(async (tx) => {
         await tx.send('ledger', { value: 'old' })
         stale.pause()
-        await sleep(5000) // another broker leads
+        await sleep(5000) // Another broker becomes the leader.
         await successor
           .producer({ transactionalId: 'writer' })
           .transaction(async (next) => next.send('ledger', { value: 'new' }))

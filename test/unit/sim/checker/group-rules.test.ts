@@ -1,3 +1,4 @@
+/** Tests the group checker on hand-written histories: valid ones pass, and each invariant detects its own violation. */
 import { describe, expect, test } from 'vitest'
 import {
   type GroupEvent,
@@ -53,8 +54,8 @@ function rulesBroken(
   return [...new Set(rules.finish(() => brokenAtMs).map(({ rule }) => rule))]
 }
 
-describe('good histories pass', () => {
-  test('a partition moves when its owner lets go, and the next one goes on where that stopped', () => {
+describe('valid histories pass', () => {
+  test('a partition moves after its owner revokes it, and the next owner resumes at the committed offset', () => {
     const first = [told('a', 10, [partition]), read(12), began('a', 0), ...done(0, 1)]
     const handOver = [
       committed('a', 20, 2),
@@ -65,14 +66,14 @@ describe('good histories pass', () => {
     expect(rulesBroken([...first, ...handOver, read(42, 2), began('b', 2)])).toEqual([])
   })
 
-  test('a member that fell silent loses its partition after its session, and its work is done again', () => {
+  test('a silent member loses its partition when its session expires, and its records are reprocessed', () => {
     const silent = [told('a', 10, [partition]), began('a', 0), ...done(0)]
     expect(rulesBroken([...silent, told('b', 109, [partition]), read(110), began('b', 0)])).toEqual(
       [],
     )
   })
 
-  test('a member whose connection broke loses its partition when it does not come back', () => {
+  test('a member whose connection broke loses its partition unless it reconnects', () => {
     const moves = [told('a', 10, [partition]), told('b', 51, [partition])]
     expect(rulesBroken(moves, {}, [30])).toEqual([])
     expect(rulesBroken(moves, {}, [40])).toEqual(['G2'])
@@ -81,7 +82,7 @@ describe('good histories pass', () => {
     ).toEqual(['G2'])
   })
 
-  test('a member that does not let go in time loses its partition though it speaks', () => {
+  test('a member that does not revoke in time loses its partition despite its heartbeats', () => {
     const slow = [told('a', 10, [partition]), told('a', 20, []), told('a', 500), told('a', 550)]
     expect(rulesBroken([...slow, told('b', 560, [partition])])).toEqual([])
   })
@@ -94,7 +95,7 @@ describe('good histories pass', () => {
   })
 
   // Seed 179829117973976 of the scenario `groups`.
-  test('one commit from before the expiry may arrive after its member has begun anew, and no second one', () => {
+  test('one commit from before the expiry may arrive after its member has rejoined, but not a second', () => {
     const before = [told('a', 10, [partition]), ...done(0, 1, 2, 3), committed('a', 20, 1)]
     const anew = [leaves('a', 300), told('a', 310, [partition]), read(320)]
     const late = [...before, ...anew, committed('a', 330, 4), committed('a', 340, 2)]
@@ -103,7 +104,7 @@ describe('good histories pass', () => {
   })
 })
 
-describe('each rule catches its own bad history', () => {
+describe('each invariant detects its own violation', () => {
   test('G1: the committed offset goes back', () => {
     const forth = [told('a', 10, [partition]), ...done(0, 1, 2), committed('a', 20, 3)]
     expect(rulesBroken([...forth, committed('a', 30, 1)])).toEqual(['G1'])
@@ -128,12 +129,12 @@ describe('each rule catches its own bad history', () => {
     expect(rulesBroken([...staying, read(100)], { offsetsExpire: true })).toEqual(['G3'])
   })
 
-  test('G4: a commit that was taken is gone', () => {
+  test('G4: an accepted commit is lost', () => {
     const staying = [told('a', 10, [partition]), ...done(0), committed('a', 20, 1)]
     expect(rulesBroken([...staying, read(30)])).toEqual(['G4'])
   })
 
-  test('L8: the next owner begins behind a record that nobody dealt with', () => {
+  test('L8: the next owner starts past an unprocessed record', () => {
     const first = [told('a', 10, [partition]), began('a', 0), ...done(0, 2), leaves('a', 30)]
     expect(rulesBroken([...first, told('b', 50, [partition]), began('b', 3)])).toEqual(['L8'])
   })

@@ -1,3 +1,4 @@
+/** Tests the history checker on hand-written histories, including deletions and compacted partitions. */
 import { describe, expect, test } from 'vitest'
 import { type HistoryEvent } from '../../../../src/sim/checker/history.ts'
 import { HistoryChecker } from '../../../../src/sim/checker/history-checker.ts'
@@ -34,7 +35,7 @@ function rulesBroken(...events: HistoryEvent[]): readonly string[] {
   return [...new Set(checker.finish().map(({ rule }) => rule))]
 }
 
-describe('good histories pass', () => {
+describe('valid histories pass', () => {
   test('sends that are acknowledged and read back', () => {
     expect(
       rulesBroken(
@@ -50,7 +51,7 @@ describe('good histories pass', () => {
     ).toEqual([])
   })
 
-  test('a send of unknown outcome may be there, late, twice, or not at all', () => {
+  test('a send with an unknown outcome may appear late, twice, or not at all', () => {
     const start = [
       invoked('x'),
       { type: 'send-info', value: 'x' } as const,
@@ -82,8 +83,8 @@ describe('good histories pass', () => {
   })
 })
 
-describe('each rule flags its bad history, and no other does', () => {
-  test('L1: an acknowledged value is missing, elsewhere, or its partition was never read', () => {
+describe('each invariant detects its own violation, and no other invariant does', () => {
+  test('L1: an acknowledged value is missing or at another offset, or its partition was never read', () => {
     expect(rulesBroken(invoked('x'), ok('x', 0), finalRead())).toEqual(['L1'])
     expect(rulesBroken(invoked('x'), invoked('y'), ok('y', 1), finalRead('y', 'x'))).toContain('L1')
     expect(rulesBroken(invoked('x'), ok('x', 0))).toEqual(['L1'])
@@ -112,7 +113,7 @@ describe('each rule flags its bad history, and no other does', () => {
     }
   })
 
-  test('L4: a value that nobody sent, whose send failed, or that was sent elsewhere', () => {
+  test('L4: a value was never sent, definitely failed, or was sent to another partition', () => {
     expect(rulesBroken(finalRead('x'))).toEqual(['L4'])
     expect(rulesBroken(invoked('x'), { type: 'send-fail', value: 'x' }, finalRead('x'))).toEqual([
       'L4',
@@ -154,7 +155,7 @@ describe('each rule flags its bad history, and no other does', () => {
     ).toEqual([])
   })
 
-  test('L7: a send that began later has the smaller offset', () => {
+  test('L7: a send that started later has the lower offset', () => {
     expect(
       rulesBroken(invoked('x'), ok('x', 1), invoked('y', 'b'), ok('y', 0), finalRead('y', 'x')),
     ).toEqual(['L7'])
@@ -179,7 +180,7 @@ describe('each rule flags its bad history, and no other does', () => {
     expect(rulesBroken(invoked('x'), dirty, finalRead('x'))).toEqual(['L9'])
   })
 
-  test('L10: a record that was consumed is gone', () => {
+  test('L10: a consumed record is missing from the final read', () => {
     expect(rulesBroken(invoked('x'), polled(0, 'x'), finalRead())).toEqual(['L10'])
   })
 })
@@ -194,23 +195,23 @@ describe('deletions', () => {
     records: records(from, ...values),
   })
 
-  test('what was to be deleted may be gone, and may still be there', () => {
+  test('records that are due for deletion may be missing or present', () => {
     expect(rulesBroken(...sends, due(2), left(2, 'z'))).toEqual([])
     expect(rulesBroken(...sends, due(2), left(0, 'x', 'y', 'z'))).toEqual([])
     expect(rulesBroken(...sends, fromTheStart, polled(0, 'x'), due(2), left(2, 'z'))).toEqual([])
   })
 
-  test('L1: a log starts beyond what was to be deleted, whatever its replica says', () => {
+  test('L1: a log starts above the offset that was due for deletion', () => {
     expect(rulesBroken(...sends, left(1, 'y', 'z'))).toEqual(['L1'])
     expect(rulesBroken(...sends, due(1), left(2, 'z'))).toEqual(['L1'])
   })
 
-  test('L10: a record that was consumed is gone, and was not to be deleted', () => {
+  test('L10: a consumed record is missing, and was not due for deletion', () => {
     const start = [...sends, fromTheStart, polled(0, 'x', 'y')]
     expect(rulesBroken(...start, due(1), left(2, 'z'))).toContain('L10')
   })
 
-  test('L8: a consumer passes over what was deleted, never more', () => {
+  test('L8: a consumer may skip deleted records, but no others', () => {
     const start = [...sends, fromTheStart, polled(0, 'x')]
     expect(rulesBroken(...start, due(2), polled(2, 'z'), left(2, 'z'))).toEqual([])
     expect(rulesBroken(...start, due(1), polled(2, 'z'), left(0, 'x', 'y', 'z'))).toEqual(['L8'])
@@ -243,29 +244,29 @@ describe('compacted partitions', () => {
     return checker.finish().length
   }
 
-  test('what a later record of its key has superseded may be gone, and passed over', () => {
+  test('a superseded record may be missing, and may be skipped', () => {
     const newest = left({ offset: 1, value: 'y' })
     expect(rulesBroken(...two, newest)).toEqual([])
     expect(rulesBroken(...two, fromTheStart, polled(0, 'x'), newest)).toEqual([])
     expect(rulesBroken(...two, fromTheStart, polled(1, 'y'), newest)).toEqual([])
   })
 
-  test('L1: the newest record of a key is gone, or the only one of another', () => {
+  test('L1: the newest or only record of a key is missing', () => {
     expect(rulesBroken(...two, left({ offset: 0, value: 'x' }))).toEqual(['L1'])
     const other = [...two, keyed('z', 'other'), ok('z', 2)]
     expect(rulesBroken(...other, left({ offset: 1, value: 'y' }))).toEqual(['L1'])
   })
 
-  test('L8: a consumer passes over what nothing could take', () => {
+  test('L8: a consumer skips a record that compaction could not remove', () => {
     const both = left({ offset: 0, value: 'x' }, { offset: 1, value: 'y' })
-    // The read may have been answered by another replica, which had compacted its log already.
+    // Another replica, which had already compacted its log, may have served the read.
     expect(rulesBroken(...two, fromTheStart, polled(1, 'y'), both)).toEqual([])
     const other = [keyed('x', 'other'), ok('x', 0), keyed('y', 'k'), ok('y', 1)]
     expect(rulesBroken(...other, fromTheStart, polled(1, 'y'), both)).toEqual(['L8'])
   })
 
-  test('a long history is judged to its end', () => {
-    // More values than a call takes arguments.
+  test('a long history is checked to its end', () => {
+    // More values than a function call can take as arguments.
     const seen = Array.from({ length: 130_000 }, (_, offset) => ({ offset, value: `v${offset}` }))
     const checker = new HistoryChecker()
     for (const { offset, value } of seen) {
@@ -277,7 +278,7 @@ describe('compacted partitions', () => {
     expect(checker.finish()).toEqual([])
   })
 
-  test('a tombstone goes only where tombstones go, with all that it superseded', () => {
+  test('a tombstone and the records it superseded may be missing only if tombstones expire', () => {
     expect(rulesBroken(...deleted, left())).toEqual(['L1'])
     expect(whereTombstonesGo(...deleted, left())).toBe(0)
     const later = [...deleted, keyed('z', 'k'), ok('z', 2)]

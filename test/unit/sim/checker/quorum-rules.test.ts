@@ -1,3 +1,6 @@
+/**
+ * Tests the quorum checker on hand-written node states: valid ones pass, and each invariant detects its own violation.
+ */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
@@ -84,7 +87,7 @@ test('R1: two leaders of one epoch', () => {
   ).toEqual(['R1'])
 })
 
-test('R2: an epoch goes back, in a message or over a restart', () => {
+test('R2: an epoch decreases, in a message or across a restart', () => {
   expect(
     rulesBroken((rules) => {
       rules.epochSaid('a', 1, 3)
@@ -119,7 +122,7 @@ test('R4: a high watermark goes back', () => {
   ).toEqual(['R4'])
 })
 
-test('R5: what is committed is on the disks of no majority', () => {
+test('R5: committed records are not on the disks of a majority', () => {
   expect(
     rulesBroken((rules) => {
       rules.observe([
@@ -131,8 +134,8 @@ test('R5: what is committed is on the disks of no majority', () => {
   ).toEqual(['R5'])
 })
 
-// `mirror` 179827329793628
-test('R5: a node that starts may have fetched what is committed, and is judged when it runs', () => {
+// Seed 179827329793628 of the `mirror` scenario.
+test('R5: a starting node may have fetched committed records, and is checked once it runs', () => {
   const leader = view('a', { isLeader: true, highWatermark: 2, ...log(2) }, [[1, 0]])
   const starting = view('b', { ...log(1), isOutdated: true }, [[1, 0]])
   const broken = (...later: readonly QuorumView[]): readonly string[] =>
@@ -164,7 +167,7 @@ test('R6: one epoch starts at two offsets, or after two epochs', () => {
     ).toEqual(['R6'])
 })
 
-test('R7: a leader lacks what was committed before', () => {
+test('R7: a leader lacks previously committed records', () => {
   expect(
     rulesBroken((rules) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(1), [[1, 0]])]
@@ -181,7 +184,7 @@ test('R7: a leader lacks what was committed before', () => {
   ).toEqual(['R7'])
 })
 
-test('R8: a log is cut below its high watermark', () => {
+test('R8: a log is truncated below its high watermark', () => {
   const rules = (life: number): readonly string[] =>
     rulesBroken((watch) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(2), [[1, 0]])]
@@ -192,7 +195,7 @@ test('R8: a log is cut below its high watermark', () => {
   expect(rules(2)).toEqual([])
 })
 
-test('records that were in flight when a write failed are not cut, though others have committed them', () => {
+test('dropping in-flight records after a failed write is not a truncation, even if others committed them', () => {
   const broken = rulesBroken((rules) => {
     const others = [view('b', log(4), [[1, 0]]), view('c', log(4), [[1, 0]])]
     const inFlight = { highWatermark: 3, endOffset: 4, durableOffset: 2 }
@@ -202,7 +205,7 @@ test('records that were in flight when a write failed are not cut, though others
   expect(broken).toEqual([])
 })
 
-test('R9: a leader commits by a record of an older epoch', () => {
+test('R9: a leader advances its high watermark to a record of an older epoch', () => {
   expect(
     rulesBroken((rules) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(2), [[1, 0]])]

@@ -1,3 +1,4 @@
+/** Tests the replication checker on hand-written images and replica states, with a violation for each invariant. */
 import { expect, test } from 'vitest'
 import {
   brokerEpoch,
@@ -115,7 +116,7 @@ test('a healthy partition, its shrunk ISR and its next leader pass', () => {
   expect(broken).toEqual([])
 })
 
-test('P1: a leader outside the ISR, members that are no replicas, an overlap, a needless ELR', () => {
+test('P1: a leader outside the ISR, members that are not replicas, an overlap, an unnecessary ELR', () => {
   for (const partition of [
     { isr: ids(2, 3) },
     { isr: ids(1, 9) },
@@ -143,7 +144,7 @@ test('P2: a fenced, stopping or unknown broker in an ISR', () => {
     ).toEqual(['P2'])
 })
 
-test('P3: a leader does not count a member of the committed ISR', () => {
+test("P3: a leader's maximal ISR lacks a member of the committed ISR", () => {
   expect(
     rulesBroken((rules) => {
       rules.observe(imageOf({}), [replica(1, 5, leading(0, 1, 2)), replica(2, 5), replica(3, 5)])
@@ -151,7 +152,7 @@ test('P3: a leader does not count a member of the committed ISR', () => {
   ).toEqual(['P3'])
 })
 
-test('P4: a member of the ISR or ELR lacks what is below the high watermark', () => {
+test('P4: a member of the ISR or ELR lacks records below the high watermark', () => {
   const broken = (partition: Partial<PartitionRegistration>): readonly string[] =>
     rulesBroken((rules) => {
       rules.observe(imageOf({ ...partition, partitionEpoch: partitionEpoch(9) }), [
@@ -161,7 +162,7 @@ test('P4: a member of the ISR or ELR lacks what is below the high watermark', ()
       ])
     })
   expect(broken({ isr: ids(1), elr: ids(3) })).toEqual(['P4'])
-  // Its leader has left the member out, which is wrong too.
+  // The leader has also left the member out of its maximal ISR, which violates P3.
   expect(broken({})).toContain('P4')
 })
 
@@ -180,7 +181,7 @@ test('P5: epochs go back, or a leader changes in the same epoch', () => {
     ).toEqual(['P5'])
 })
 
-test('P6: a replica that registered as unclean still counts', () => {
+test('P6: a replica that registered as unclean stays in the ISR', () => {
   const unclean = {
     brokerId: nodeId(3),
     brokerEpoch: brokerEpoch(13),
@@ -199,7 +200,7 @@ test('P6: a replica that registered as unclean still counts', () => {
       rules.observe(imageOf({}), [])
     }),
   ).toEqual(['P6'])
-  // `counters` 179826960650240: a repeated registration is answered when the replica is in sync again.
+  // Seed 179826960650240 of `counters`: a retried registration succeeds when the replica is back in sync.
   expect(
     rulesBroken((rules) => {
       rules.registeredUnclean(unclean)
@@ -210,7 +211,7 @@ test('P6: a replica that registered as unclean still counts', () => {
   ).toEqual([])
 })
 
-// `transactions` 179827329793794
+// Seed 179827329793794 of the `transactions` scenario.
 test('P7: a replica of a deleted topic need not keep its records', () => {
   const leader = replica(1, 5, leading(5, 1, 2))
   expect(
@@ -221,7 +222,7 @@ test('P7: a replica of a deleted topic need not keep its records', () => {
   ).toEqual([])
 })
 
-test('P7: a high watermark beyond what a member of the maximal ISR has on disk', () => {
+test('P7: a high watermark above the durable offset of a member of the maximal ISR', () => {
   expect(
     rulesBroken((rules) => {
       rules.observe(imageOf({ isr: ids(1, 2) }), [
@@ -233,7 +234,7 @@ test('P7: a high watermark beyond what a member of the maximal ISR has on disk',
   ).toEqual(['P7'])
 })
 
-test('P7: a member that the quorum has taken out may have less, while the high watermark stands', () => {
+test('P7: a member that the controller has removed may have less, unless the high watermark advances', () => {
   const look = (highWatermark: number): readonly ReplicaView[] => [
     replica(1, highWatermark, leading(highWatermark, 1, 2, 3)),
     replica(2, highWatermark),
@@ -252,10 +253,10 @@ test('P7: a member that the quorum has taken out may have less, while the high w
   expect(broken(6)).toContain('P7')
 })
 
-test('P7: what a member had said before it lost it and was taken out counts', () => {
+test('P7: an offset that a member reached before its data loss and removal still counts', () => {
   const broken = (had: number): readonly string[] =>
     rulesBroken((rules) => {
-      // The leader's own disk is the slowest: only its end moves the high watermark.
+      // The leader's own disk is the slowest, so only its durable offset moves the high watermark.
       rules.observe(imageOf({ isr: ids(1, 2, 3) }), [
         replica(1, 5, leading(5, 1, 2, 3)),
         replica(2, 6),
@@ -284,7 +285,7 @@ test('P9: a log that starts beyond the high watermark', () => {
   expect(broken(6)).toEqual(['P9'])
 })
 
-test('P10: a leader that has again what a deletion took', () => {
+test('P10: a leader has records that were deleted', () => {
   const broken = (start: number): readonly string[] =>
     rulesBroken((rules) => {
       rules.deleted(id, 0, 3)

@@ -1,10 +1,14 @@
+/**
+ * Tests the transaction checker on hand-written histories: valid ones pass, and each invariant detects its own
+ * violation.
+ */
 import { describe, expect, test } from 'vitest'
 import {
   type TransactionEvent,
   TransactionRules,
 } from '../../../../src/sim/checker/transaction-rules.ts'
 
-/** A transaction that writes, up to where its commit may be asked for. */
+/** The events of a transaction, from its writes to the point at which its commit may be requested. */
 function written(transaction: string, ...values: string[]): readonly TransactionEvent[] {
   const writes = values.map((value) => ({ type: 'wrote', transaction, value }) as const)
   return [...writes, { type: 'ending', transaction }]
@@ -51,7 +55,7 @@ function rulesBroken(...events: readonly TransactionEvent[]): readonly string[] 
   return [...new Set(rules.finish(new Set(['in'])).map(({ rule }) => rule))]
 }
 
-test('good histories pass: committed, aborted, of unknown end, copied after a retry', () => {
+test('valid histories pass: committed, aborted, with an unknown outcome, and copied after a retry', () => {
   const one = [...written('t1', 'a', 'b'), ended('t1', 'committed'), got('in', ['a'])]
   const two = [...written('t2', 'c'), ended('t2', 'aborted'), ...written('t3', 'd', 'e')]
   const copy = (value: string, by: string): readonly TransactionEvent[] => [
@@ -65,7 +69,7 @@ test('good histories pass: committed, aborted, of unknown end, copied after a re
   expect(rulesBroken(...one, ...two, ...copied, ...producers, ...end)).toEqual([])
 })
 
-describe('each rule catches its own bad history', () => {
+describe('each invariant detects its own violation', () => {
   test('G1a: a record of an aborted transaction is read', () => {
     const aborted = [...written('t1', 'a'), ended('t1', 'aborted')]
     expect(rulesBroken(...aborted, got('p', ['a']))).toEqual(['G1a'])
@@ -88,7 +92,7 @@ describe('each rule catches its own bad history', () => {
     expect(rulesBroken(...written('t1', 'a', 'b'), atLast('p', 'a'))).toEqual(['T1'])
   })
 
-  test('T2: a producer that was shut out goes on', () => {
+  test('T2: a request of a fenced producer is accepted', () => {
     expect(rulesBroken(began(1, 10), began(2, 20), acted(1, 30))).toEqual(['T2'])
   })
 
@@ -97,7 +101,7 @@ describe('each rule catches its own bad history', () => {
     ['p', 10, ['T2']],
     ['q', 9, ['T2']],
   ])(
-    'T2: a late write to %s that ends at %i, when p had 9 records, breaks %j',
+    'T2: a late write to %s that ends at %i, when p had 9 records, violates %j',
     (partition, endOffset, broken) => {
       const write = { ...acted(1, 40), what: 'produce', written: { partition, endOffset } }
       expect(rulesBroken(began(2, 20, 9), began(3, 30, 20), write)).toEqual(broken)
@@ -114,13 +118,13 @@ describe('each rule catches its own bad history', () => {
     expect(rulesBroken(...twice, ...input, atLast('out', 'x1', 'x2'))).toEqual(['T4'])
   })
 
-  test('L1: a committed transaction is gone', () => {
+  test('L1: a committed transaction is lost', () => {
     expect(rulesBroken(...written('t1', 'a'), ended('t1', 'committed'), atLast('p'))).toEqual([
       'L1',
     ])
   })
 
-  test('L10: what was read once is another record in the end', () => {
+  test('L10: an offset that was read holds a different record in the final read', () => {
     expect(rulesBroken(got('p', ['x']), atLast('p', 'y'))).toEqual(['L10'])
   })
 })

@@ -1,3 +1,4 @@
+/** Tests how the `streams` oracle checks sliding and session windows when records are reprocessed. */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { TopologyTestDriver } from '../../../../src/core/topology/test-driver.ts'
@@ -24,7 +25,7 @@ const other = { key: 'b', value: 'other', timestampMs: 30 }
 const late = { key: 'a', value: 'late', timestampMs: 17 }
 const next = { key: 'a', value: 'next', timestampMs: 26 }
 
-/** Judges the results of an application that processed `processed` by a batch over `input`; undefined when they agree. */
+/** Compares the results of processing `processed` with a batch over `input`. Returns undefined if they agree. */
 function difference(
   operators: OperatorPlan,
   input: readonly TextRecord[],
@@ -52,32 +53,30 @@ function judged(
   return differenceOf(results, batchResults(operators, topics), how)
 }
 
-test('a late record that comes again may join a sliding window that was made after it', () => {
+test('a reprocessed late record may join a sliding window that was created after it', () => {
   const input = [other, { ...late, timestampMs: 22 }, { ...next, timestampMs: 31 }]
   expect(difference(sliding, input, [...input, ...input])).toBeUndefined()
 })
 
-test('a late record that comes again may make a session longer, which replaces the one of the batch', () => {
+test("a reprocessed late record may extend a session, which replaces the batch's session", () => {
   const input = [other, late, next]
   expect(difference(session, input, [...input, ...input])).toBeUndefined()
   const [theOther, longer] = [['b 30 30', 'other '] as const, ['a 17 26', 'next late '] as const]
   expect(judged(session, input, [theOther, ['a 26 26', 'next '], longer])).toBe(
-    "windows still has 'a 26 26', which became part of 'a 17 26'",
+    "window 'a 26 26' still exists, but was merged into 'a 17 26'",
   )
 })
 
-test('a record that was in time neither makes a window that the batch has not, nor is it missing', () => {
+test('an on-time record may neither create a window that the batch lacks nor be missing', () => {
   const input = [other, next]
   const theOther = ['b 30 30', 'other '] as const
   expect(judged(session, input, [theOther, ['a 20 26', 'next ']])).toBe(
-    "windows has for 'a 20 26' next, and the batch nothing",
+    "window 'a 20 26' is next, expected nothing",
   )
-  expect(judged(session, input, [theOther])).toBe(
-    "windows has for 'a 26 26' nothing, and the batch next",
-  )
+  expect(judged(session, input, [theOther])).toBe("window 'a 26 26' is nothing, expected next")
 })
 
-test('whatever is processed again, nothing is lost; and a lost record is noticed', () => {
+test('any reprocessing passes the check, and a lost record fails it', () => {
   const random = seededRandom('repeated windows')
   for (let round = 0; round < 12; round++) {
     const { input, processed } = crashes(random.fork(String(round)))
@@ -91,7 +90,7 @@ test('whatever is processed again, nothing is lost; and a lost record is noticed
   }
 })
 
-/** Records out of order, and the order in which an application processes them that crashes now and then. */
+/** Returns out-of-order records, and the sequence in which an application that sometimes crashes processes them. */
 function crashes(random: ReturnType<typeof seededRandom>): {
   readonly input: readonly TextRecord[]
   readonly processed: readonly TextRecord[]

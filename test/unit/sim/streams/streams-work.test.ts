@@ -1,4 +1,4 @@
-/** The end of a seed of the streams: when its application may be stopped. */
+/** Tests the end of a `streams` seed: when the workload may stop the application. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
@@ -30,9 +30,10 @@ const plan: StreamsPlan = {
   isCramped: false,
 }
 
-// Seeds 5257178315 and 5257178316 of the streams: no task knew of a record that it had not read, and the results were
-// those of the input that the scenario had read so far. So it stopped the application, and the last records were in no result.
-test('the application is stopped only when it has read all of its input, however late that reaches its readers', async () => {
+// Regression test for streams seeds 5257178315 and 5257178316. With delayed fetches, no task reports lag and the
+// results match the input read so far. Stopping the application at that point would leave the last records out of the
+// results.
+test('the application is stopped only after it has read all of its input, however late that arrives', async () => {
   await onCluster(1, async (stage) => {
     const { cluster } = stage
     await using client = stage.newClient()
@@ -56,7 +57,7 @@ test('the application is stopped only when it has read all of its input, however
   })
 })
 
-/** Clients that are made from now on get no answer to a fetch of this topic before `untilMs`. */
+/** Clients that are created from now on get no fetch response for this topic before `untilMs`. */
 function holdFetches(
   cluster: SimCluster,
   { topicId, untilMs }: { readonly topicId: string; readonly untilMs: number },
@@ -74,7 +75,7 @@ function holdFetches(
   }
 }
 
-/** Of its place, the work uses only the cluster. */
+/** The workload only uses the cluster from its context. */
 function newWork(cluster: SimCluster): StreamsWork {
   const place = {
     cluster,
