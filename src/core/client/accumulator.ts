@@ -1,11 +1,11 @@
 /**
- * Everything a producer holds and has not settled: a queue per partition, and for each broker the
- * lane of partitions it leads. Decides what goes into the next request: an idle producer sends what
- * there is, a busy one waits until a good part of a frame is full or the oldest record has lingered
- * long enough. The clock is an argument; `engine/client/producer.ts` performs what this decides.
+ * The producer's record accumulator, like Kafka's `RecordAccumulator`: one queue per partition, and one lane per broker
+ * with the partitions that it leads. It decides what goes into the next produce request (a frame). An idle producer
+ * sends immediately. A busy one waits until half a frame is ready or the oldest record has lingered for `lingerMs`.
+ * Time is an argument, and `ProduceSender` performs the I/O.
  *
- * Invariants: a lane has at most `framesInFlightMax` frames in flight; a queue is in its lane's
- * waiting set exactly when it has something that may be sent.
+ * Invariants: a lane has at most `framesInFlightMax` frames in flight. A queue is in its lane's waiting set exactly
+ * when it has data that may be sent.
  */
 import { assert, present } from '../../base/assert.ts'
 import { partitionIndex, type NodeId } from '../../base/id.ts'
@@ -14,26 +14,26 @@ import { PartitionQueue, type PendingBatch, type RecordInput, type Run } from '.
 import { type ProducerIdentity } from '../api/producer-ids.ts'
 import { ProducerSequences, type SharedProducerId } from './producer-sequences.ts'
 
-/** Bounds of one producer. */
+/** Limits of one producer. */
 export interface AccumulatorOptions {
   readonly batchBytesMax: number
   readonly bufferBytesMax: number
   readonly lingerMs: number
-  /** Most bytes of a request, its first batch excepted. */
+  /** Maximum size of a request. Its first batch may exceed this. */
   readonly frameBytesMax: number
   readonly framesInFlightMax: number
-  /** Batches are numbered, so that brokers recognise retries; nothing is sent before `setProducerId`. */
+  /** Batches carry sequence numbers so that brokers can deduplicate retries. Nothing is sent before `setProducerId`. */
   readonly isIdempotent: boolean
 }
 
-/** Runs of several partitions, for one request to their leader. */
+/** The content of one produce request: runs of several partitions that have the same leader. */
 export interface Frame<T> {
   readonly brokerId: NodeId
   readonly runs: readonly Run<T>[]
   readonly bytes: number
 }
 
-/** A batch that was given up. */
+/** A batch that was removed from its queue and must be failed. */
 export interface RemovedBatch<T> {
   readonly queue: PartitionQueue<T>
   readonly batch: PendingBatch<T>
@@ -44,34 +44,35 @@ interface BrokerLane<T> {
   frameCount: number
 }
 
-/** When a transaction has this share of a request for one partition, its records without a key go to the next partition. */
+/** In a transaction, keyless records move to the next partition once the current one has this fraction of a frame. */
 const stickyShare = 1 / 8
 /**
- * A request that is so full takes no more: to look for a batch that still fits would be to look at every partition. A busy producer
- * gives one partition this much of its records without a key, so that requests are full however many brokers there are.
+ * A frame is closed at this fill ratio, because finding a batch that still fits would mean scanning every partition. A
+ * busy producer gives one partition this much keyless data at a time, so that requests stay full for any number of
+ * brokers.
  */
 const fullShare = 7 / 8
-/** A producer begins this many transactions in a row in the same partition. */
+/** Number of consecutive transactions that start in the same partition. */
 const stayCount = 16
-/** A producer is busy while so much of its memory is in use. */
+/** A producer counts as busy while at least this fraction of its buffer is in use. */
 const busyShare = 1 / 8
-/** Partitions looked at to find the one with the least waiting, for records without a key. */
+/** Number of partitions that the sticky partitioner compares to find the least loaded one. */
 const stickyLookCount = 8
 
-/** The partitions of one topic. */
+/** The partition queues of one topic, and its sticky partitioner (KIP-480). */
 export class TopicQueues<T> {
   readonly name: string
-  /** Queues by partition. A topic that was deleted and made again may have fewer partitions than it has queues. */
+  /** Queues by partition index. A recreated topic may have fewer partitions than queues. */
   readonly queues: PartitionQueue<T>[] = []
   #partitionCount = 0
   #sticky: PartitionQueue<T> | undefined
   #stickyBatch: PendingBatch<T> | undefined
-  /** `#sticky` has filled a batch before it was sent: the next partition is likely to get a long run, too. */
+  /** True if `#sticky` filled a batch before it was sent. The next partition is then likely to get a long run too. */
   #isRunLong = false
   #next = 0
-  /** Bytes that the transaction may still write to `#sticky`; undefined outside of transactions. */
+  /** Bytes that the transaction may still write to `#sticky`. Undefined outside transactions. */
   #stayBytes: number | undefined
-  /** Bytes that the last transaction wrote to a partition in a row: the next is likely to write as many. */
+  /** Bytes that the previous transaction wrote consecutively to one partition: an estimate for the next transaction. */
   #stayedBytes = 0
   readonly #runBytesMax: number
   readonly #fullBytes: number
@@ -87,7 +88,7 @@ export class TopicQueues<T> {
     this.#isBusy = how.isBusy
   }
 
-  /** How many partitions the topic has now. */
+  /** The topic's current partition count. */
   get partitionCount(): number {
     return this.#partitionCount
   }
@@ -98,9 +99,9 @@ export class TopicQueues<T> {
   }
 
   /**
-   * From now on records belong to another transaction. Those without a key begin in the partition that its id
-   * and epoch give, so producers that begin together spread. Some transactions in a row begin in the same one:
-   * where the last was, the next begins sooner.
+   * Starts a new transaction. Its first sticky partition is derived from the producer ID and epoch, which spreads
+   * producers that start together. Several consecutive transactions start in the same partition, because a transaction
+   * starts faster in a partition that the previous one used.
    */
   beginTransaction({ producerId, producerEpoch }: ProducerIdentity): void {
     this.#next = producerId + Math.floor(producerEpoch / stayCount)
@@ -108,15 +109,12 @@ export class TopicQueues<T> {
     this.#stayBytes = 0
   }
 
-  /**
-   * Picks the partition of a record without a key: the one that the last such record went to, or one with
-   * little waiting.
-   */
+  /** Chooses the partition for a keyless record: the current sticky partition, or else a lightly loaded one. */
   choose(bytesMax: number): PartitionQueue<T> {
     if (this.#stayBytes !== undefined) return this.#stay(this.#stayBytes - bytesMax, bytesMax)
     const sticky = this.#sticky
     const open = sticky?.open
-    const isWaiting = open !== undefined && open === this.#stickyBatch // else what it had was sent
+    const isWaiting = open !== undefined && open === this.#stickyBatch // otherwise the sticky batch was already sent
     if (isWaiting && sticky !== undefined) {
       const { writer } = open
       if (writer.fits(bytesMax)) return sticky
@@ -131,12 +129,12 @@ export class TopicQueues<T> {
     return chosen
   }
 
-  /** Notes into which batch the record without a key went. */
+  /** Records the batch to which the keyless record was appended. */
   remember(queue: PartitionQueue<T>): void {
     this.#stickyBatch = queue.open
   }
 
-  /** A transaction costs a marker in each partition that it writes to, so it fills a run before it moves on. */
+  /** Each partition costs a transaction one marker, so it fills a run before it switches partitions. */
   #stay(bytesLeft: number, bytesMax: number): PartitionQueue<T> {
     const stays = bytesLeft >= 0 && this.#sticky?.leader !== undefined
     this.#stayBytes = stays ? bytesLeft : Math.max(0, this.#runBytesMax - bytesMax)
@@ -164,15 +162,15 @@ function waitsLess<T>(left: PartitionQueue<T>, right: PartitionQueue<T>): boolea
   return left.sealedBytes < right.sealedBytes
 }
 
-/** The records of one producer. */
+/** Buffers the records of one producer. A batch is incomplete until it is acknowledged or has failed. */
 export class Accumulator<T> {
   readonly #options: AccumulatorOptions
   readonly #pool: ChunkPool
   readonly #topics = new Map<string, TopicQueues<T>>()
   readonly #lanes = new Map<NodeId, BrokerLane<T>>()
-  /** Queues with something to send whose partition has no known leader. */
+  /** Queues that have data to send but no known leader. */
   readonly #leaderless = new Set<PartitionQueue<T>>()
-  /** How many batches are not settled, by the time at which they were opened. */
+  /** Number of incomplete batches by creation time. */
   readonly #unsettled = new Map<number, number>()
   readonly #producer: SharedProducerId = { producerId: undefined }
   #transaction: ProducerIdentity | undefined
@@ -180,9 +178,8 @@ export class Accumulator<T> {
   #unsettledCount = 0
   #wakeAtMs = Infinity
   /**
-   * No request was in flight when `beginLook` was last called. One value for all brokers: were each lane idle
-   * by itself, records that come in a row would go to one idle broker after the other, in requests of a few
-   * each.
+   * True if no request was in flight at the last `beginDrain`. The flag covers all brokers: with one flag per lane,
+   * consecutive records would go to one idle broker after another, in tiny requests.
    */
   #isIdle = true
 
@@ -196,35 +193,35 @@ export class Accumulator<T> {
     return this.#pool.usedBytes
   }
 
-  /** Records that are appended and not settled. */
+  /** Number of records that are appended but neither acknowledged nor failed. */
   get unsettledCount(): number {
     return this.#unsettledCount
   }
 
-  /** Whether a record that was appended at or before `atMs` is not settled yet. */
+  /** Whether any batch created at or before `atMs` is still incomplete. */
   hasUnsettledUntil(atMs: number): boolean {
     for (const createdAtMs of this.#unsettled.keys()) if (createdAtMs <= atMs) return true
     return false
   }
 
-  /** When `drain` may send what it held back; Infinity when nothing is held back. */
+  /** The earliest time at which `drain` may send data that it held back, or Infinity if there is none. */
   get wakeAtMs(): number {
     return this.#wakeAtMs
   }
 
-  /** Whether nothing can be sent until there is a producer id. */
+  /** Whether sending is blocked until a producer ID is set. */
   get wantsProducerId(): boolean {
     return this.#options.isIdempotent && this.#producer.producerId === undefined
   }
 
-  /** The id that partitions take from now on; those that have one keep it. */
+  /** Sets the producer ID for partitions that have none. Partitions that already have an ID keep it. */
   setProducerId(producerId: number): void {
     this.#producer.producerId = producerId
   }
 
-  /** Everything is written in one transaction, under this id and epoch alone. The last one is settled. */
+  /** Writes all further records under this transaction's ID and epoch. All earlier batches must be complete. */
   beginTransaction(transaction: ProducerIdentity): void {
-    assert(this.#unsettledCount === 0, 'a transaction began before the last one was settled')
+    assert(this.#unsettledCount === 0, 'a transaction began with incomplete batches')
     this.#transaction = transaction
     this.#producer.producerId = transaction.producerId
     this.#producer.producerEpoch = transaction.producerEpoch
@@ -232,14 +229,14 @@ export class Accumulator<T> {
     for (const topic of this.#topics.values()) topic.beginTransaction(transaction)
   }
 
-  /** Brokers that lead partitions with something to send. */
+  /** Brokers that lead a partition with data to send. */
   brokers(): readonly NodeId[] {
     const ids: NodeId[] = []
     for (const [id, lane] of this.#lanes) if (lane.waiting.size > 0) ids.push(id)
     return ids
   }
 
-  /** Topics with records that wait for a leader to be known. */
+  /** Topics with records for a partition whose leader is unknown. */
   leaderlessTopics(): ReadonlySet<string> {
     return new Set(Array.from(this.#leaderless, (queue) => queue.topic))
   }
@@ -249,7 +246,7 @@ export class Accumulator<T> {
     return this.#topics.get(name)
   }
 
-  /** Takes over the leaders of a topic, by partition. */
+  /** Sets the leaders of a topic's partitions, and creates any missing queues. */
   setTopic(name: string, leaders: readonly (NodeId | undefined)[]): TopicQueues<T> {
     let topic = this.#topics.get(name)
     if (topic === undefined) {
@@ -269,9 +266,9 @@ export class Accumulator<T> {
   }
 
   /**
-   * Appends a record to a partition, or without one to a partition of its choice. `opened`: a batch
-   * was begun, so a lane may have something to send; `full`: there is no memory, nothing happened.
-   * The clock is asked only when a batch is begun.
+   * Appends a record to the given partition, or to the sticky partition if none is given. Returns `opened` if a new
+   * batch was started, so that a lane may have data to send, and `full` if the buffer is exhausted and nothing was
+   * appended. The clock is read only when a batch is started.
    */
   append(
     to: { readonly topic: TopicQueues<T>; readonly partition: number | undefined },
@@ -297,8 +294,8 @@ export class Accumulator<T> {
   }
 
   /**
-   * The next request for a broker, or undefined when it should wait (`wakeAtMs` says until when).
-   * `isPressed`: somebody waits for memory or for everything to be sent, so nothing is held back.
+   * Builds the next request for a broker, or returns undefined if it should wait (until `wakeAtMs`). With
+   * `isFlushing`, a caller is waiting for everything to be sent, so nothing lingers.
    */
   drain(brokerId: NodeId, nowMs: number, isPressed: boolean): Frame<T> | undefined {
     const lane = this.#lanes.get(brokerId)
@@ -315,7 +312,7 @@ export class Accumulator<T> {
         continue
       }
       const lingersUntilMs = (queue.oldestAtMs ?? nowMs) + this.#options.lingerMs
-      // The last batch of a long run goes along: left behind, it would need a request of its own.
+      // The open batch joins a long run, since it would otherwise need a separate request.
       const isLong = queue.sealedBytes >= this.#options.frameBytesMax / 2
       const sealsOpen = sendsAll || isLong || lingersUntilMs <= nowMs
       if (!sealsOpen) this.#wakeBy(lingersUntilMs)
@@ -331,26 +328,26 @@ export class Accumulator<T> {
     if (runs.length === 0) return undefined
     lane.frameCount += 1
     for (const { queue } of runs) {
-      lane.waiting.delete(queue) // to the end of the line, if it has more
+      lane.waiting.delete(queue) // moves the queue to the back of the lane if it has more data
       if (queue.canSend) lane.waiting.add(queue)
     }
     return { brokerId, runs, bytes }
   }
 
-  /** A new look at everything begins: `wakeAtMs` is found again by the drains that follow. */
+  /** Starts a round of `drain` calls, which recompute `wakeAtMs`. */
   beginLook(): void {
     this.#wakeAtMs = Infinity
     this.#isIdle = [...this.#lanes.values()].every(({ frameCount }) => frameCount === 0)
   }
 
-  /** The frame's request is over; its runs are settled or restored one by one. */
+  /** Called when the frame's request has ended. Its runs are then completed or re-enqueued individually. */
   finishFrame(frame: Frame<T>): void {
     const lane = present(this.#lanes.get(frame.brokerId), 'the lane of a frame in flight')
     lane.frameCount -= 1
     assert(lane.frameCount >= 0, 'a frame finished twice')
   }
 
-  /** Ends a run that was answered or given up. The caller tells those who wait for its records. */
+  /** Completes a run that was acknowledged or has failed permanently. The caller settles its promises. */
   settle(run: Run<T>, how: 'taken' | 'given-up'): void {
     for (const batch of run.batches) this.#forget(batch)
     run.queue.failureCount = 0
@@ -359,7 +356,7 @@ export class Accumulator<T> {
     this.#cameHome(run.queue)
   }
 
-  /** Puts a run back, to be sent again, not before `retry.atMs`. */
+  /** Re-enqueues a run for a retry no earlier than `retry.atMs`. */
   restore(run: Run<T>, retry: { readonly atMs: number; readonly mayHaveHappened: boolean }): void {
     if (retry.mayHaveHappened) {
       for (const batch of run.batches) batch.mayHaveHappened = true
@@ -371,10 +368,11 @@ export class Accumulator<T> {
   }
 
   /**
-   * The broker says that the run does not follow the batches that it has. If an earlier run is still open,
-   * that one is sent first. If the run may have been written before, a new leader may have its first batches
-   * only, so they are sent one by one. Otherwise earlier batches are lost, and numbers start anew with this
-   * run.
+   * Handles an out-of-order sequence error. There are three cases:
+   * - An earlier run is still incomplete. That run is sent first.
+   * - The run may already have been written. A new leader may have only its first batches, so they are resent one by
+   *   one.
+   * - Otherwise, earlier batches are lost. The epoch is bumped and sequence numbers restart at this run.
    */
   outOfOrder(run: Run<T>, retryAtMs: number): void {
     const { queue, batches } = run
@@ -389,17 +387,14 @@ export class Accumulator<T> {
     this.restore(run, { atMs: retryAtMs, mayHaveHappened: false })
   }
 
-  /** Batches that were given up since the last call, because their numbers were lost and they may have happened. */
+  /** Takes the batches that epoch bumps have dropped: they may have been written, so cannot be renumbered. */
   takeLost(): readonly RemovedBatch<T>[] {
     const lost = this.#lost
     this.#lost = []
     return lost
   }
 
-  /**
-   * The broker refused the run, perhaps because of one record in it: sends it again in smaller pieces. False
-   * when it is one record.
-   */
+  /** Retries a rejected run in pieces, since one record may be at fault. Returns false for a single record. */
   cut(run: Run<T>, why: Parameters<PartitionQueue<T>['cut']>[1]): boolean {
     const halves = run.queue.cut(run, why)
     if (halves === undefined) return false
@@ -410,12 +405,12 @@ export class Accumulator<T> {
     return true
   }
 
-  /** To be called when a request may still read the run's bytes after the run is settled: its chunks are not used again. */
+  /** Prevents reuse of the run's chunks. Call this if the transport may still read them after the run is complete. */
   taint(run: Run<T>): void {
     for (const batch of run.batches) batch.chunk.isTainted = true
   }
 
-  /** Takes out, of all partitions or one topic's, the waiting batches opened at or before the instant. */
+  /** Removes the waiting batches created at or before `createdAtMs`, from one topic or from all. */
   removeOlder(createdAtMs: number, topic?: string): readonly RemovedBatch<T>[] {
     const removed: RemovedBatch<T>[] = []
     for (const { name, queues } of this.#topics.values()) {
@@ -437,7 +432,7 @@ export class Accumulator<T> {
     return { batchBytesMax, sequences }
   }
 
-  /** Queues the run's partition again once a run has come back from its request. */
+  /** Updates the queue's place in its lane after a run's request has ended, and performs a pending epoch bump. */
   #cameHome(queue: PartitionQueue<T>): void {
     if (queue.isStartDue) {
       for (const batch of queue.startAnew()) {
@@ -460,7 +455,7 @@ export class Accumulator<T> {
     this.#unsettledCount -= batch.writer.recordCount
   }
 
-  /** Whether half a frame is sealed. It is called for each batch, so it must not look at thousands of partitions. */
+  /** Whether half a frame is sealed. This runs for every batch, so it must not scan thousands of partitions. */
   #hasGoodFrame(lane: BrokerLane<T>): boolean {
     let bytes = 0
     for (const queue of lane.waiting) {
@@ -474,7 +469,7 @@ export class Accumulator<T> {
     if (queue.leader === leader) return
     this.#waitingOf(queue).delete(queue)
     queue.leader = leader
-    queue.retryAtMs = 0 // the new leader has not refused anything yet
+    queue.retryAtMs = 0 // the backoff applied to the previous leader
     if (queue.canSend) this.#await(queue)
   }
 

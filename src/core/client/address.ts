@@ -1,6 +1,6 @@
-/** Bootstrap addresses as people write them: `host:port`, IPv6 in brackets, several with commas. */
+/** Parses and formats bootstrap addresses: comma-separated `host:port`, with IPv6 addresses in brackets. */
 
-/** A host without brackets and a port. */
+/** A host and a port. An IPv6 host has no brackets. */
 export interface Address {
   readonly host: string
   readonly port: number
@@ -8,18 +8,18 @@ export interface Address {
 
 const defaultPort = 7092
 
-/** `host:port`, IPv6 in brackets: what `parseAddresses` takes. */
+/** Formats an address as `parseAddresses` accepts it. */
 export function addressText({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** The addresses of a bootstrap list, or a sentence that says which part is wrong. A missing port is 7092. */
+/** Parses a bootstrap list, or returns a message that names the invalid entry. The default port is 7092. */
 export function parseAddresses(
   text: string | readonly string[],
 ):
   | { readonly ok: true; readonly addresses: readonly Address[] }
   | { readonly ok: false; readonly message: string } {
-  // Not repeated, since what stands before the sign is a login.
+  // The message does not echo the input, because the part before the `@` holds credentials.
   if (String(text).includes('@'))
     return {
       ok: false,

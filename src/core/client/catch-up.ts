@@ -18,7 +18,7 @@ type Reader = Pick<
 export class CatchUp {
   readonly #readers: readonly Reader[]
   #completeAtMs: number
-  /** Where the partitions ended at a time. The copy is complete as of that time once it has read so far. */
+  /** The partitions' end offsets at `atMs`. The copy is complete as of that time once it has reached them. */
   #target: { readonly atMs: number; readonly ends: readonly number[] } | undefined
   #isOutdated = false
 
@@ -38,7 +38,7 @@ export class CatchUp {
     return this.#isOutdated
   }
 
-  /** To be called after records were applied, since the process may be suspended between any two of them. */
+  /** Call this after records are applied, since the process may be suspended between any two of them. */
   update(
     { wallMs, nowMs }: { readonly wallMs: number; readonly nowMs: number },
     hasRead: boolean,

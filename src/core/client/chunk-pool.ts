@@ -1,32 +1,33 @@
 /**
- * Memory of a producer: chunks of a few sizes, in all at most `bufferBytesMax`. A chunk belongs to
- * one partition, is filled with batches from its start, and comes back when all of them are settled.
+ * The producer's buffer pool, like Kafka's `BufferPool`: chunks in power-of-two sizes, at most `bufferBytesMax` in
+ * total. A chunk belongs to one partition, is filled with batches from its start, and is released when all of them are
+ * complete.
  *
- * Invariants: `usedBytes` is the sum of the chunks handed out; used and pooled bytes together never
- * exceed the bound, except for one oversize chunk when nothing else is in use; a tainted chunk (a
- * request that held it ended without an answer, so a transport may still read it) is never reused.
+ * Invariants: `usedBytes` is the total size of the allocated chunks. Used plus pooled bytes never exceed the limit,
+ * except for one oversized chunk when nothing else is in use. A tainted chunk is never reused: its request ended
+ * without a response, so the transport may still read it.
  */
 import { assert } from '../../base/assert.ts'
 
-/** A piece of memory that batches are written into. */
+/** A buffer into which batches are written. */
 export interface Chunk {
   readonly bytes: Uint8Array
-  /** Where the next batch starts. */
+  /** Byte position of the next batch. */
   position: number
-  /** Batches in it that are not settled. */
+  /** Number of incomplete batches in the chunk. */
   batchCount: number
-  /** No batch will be added. */
+  /** True once no more batches will be added. */
   isRetired: boolean
-  /** A request may still read the chunk after its batches are settled, so it is not used again. */
+  /** A request may still read the chunk after its batches are complete, so it must not be reused. */
   isTainted: boolean
 }
 
-/** Largest chunk, and so the largest run of batches in one request entry. */
+/** Size of the largest chunk, and therefore of the largest run of batches in one request entry. */
 export const chunkBytesMax = 1_048_576
-/** Smallest chunk: what a partition with little traffic holds while records are under way. */
+/** Size of the smallest chunk, which is all that a low-traffic partition holds while it has incomplete batches. */
 export const chunkBytesMin = 16_384
 
-/** Hands out chunks and takes them back. */
+/** Allocates and recycles chunks. */
 export class ChunkPool {
   readonly #bytesMax: number
   readonly #free = new Map<number, Uint8Array[]>()
@@ -38,29 +39,31 @@ export class ChunkPool {
     this.#bytesMax = bytesMax
   }
 
-  /** Bytes of all chunks handed out. */
+  /** Total size of the allocated chunks. */
   get usedBytes(): number {
     return this.#usedBytes
   }
 
-  /** Size at which each partition that writes has room for two chunks: with many partitions all stay small. */
+  /**
+   * The chunk size that leaves two chunks for every active partition. It keeps chunks small when there are many
+   * partitions.
+   */
   get fairBytes(): number {
     return this.#bytesMax / (2 * Math.max(1, this.#holderCount))
   }
 
-  /** A partition begins, or ends, to write into a chunk. */
+  /** Counts a partition that starts or stops writing into a chunk. */
   noteHolder(change: 1 | -1): void {
     this.#holderCount += change
   }
 
-  /** Whether a chunk of this many bytes can be had now. The first chunk always can, whatever its size. */
+  /** Whether a chunk of this size can be allocated now. The first chunk always can, whatever its size. */
   hasRoom(bytes: number): boolean {
     return this.#usedBytes === 0 || this.#usedBytes + sizeClass(bytes) <= this.#bytesMax
   }
 
   /**
-   * A chunk of at least `bytes`, or undefined when there is no room. One that is there is better than one to
-   * be made.
+   * Returns a chunk of at least `bytes`, or undefined if the pool is exhausted. Prefers a pooled chunk to a new one.
    */
   take(bytes: number): Chunk | undefined {
     if (!this.hasRoom(bytes)) return undefined
@@ -78,8 +81,9 @@ export class ChunkPool {
   }
 
   /**
-   * The largest chunk between the two sizes that there is room for. A run ends with its chunk: were the last 512 KiB given out
-   * in 32 chunks of the smallest size, they would travel in 32 requests, and come back to be given out so again.
+   * Allocates the largest available chunk between the two sizes. A run cannot span chunks: if the last 512 KiB were
+   * allocated as 32 minimum-size chunks, they would take 32 requests, and be released and allocated in the same pattern
+   * again.
    */
   takeUpTo({
     needed,
@@ -99,18 +103,18 @@ export class ChunkPool {
     return pooled
   }
 
-  /** A chunk for bytes that exist already, counted whether there is room or not; never reused. */
+  /** Wraps existing bytes in a chunk. It counts as used even beyond the limit, and is never reused. */
   adopt(bytes: Uint8Array): Chunk {
     this.#usedBytes += bytes.length
     return { bytes, position: bytes.length, batchCount: 0, isRetired: true, isTainted: true }
   }
 
-  /** Takes back a chunk whose batches are all settled. */
+  /** Releases a chunk whose batches are all complete. */
   give(chunk: Chunk): void {
-    assert(chunk.batchCount === 0, 'a chunk came back with unsettled batches')
+    assert(chunk.batchCount === 0, 'a chunk was released with incomplete batches')
     const size = chunk.bytes.length
     this.#usedBytes -= size
-    assert(this.#usedBytes >= 0, 'a chunk came back twice')
+    assert(this.#usedBytes >= 0, 'a chunk was released twice')
     if (
       chunk.isTainted ||
       size > chunkBytesMax ||
@@ -123,7 +127,7 @@ export class ChunkPool {
     this.#pooledBytes += size
   }
 
-  /** Chunks of one size must not keep the memory that another size needs. */
+  /** Drops pooled chunks, so that one size class does not hold memory that another needs. */
   #shrinkPool(): void {
     if (this.#usedBytes + this.#pooledBytes <= this.#bytesMax) return
     for (const [size, free] of this.#free) {
@@ -135,7 +139,7 @@ export class ChunkPool {
   }
 }
 
-/** Powers of two between the bounds; beyond the largest, exactly what is asked for. */
+/** Rounds up to a power of two between the minimum and maximum chunk size. Larger sizes are returned unchanged. */
 function sizeClass(bytes: number): number {
   if (bytes > chunkBytesMax) return bytes
   let size = chunkBytesMin

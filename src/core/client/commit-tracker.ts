@@ -1,45 +1,45 @@
 /**
- * Remembers which records of one partition were handed over to the application and are not done yet. They may
- * get done in any order; the offset to commit never passes one that is not, so that after a crash no record
- * is left out.
+ * Tracks which records of one partition were delivered to the application and are not yet done. Records may finish in
+ * any order. The offset to commit never passes an unfinished record, so a crash skips nothing.
  *
- * Offsets 5, 6 and 9 were handed over. Once 6 is done, the group would go on at 5; once 5 is done too, at 9.
+ * Example: offsets 5, 6 and 9 were delivered. When 6 is done, the offset to commit is still 5. When 5 is done too, it
+ * is 9.
  */
 
 export class CommitTracker {
   /**
-   * First offset of each piece of work (a record, or a batch whose records have not been marked by themselves)
-   * that was handed over, in order.
+   * First offset of each delivered work item, in order. An item is a record, or a batch whose records have not been
+   * marked individually.
    */
   #starts: number[] = []
   #head = 0
-  /** Work that was done before earlier work was. */
+  /** Items that finished before an earlier item. */
   readonly #early = new Set<number>()
-  /** First offsets of batches whose records count as one piece. */
+  /** First offsets of the batches that count as a single item. */
   readonly #batches = new Set<number>()
 
-  /** How many pieces are not done. */
+  /** Number of items that are not done. */
   get unfinishedCount(): number {
     return this.#starts.length - this.#head - this.#early.size
   }
 
-  /** The first offset that is not done; undefined when all is. */
+  /** The first offset that is not done, or undefined if all are done. */
   get firstUnfinished(): number | undefined {
     return this.#starts[this.#head]
   }
 
-  /** Notes a record, after all that was handed over before. */
+  /** Tracks a delivered record. Offsets must be passed in increasing order. */
   handedOver(start: number): void {
     this.#starts.push(start)
   }
 
-  /** Notes a batch that begins at this offset, after all that was handed over before. */
+  /** Tracks a delivered batch by its first offset, which must follow all earlier deliveries. */
   batchHandedOver(start: number): void {
     this.#starts.push(start)
     this.#batches.add(start)
   }
 
-  /** From now on the records of the batch, at these offsets, get done one by one. */
+  /** Replaces a batch with one item per record, so that its records can be marked individually. */
   split(batch: number, offsets: () => Iterable<number>): void {
     if (!this.#batches.delete(batch)) return
     const index = this.#indexOf(batch)
@@ -49,7 +49,7 @@ export class CommitTracker {
     this.#head = 0
   }
 
-  /** All work that begins at `from` or later, and before `to`, is done; once is enough. */
+  /** Marks all items that start in [`from`, `to`) as done. Idempotent. */
   done(from: number, to: number): void {
     let first = this.#starts[this.#head]
     if (first === undefined || to <= first) return
@@ -69,7 +69,7 @@ export class CommitTracker {
     this.#head = 0
   }
 
-  /** Forgets all work that begins at `from` or later: it is handed over again. */
+  /** Forgets all items that start at or after `from`, because they will be redelivered. */
   takeBack(from: number): void {
     const index = this.#indexOf(from)
     for (const start of this.#starts.slice(index)) {
@@ -79,7 +79,7 @@ export class CommitTracker {
     this.#starts.length = index
   }
 
-  /** Index of the first piece that is not before `from`. */
+  /** Index of the first item that starts at or after `from`. */
   #indexOf(from: number): number {
     let [low, high] = [this.#head, this.#starts.length]
     while (low < high) {

@@ -1,21 +1,20 @@
 /**
- * Decides from which broker a consumer fetches which partitions, and which of them share a request.
- * Partitions that are behind get requests of their own, so that a full answer of one does not hold up the
- * others; partitions that have caught up share one long poll per broker. When several of those polls are
- * parked, they are cancelled and made one.
+ * Plans a consumer's fetch requests: which partitions to fetch from which broker, and which of them share a request.
+ * Partitions that are behind ("hot") get dedicated requests, so that one full response does not delay the others.
+ * Partitions that have caught up ("cold") share a long poll per broker. When too many long polls are pending on a
+ * broker, they are cancelled and merged.
  *
- * While as many bytes as one answer holds wait for the application, nothing more is asked for: an application
- * that is slower than the brokers gains nothing from records in memory, and memory that grew old costs V8
- * full collections.
+ * No hot fetch is sent while a full response's worth of bytes is waiting for the application. A slow application gains
+ * nothing from more buffered records, and long-lived buffers cause full garbage collections in V8.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type PartitionReader } from './partition-reader.ts'
 
-/** Bounds of one consumer. */
+/** Limits of one consumer. */
 export interface FetchBounds {
-  /** Most bytes of one answer. */
+  /** Maximum size of one fetch response. */
   readonly fetchBytesMax: number
-  /** Memory for records that were fetched and not handed over. */
+  /** Buffer size for records that are fetched but not yet delivered. */
   readonly bufferBytesMax: number
 }
 
@@ -25,37 +24,39 @@ export interface FetchInFlight {
   readonly isHot: boolean
 }
 
-/** Partitions to ask one broker for in one request. */
+/** The partitions of one fetch request. */
 export interface FetchGroup {
   readonly broker: NodeId
-  /** Whether there is certainly something to answer. */
+  /** True if the partitions are known to have data to fetch. */
   readonly isHot: boolean
   readonly readers: readonly PartitionReader[]
-  /** Most bytes of the answer. */
+  /** Maximum size of the response. */
   readonly bytesMax: number
 }
 
 export interface FetchPlan {
   readonly groups: readonly FetchGroup[]
-  /** Brokers whose parked polls should be cancelled, so that they can be made one. */
+  /** Brokers whose pending long polls should be cancelled so that they can be merged. */
   readonly cancels: readonly NodeId[]
-  /** Paused partitions whose records are dropped, to be fetched again: others need the memory. */
+  /** Paused partitions whose buffered records are dropped to free memory for others. They are fetched again later. */
   readonly releases: readonly PartitionReader[]
-  /** When a partition that failed may be tried again. */
+  /** The earliest time at which a failed partition may be retried. */
   readonly wakeAtMs: number
 }
 
 /**
- * Full answers under way at once: two of one broker, so that it always works on one, or smaller ones of more
- * brokers. Answers that arrive side by side lie in memory until they are complete.
+ * Number of full-size responses in flight: two from one broker, so that it is always preparing one, or smaller ones
+ * from more brokers. Concurrent responses occupy memory until each has arrived completely.
  */
 const hotCountMax = 2
-/** The smallest part of a full answer that is asked for. */
+/** The smallest request size, as a fraction of `fetchBytesMax`. */
 const leastPart = 1 / 8
-/** Long polls parked at one broker. */
+/** Maximum number of pending long polls per broker. */
 const coldCountMax = 4
 
-/** Plans the next fetches. `leaderOf` knows who leads, and gives a reader without a leader its `retryAtMs`. */
+/**
+ * Plans the next fetches. `leaderOf` returns a partition's leader, and sets the reader's `retryAtMs` if there is none.
+ */
 export function planFetches(input: {
   readonly readers: Iterable<PartitionReader>
   readonly leaderOf: (reader: PartitionReader) => NodeId | undefined
@@ -122,7 +123,7 @@ export function planFetches(input: {
   return { groups, cancels, releases, wakeAtMs }
 }
 
-/** How many answers at once each of `brokerCount` brokers is asked for, and of which size. */
+/** The number and size of concurrent hot fetches for each of `brokerCount` brokers. */
 function portion(
   brokerCount: number,
   fetchBytesMax: number,
@@ -142,8 +143,8 @@ function isWanted(reader: PartitionReader, bounds: FetchBounds): boolean {
 }
 
 /**
- * Shares readers out, in order, over at most `count` requests. Once each request is likely to be half full, the
- * remaining readers wait for the next one: two that share a request get half of what one alone gets.
+ * Distributes readers, in order, over at most `count` requests. Once every request is expected to be half full, the
+ * remaining readers wait for a later one, because two readers in one request each get only half as much data.
  */
 function share(
   readers: readonly PartitionReader[],

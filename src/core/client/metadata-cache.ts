@@ -1,7 +1,6 @@
 /**
- * The client's picture of the cluster. An answer of a broker that lags behind what is known never
- * replaces it: each topic, and the list of brokers, is kept from the answer with the highest
- * metadata offset.
+ * The client's cache of cluster metadata. A response from a lagging broker never overwrites newer data: each topic, and
+ * the broker list, comes from the response with the highest metadata offset.
  */
 import { type ClusterId, type Epoch, type NodeId, type TopicId } from '../../base/id.ts'
 import {
@@ -10,7 +9,7 @@ import {
   type TopicDescription,
 } from '../api/metadata.ts'
 
-/** Who leads a partition, as far as known. */
+/** The last known leader of a partition. */
 export interface PartitionLeader {
   readonly topicId: TopicId
   readonly leader: NodeId | undefined
@@ -22,31 +21,31 @@ interface CachedFact<T> {
   readonly value: T
 }
 
-/** Keeps the newest facts about topics and brokers, in whatever order the answers came. */
+/** Keeps the newest topic and broker metadata, regardless of the order in which responses arrive. */
 export class MetadataCache {
   #clusterId: ClusterId | undefined
   #controllerId: NodeId | undefined
   #brokers: CachedFact<readonly BrokerDescription[]> = { at: -1, value: [] }
   readonly #topics = new Map<string, CachedFact<TopicDescription>>()
 
-  /** The cluster that answered first; undefined before. */
+  /** ID of the cluster that responded first. Undefined until then. */
   get clusterId(): ClusterId | undefined {
     return this.#clusterId
   }
 
-  /** The active controller, as the newest answer knew it. */
+  /** The active controller, according to the newest response. */
   get controllerId(): NodeId | undefined {
     return this.#controllerId
   }
 
-  /** Registered brokers; none before the first answer. */
+  /** The registered brokers. Empty before the first response. */
   get brokers(): readonly BrokerDescription[] {
     return this.#brokers.value
   }
 
   /**
-   * Takes topics and brokers over from an answer that is not older than what is known. False, and nothing is
-   * taken over, when the answer is of another cluster.
+   * Applies the parts of a response that are not older than the cached data. Returns false, and changes nothing, if the
+   * response is from another cluster.
    */
   learn(answer: MetadataResponse): boolean {
     if (this.#clusterId !== undefined && this.#clusterId !== answer.clusterId) return false
@@ -64,22 +63,22 @@ export class MetadataCache {
     return true
   }
 
-  /** The topic as last described, errors included; undefined when it was never asked for. */
+  /** The topic's latest description, including any error. Undefined if it was never requested. */
   topic(name: string): TopicDescription | undefined {
     return this.#topics.get(name)?.value
   }
 
-  /** The metadata offset of the answer that `topic` is from; 0 without one. */
+  /** The metadata offset of the topic's cached description, or 0 if there is none. */
   offsetOf(name: string): number {
     return this.#topics.get(name)?.at ?? 0
   }
 
-  /** Nobody uses the topic any more: it is not asked for again. */
+  /** Evicts a topic that is no longer in use. */
   forget(name: string): void {
     this.#topics.delete(name)
   }
 
-  /** Who leads a partition; undefined when topic or partition are not known. */
+  /** The leader of a partition. Undefined if the topic or partition is unknown. */
   leaderOf(name: string, partition: number): PartitionLeader | undefined {
     const topic = this.topic(name)
     const found = topic?.partitions[partition]

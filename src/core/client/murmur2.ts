@@ -1,7 +1,7 @@
 /**
- * Kafka's key partitioner, bit for bit: 32-bit murmur2 with Kafka's seed, made positive by masking
- * (not by `abs`), modulo the partition count. Every Kafka client agrees on it, so records of one
- * key meet in one partition whoever wrote them.
+ * Kafka's default key partitioner, bit for bit: 32-bit murmur2 with Kafka's seed, made positive by masking (not by
+ * `abs`), modulo the partition count. A key therefore maps to the same partition as in any client that uses Kafka's
+ * partitioner.
  */
 import { type PartitionIndex } from '../../base/id.ts'
 

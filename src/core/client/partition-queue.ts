@@ -1,14 +1,14 @@
 /**
- * Holds the records of one partition until they are settled: the batch being written, sealed batches in
- * order, and the runs in flight. An idempotent producer has up to five runs in flight, numbered when they are
- * first taken, and sends each again as it was; any other has one, so that a retry can duplicate but not
- * reorder.
+ * The producer's queue for one partition. It holds the open batch, the sealed batches in order, and the runs in flight.
+ * A run is a sequence of batches that is contiguous in memory and sent as one request entry. An idempotent producer has
+ * up to five runs in flight, assigns sequence numbers on the first send, and resends each run unchanged. Any other
+ * producer has one run in flight, so a retry can duplicate records but not reorder them.
  *
- *   append ─▶ open ─seal─▶ sealed … ─take─▶ in flight ─settle─▶ (memory given back)
- *                                     ▲ retries ◀─restore──┘
+ *   append ─▶ open ─seal─▶ sealed … ─take─▶ in flight ─complete─▶ (memory released)
+ *                                     ▲ retries ◀─reenqueue─┘
  *
- * Invariants: batches leave in the order they were opened, retries first; a run is contiguous in one chunk;
- * runs are in flight to one broker at a time; an empty queue holds no memory.
+ * Invariants: batches are sent in the order in which they were opened, retries first. A run lies within one chunk. Runs
+ * are in flight to only one broker at a time. An empty queue holds no memory.
  */
 import { type Due } from '../api/scheduled.ts'
 import { assert, present } from '../../base/assert.ts'
@@ -19,34 +19,31 @@ import { batchHeaderBytes, type BatchHeader } from '../record/batch-header.ts'
 import { chunkBytesMax, chunkBytesMin, type Chunk, type ChunkPool } from './chunk-pool.ts'
 import { numberedAfter, type NumberedBatch, type ProducerSequences } from './producer-sequences.ts'
 
-/**
- * A batch of one partition. `T` is the caller's token for a record, which it gets back when the record is
- * settled.
- */
+/** A buffered batch. `T` is the caller's token for a record, which is returned when the record completes. */
 export interface PendingBatch<T> {
   readonly writer: BatchWriter
   readonly chunk: Chunk
   /** When its first record was appended, on the monotonic clock. */
   readonly createdAtMs: number
-  /** The token of each record, undefined for records that nobody waits for. Absent when the batch has none at all. */
+  /** One token per record, undefined if no caller awaits it. The array is absent if no record has a token. */
   tokens: (T | undefined)[] | undefined
-  /** An earlier try ended without an answer, so the broker may have written the batch. */
+  /** True if an earlier attempt got no response, so the broker may have written the batch. */
   mayHaveHappened: boolean
-  /** Its header is written. */
+  /** True once the batch header is written. */
   isSealed: boolean
-  /** Its place in the order of an idempotent producer, once it was taken. */
+  /** The sequence number and producer identity, assigned when an idempotent producer first sends the batch. */
   numbered: NumberedBatch | undefined
 }
 
-/** A record to append: bytes are copied before the call returns. */
+/** A record to append. Its bytes are copied before the call returns. */
 export interface RecordInput {
   readonly key: Uint8Array | undefined
   readonly value: Uint8Array | undefined
   readonly headers: readonly RecordHeader[]
   readonly timestampMs: number
-  /** `recordBytesMax` of the record. The caller computes it once: it is a good part of what a small record costs. */
+  /** `recordBytesMax` of the record. The caller computes it once, as it is much of a small record's cost. */
   readonly bytesMax: number
-  /** Set on a record for later until the producer has readdressed it to `__scheduled`. */
+  /** Set on a scheduled record until the producer has routed it to `__scheduled`. */
   readonly due?: Due | undefined
 }
 
@@ -55,34 +52,30 @@ export interface Run<T> {
   readonly queue: PartitionQueue<T>
   readonly batches: readonly PendingBatch<T>[]
   readonly bytes: Uint8Array
-  /** How many runs of the partition were sent before this one; a run that is sent again keeps its number. */
+  /** Number of runs of this partition that were sent before this one. A retry keeps its number. */
   readonly number: number
 }
 
 const shrunkBatchBytesMin = 512
-/**
- * The queue doubles the size of its batches after this pause, once they turned out too large: the topic's
- * limit may have been raised.
- */
+/** Shrunken batches double in size at this interval, since the topic's size limit may have been raised. */
 const growAfterMs = 1000
-/** Runs in flight at once: as many as a broker remembers of a producer (KIP-98). */
+/** Maximum runs in flight, which equals the number of batches that a broker remembers per producer (KIP-98). */
 const runsInFlightMax = 5
-/** After so long without a record the broker may have forgotten the producer: the next run goes alone. */
+/** After this much idle time the broker may have expired the producer's state, so the next run is sent alone. */
 const pauseMsMax = 60_000
 
-/** The queue of one partition. */
 export class PartitionQueue<T> {
   readonly topic: string
   readonly partition: PartitionIndex
-  /** The partition's leader, as far as known. */
+  /** The last known leader of the partition. */
   leader: NodeId | undefined
-  /** After a failed try nothing is sent before this. */
+  /** After a failed attempt, nothing is sent before this time. */
   retryAtMs = 0
-  /** How many tries failed in a row. */
+  /** Number of consecutive failed attempts. */
   failureCount = 0
   readonly #pool: ChunkPool
   readonly #usualBatchBytesMax: number
-  /** Below the usual size for a while after the broker found a batch too large. */
+  /** Temporarily below the configured size after the broker rejected a batch as too large. */
   #batchBytesMax: number
   #shrunkAtMs = 0
   #chunk: Chunk | undefined
@@ -91,7 +84,7 @@ export class PartitionQueue<T> {
   readonly #sealed: PendingBatch<T>[] = []
   #sealedBytes = 0
   readonly #sequences: ProducerSequences | undefined
-  /** Runs to send again as they are, in order. Only idempotent producers have them. */
+  /** Runs to resend unchanged, in order. Only idempotent producers use this list. */
   readonly #retries: Run<T>[] = []
   readonly #inFlight: Run<T>[] = []
   #inFlightTo: NodeId | undefined
@@ -116,19 +109,19 @@ export class PartitionQueue<T> {
     this.#sequences = how.sequences
   }
 
-  /** Bytes of sealed batches that wait to be sent, or sent again. */
+  /** Bytes of sealed batches that are waiting to be sent or retried. */
   get sealedBytes(): number {
     return this.#sealedBytes
   }
 
-  /** Whether there is something to send and it may be sent now. */
+  /** Whether the queue has data that may be sent now. */
   get canSend(): boolean {
     if (!this.hasWaiting || this.#mustStartAnew) return false
     if (this.#inFlight.length === 0) return true
-    // Runs at the old leader come back first, else later records could be written before theirs.
+    // Requests to a previous leader must end first, or later records could be written before theirs.
     if (this.#sequences?.isKnown !== true || this.#inFlightTo !== this.leader) return false
     if (this.#retries.length > 0) return this.#inFlight.length < runsInFlightMax
-    // Answered runs count too: the broker has to remember the oldest that was not answered.
+    // Acknowledged runs count toward the window too: the broker must still remember the oldest unacknowledged run.
     return this.#inFlight.every(({ number }) => this.#sentCount - number < runsInFlightMax)
   }
 
@@ -137,22 +130,22 @@ export class PartitionQueue<T> {
     return this.#open
   }
 
-  /** Whether anything waits to be sent. */
+  /** Whether any batch is waiting to be sent. */
   get hasWaiting(): boolean {
     return this.#open !== undefined || this.#sealed.length + this.#retries.length > 0
   }
 
-  /** When the oldest waiting record was appended; undefined when none waits. */
+  /** Creation time of the oldest waiting batch, or undefined if there is none. */
   get oldestAtMs(): number | undefined {
     return (this.#retries[0]?.batches[0] ?? this.#sealed[0] ?? this.#open)?.createdAtMs
   }
 
-  /** Makes the next chunk large enough for `bytes`, which are likely to follow each other here. */
+  /** Hints that about `bytes` will be appended in a row, so that the next chunk is large enough for them. */
   expect(bytes: number): void {
     this.#nextChunkBytes = Math.max(this.#nextChunkBytes, bytes)
   }
 
-  /** Appends a record. False when there is no memory: then the full batch was sealed, and nothing else changed. */
+  /** Appends a record. Returns false if the buffer is exhausted; then only a full open batch was sealed. */
   append(record: RecordInput, nowMs: () => number, token: T | undefined): boolean {
     const batch = this.#batchFor(record.bytesMax, nowMs)
     if (batch === undefined) return false
@@ -165,7 +158,7 @@ export class PartitionQueue<T> {
     return true
   }
 
-  /** The batch being written is complete: no record is added to it. */
+  /** Closes the open batch to further records. */
   seal(): void {
     const batch = this.#open
     if (batch === undefined) return
@@ -177,8 +170,8 @@ export class PartitionQueue<T> {
   }
 
   /**
-   * The next run to send, of at most `bytesMax` (`takesOne`: at least one batch), marked in flight;
-   * undefined when there is none. `sealsOpen`: the batch being written goes too.
+   * Takes the next run of at most `bytesMax` and marks it in flight. Returns undefined if there is none. With
+   * `takesOne`, the first batch is taken even if it is larger. With `sealsOpen`, the open batch may be included.
    */
   take(
     bytesMax: number,
@@ -197,7 +190,7 @@ export class PartitionQueue<T> {
     bytesMax: number,
     how: { readonly sealsOpen: boolean; readonly takesOne: boolean },
   ): Run<T> | undefined {
-    // The batch being written is sealed early only if it leaves with this run.
+    // The open batch is sealed early only if it fits in this run.
     const openBytes = this.#open?.writer.length ?? 0
     if (how.sealsOpen && (this.#sealed.length === 0 || this.#sealedBytes + openBytes <= bytesMax)) {
       this.seal()
@@ -219,52 +212,51 @@ export class PartitionQueue<T> {
     return this.#send(this.#runOf(batches, this.#sentCount++))
   }
 
-  /** Puts a run in flight back, to be sent again before anything that follows it. */
+  /** Re-enqueues an in-flight run, ahead of everything that follows it. */
   restore(run: Run<T>): void {
     this.#comesHome(run)
     this.#sendAgain(run)
   }
 
-  /** Puts a run in flight back, to be sent again batch by batch. */
+  /** Re-enqueues an in-flight run as one run per batch. */
   split(run: Run<T>): void {
     this.#comesHome(run)
     this.#sendAgainSingly(run)
   }
 
-  /** Ends a run in flight that was answered, and gives its memory back. */
+  /** Completes an in-flight run and releases its memory. */
   settle(run: Run<T>): void {
     this.#comesHome(run)
     for (const batch of run.batches) this.#release(batch)
     this.#releaseWhenEmpty()
   }
 
-  /** The broker has taken a run. */
+  /** Records that the broker has acknowledged a run. */
   acknowledged(): void {
     this.#sequences?.acknowledged()
   }
 
-  /** Whether no earlier run waits for its answer. */
+  /** Whether no earlier run is in flight or awaiting a retry. */
   isNext(run: Run<T>): boolean {
     const position = positionOf(run)
     return ![...this.#inFlight, ...this.#retries].some((other) => positionOf(other) < position)
   }
 
   /**
-   * The broker lacks records before those in the queue and will never get them: `startAnew` is due when no
-   * run is in flight.
+   * Called when records that precede the queued ones are permanently lost. `bumpEpoch` is due once no run is in flight.
    */
   endEpoch(): void {
     this.#mustStartAnew = true
   }
 
-  /** Whether `startAnew` is to be called now. */
+  /** Whether the caller must call `bumpEpoch` now. */
   get isStartDue(): boolean {
     return this.#mustStartAnew && this.#inFlight.length === 0
   }
 
   /**
-   * Numbers what waits to be sent again from 0 on, in the next epoch. Batches that may be at the
-   * broker, or get there late, cannot be sent under other numbers: they are taken out and returned.
+   * Starts the next epoch, in which pending retries are renumbered from 0. Batches that may have reached the broker, or
+   * still may, cannot be resent with other sequence numbers. They are removed and returned.
    */
   startAnew(): readonly PendingBatch<T>[] {
     assert(this.isStartDue, 'an epoch ended with runs in flight')
@@ -284,9 +276,9 @@ export class PartitionQueue<T> {
   }
 
   /**
-   * The broker refused a run in flight, perhaps because of one record in it: puts it back as single batches,
-   * or a single batch as two halves. Undefined, and nothing changed, when it is one record. `isTooLarge`:
-   * batches written from `nowMs` on are as small as the halves, for a while.
+   * Splits a rejected in-flight run, since a single record may be at fault: a run into its batches, or a single batch
+   * into halves. Returns undefined, and changes nothing, for a single record. With `isTooLarge`, batches opened from
+   * `nowMs` on are temporarily limited to the size of the halves.
    */
   cut(
     run: Run<T>,
@@ -310,7 +302,7 @@ export class PartitionQueue<T> {
     return halves
   }
 
-  /** Takes out every waiting batch that was opened at or before `createdAtMs`. */
+  /** Removes every waiting batch that was opened at or before `createdAtMs`. */
   removeOlder(createdAtMs: number): readonly PendingBatch<T>[] {
     if ((this.oldestAtMs ?? Infinity) > createdAtMs) return []
     if ((this.#open?.createdAtMs ?? Infinity) <= createdAtMs) this.seal()
@@ -339,7 +331,7 @@ export class PartitionQueue<T> {
 
   #comesHome(run: Run<T>): void {
     const index = this.#inFlight.indexOf(run)
-    assert(index >= 0, 'a run came home that is not in flight')
+    assert(index >= 0, 'the run is not in flight')
     this.#inFlight.splice(index, 1)
   }
 
@@ -358,20 +350,20 @@ export class PartitionQueue<T> {
     for (const batch of run.batches.toReversed()) this.#sendAgain(this.#runOf([batch], run.number))
   }
 
-  /** A run of batches that lie back to back in memory. */
+  /** Builds a run from batches that are contiguous in memory. */
   #runOf(batches: readonly PendingBatch<T>[], number: number): Run<T> {
     const { writer, chunk } = present(batches[0], 'a batch of a run')
     const end = batches.reduce((at, batch) => at + batch.writer.length, writer.start)
     return { queue: this, batches, bytes: chunk.bytes.subarray(writer.start, end), number }
   }
 
-  /** Numbers a batch and writes its header, once. */
+  /** Assigns a batch its sequence number and writes its header. Idempotent. */
   #finish(batch: PendingBatch<T>): void {
     if (batch.isSealed) return
     batch.isSealed = true
     if (this.#sequences !== undefined) {
       const numbered = this.#sequences.number(batch.writer.recordCount)
-      batch.numbered = present(numbered, 'an id of the producer')
+      batch.numbered = present(numbered, 'a producer ID')
     }
     batch.writer.seal(producerOf(batch))
   }
@@ -410,7 +402,7 @@ export class PartitionQueue<T> {
     this.#shrunkAtMs = nowMs
   }
 
-  /** The present chunk if it has decent room, else the next one, larger as long as chunks fill up. */
+  /** Returns the current chunk if it has enough space, or else a new one. Sizes double while chunks fill up. */
   #chunkFor(needed: number): Chunk | undefined {
     const chunk = this.#chunk
     if (chunk !== undefined) {
@@ -453,7 +445,7 @@ function positionOf<T>({ batches }: Run<T>): number {
   return batches[0]?.numbered?.position ?? 0
 }
 
-/** The fields in a batch's header that name its producer. */
+/** The producer fields of a batch's header. */
 export function producerOf<T>({
   numbered,
 }: PendingBatch<T>): Pick<BatchHeader, 'producer' | 'isTransactional'> {
@@ -462,13 +454,13 @@ export function producerOf<T>({
   return { producer, isTransactional }
 }
 
-/** How many items come before the first for which `ends` holds. */
+/** Number of items before the first one that satisfies `ends`. */
 function countBefore<I>(items: readonly I[], ends: (item: I) => boolean): number {
   const index = items.findIndex(ends)
   return index === -1 ? items.length : index
 }
 
-/** The records of a sealed batch in two batches of their own memory. */
+/** Copies the records of a sealed batch into two new batches, each in a separate buffer. */
 function halvesOf<T>(batch: PendingBatch<T>, pool: ChunkPool): readonly PendingBatch<T>[] {
   const { bytes, start, recordCount, length } = batch.writer
   const records = readRecords(bytes, start)

@@ -1,9 +1,9 @@
 /**
- * Where a consumer is in one partition: the batches that were fetched and not yet handed over, and the offset
- * to fetch from next. Pure bookkeeping; `engine/client/fetcher.ts` sends the requests.
+ * A consumer's state for one partition: its position, the batches that are fetched but not yet delivered, and the next
+ * fetch offset. This is pure bookkeeping, and `Fetcher` sends the requests.
  *
- * Invariants: `position` ≤ every buffered record not yet handed over ≤ `fetchOffset`; offsets only go forward
- * between seeks; an answer to a fetch from before a seek is never taken (`generation`).
+ * Invariants: `position` ≤ the offset of every undelivered buffered record ≤ `fetchOffset`. Offsets only increase
+ * between seeks. A response to a fetch from before a seek is never accepted (`generation`).
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../base/id.ts'
@@ -32,33 +32,33 @@ export interface StoredBatch {
 export class PartitionReader {
   readonly topic: string
   readonly partition: PartitionIndex
-  /** Id of the topic that the offsets belong to, once known. */
+  /** ID of the topic to which the offsets belong, once known. */
   topicId: TopicId | undefined
   isPaused = false
-  /** Nothing is handed over for now: a record waits for its next try. */
+  /** True while delivery is suspended because a record is waiting for its next attempt. */
   isHeld = false
   isInFlight = false
-  /** When records of the partition came last: the reader that waits longest is first in the next request. */
+  /** When the last records arrived. The reader that has waited longest goes first in the next request. */
   servedAtMs = 0
-  /** How many bytes came then. */
+  /** Size of the records that arrived at `lastFetchedAtMs`. */
   servedBytes = 0
-  /** There is certainly more to fetch: the latest answer ended below the high watermark. */
+  /** True if more data is known to be available: the latest response ended below the high watermark. */
   isBehind = true
-  /** After a failed try the partition is not fetched before this. */
+  /** After a failed fetch, the partition is not fetched before this time. */
   retryAtMs = 0
-  /** Failed tries in a row. */
+  /** Number of consecutive failed fetches. */
   failureCount = 0
-  /** Why the latest of them failed; undefined once one succeeded. */
+  /** The reason for the latest failure. Cleared by a successful fetch. */
   failure: string | undefined
-  /** The records that came last were damaged: the next request asks the leader to verify what it sends. */
+  /** True if the last records were corrupt. The next request then tells the leader to verify what it sends. */
   isSuspect = false
-  /** When the first of the failed tries in a row was. */
+  /** Time of the first of the consecutive failures. */
   failingSinceMs = 0
-  /** Grows with each seek. */
+  /** Incremented by each seek. */
   generation = 0
-  /** The high watermark of the latest answer. */
+  /** The high watermark in the latest response. */
   highWatermark: Offset | undefined
-  /** The last stable offset of the latest answer: readers of committed records get what is before it. */
+  /** The last stable offset in the latest response. `committed` isolation reads only below it. */
   lastStableOffset: Offset | undefined
   #position: Offset | undefined
   #fetchOffset: Offset | undefined
@@ -71,22 +71,22 @@ export class PartitionReader {
     this.partition = partition
   }
 
-  /** The next offset to hand over; undefined until the start is known. */
+  /** The next offset to deliver. Undefined until the start offset is resolved. */
   get position(): Offset | undefined {
     return this.#position
   }
 
-  /** The next offset to fetch; undefined until the start is known. */
+  /** The next offset to fetch. Undefined until the start offset is resolved. */
   get fetchOffset(): Offset | undefined {
     return this.#fetchOffset
   }
 
-  /** Bytes fetched and not handed over. */
+  /** Bytes fetched but not yet delivered. */
   get bufferedBytes(): number {
     return this.#bufferedBytes
   }
 
-  /** Goes on at an offset (undefined: the start has to be looked up first) and drops the buffered batches. */
+  /** Moves to an offset and drops the buffered batches. Undefined means that the offset still has to be looked up. */
   seek(to: Offset | undefined): void {
     this.#position = to
     this.#fetchOffset = to
@@ -99,8 +99,8 @@ export class PartitionReader {
   }
 
   /**
-   * Takes a run of whole batches that was fetched at `fetchOffset`. Returns in words what is wrong with it,
-   * or undefined.
+   * Verifies and buffers batches that were fetched at `fetchOffset`. Returns a description of the problem if they are
+   * invalid.
    */
   take(run: Uint8Array): string | undefined {
     for (let at = 0; at < run.length;) {
@@ -113,10 +113,7 @@ export class PartitionReader {
     return undefined
   }
 
-  /**
-   * The batch with the next records to hand over. Passes over control batches, and over batches that
-   * compaction emptied.
-   */
+  /** Returns the batch with the next records to deliver. Skips control batches and batches emptied by compaction. */
   peek(): StoredBatch | undefined {
     for (;;) {
       const batch = this.#stored[this.#head]
@@ -127,7 +124,9 @@ export class PartitionReader {
     }
   }
 
-  /** The batches with the records of the next `offsetCountMax` offsets or a little more, at least one batch. */
+  /**
+   * Returns the batches that cover the next `offsetCountMax` offsets: at least one batch, unless nothing is buffered.
+   */
   ahead(offsetCountMax: number): readonly StoredBatch[] {
     const first = this.peek()
     if (first === undefined) return []
@@ -141,20 +140,20 @@ export class PartitionReader {
     return batches
   }
 
-  /** How many offsets are buffered from the position on, control records included. */
+  /** Number of buffered offsets from the position on, including control records. */
   bufferedOffsets(): number {
     if (this.peek() === undefined) return 0
     return (this.#fetchOffset ?? 0) - (this.#position ?? 0)
   }
 
-  /** Everything below `to` is handed over. */
+  /** Marks everything below `to` as delivered. */
   advance(to: Offset): void {
     assert(this.#position !== undefined && to >= this.#position, 'a position went back')
     this.#position = to
     for (;;) {
       const batch = this.#stored[this.#head]
       if (batch === undefined || batch.nextOffset > to) break
-      // Let go at once: an array that grew old keeps what it holds until the next full collection.
+      // Clear the slot now: an array in V8's old generation keeps its elements alive until the next full collection.
       this.#stored[this.#head] = undefined
       this.#head += 1
       this.#bufferedBytes -= batch.length
@@ -173,7 +172,7 @@ export class PartitionReader {
     if (wrong !== undefined) return wrong
     const expected = this.#fetchOffset ?? 0
     const next = nextOffset(run, at)
-    if (next <= expected) return undefined // before the fetch offset: a batch is sent whole
+    if (next <= expected) return undefined // the batch lies entirely before the fetch offset
     const base = baseOffset(run, at)
     const last = this.#stored.at(-1)
     if (last !== undefined && base < last.nextOffset) {

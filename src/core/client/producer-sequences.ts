@@ -1,33 +1,34 @@
 /**
- * How an idempotent producer numbers the records of one partition: id, epoch, and a sequence that
- * counts from 0 in each epoch. An epoch ends when the broker lacks a record that was numbered: what
- * follows starts anew under the next one (KIP-360), in this partition alone, since brokers compare
- * epochs partition by partition and nobody else has the id.
+ * Assigns an idempotent producer's ID, epoch and sequence numbers in one partition. Sequences start at 0 in each epoch.
+ * If a sequenced record is lost, the epoch is bumped and sequences restart (KIP-360). The bump is local to the
+ * partition, because brokers compare epochs per partition and no other producer has the ID.
  */
 import { producerEpochMax } from '../api/producer-ids.ts'
 import { type BatchHeader } from '../record/batch-header.ts'
 import { sequencePlus } from '../record/sequence.ts'
 
-/** The id that the partitions of one producer take, as soon as there is one. */
+/** The producer ID that all partitions of a producer adopt, once it has been allocated. */
 export interface SharedProducerId {
   producerId: number | undefined
-  /** The epoch that it begins with; 0 unless it writes in a transaction: each has the next. */
+  /** The epoch of the current transaction. Each transaction has a new one. Without transactions, epochs start at 0. */
   producerEpoch?: number
-  /** Id and epoch belong to a transaction: what cannot go on under them is not written at all. */
+  /**
+   * True if the ID and epoch belong to a transaction. Records that cannot be written under them are not written at all.
+   */
   isTransactional?: boolean
 }
 
-/** Place of a record in its epoch: how many records were numbered before it. Unlike a sequence it does not wrap. */
+/** Number of records that precede a record in its epoch. Unlike a sequence number, it does not wrap. */
 export type SequencePosition = number
 
-/** A batch's place in the producer's order. */
+/** A batch's position and producer fields. */
 export interface NumberedBatch {
   readonly position: SequencePosition
   readonly producer: NonNullable<BatchHeader['producer']>
   readonly isTransactional: boolean
 }
 
-/** Numbers one partition's batches. */
+/** Assigns sequence numbers to the batches of one partition. */
 export class ProducerSequences {
   readonly #shared: SharedProducerId
   #producerId: number | undefined
@@ -40,8 +41,7 @@ export class ProducerSequences {
   }
 
   /**
-   * Whether the broker has acknowledged something of this epoch: until then it may take a later batch for the
-   * first.
+   * Whether the broker has acknowledged a batch of this epoch. Until then, it could accept a later batch as the first.
    */
   get isKnown(): boolean {
     return this.#isKnown
@@ -52,12 +52,12 @@ export class ProducerSequences {
     this.#isKnown = true
   }
 
-  /** The broker may have forgotten the producer, and would take any batch for the next. */
+  /** The broker may have expired the producer's state, and would then accept any sequence number. */
   mayBeForgotten(): void {
     this.#isKnown = false
   }
 
-  /** Numbers the next batch; undefined while there is no id. */
+  /** Assigns sequence numbers to the next batch. Returns undefined while there is no producer ID. */
   number(recordCount: number): NumberedBatch | undefined {
     const { producerId, producerEpoch = this.#epoch } = this.#shared
     if (this.#producerId === undefined || producerEpoch !== this.#epoch) {
@@ -74,7 +74,10 @@ export class ProducerSequences {
     return numberedAt(position, { id, epoch: this.#epoch, isTransactional })
   }
 
-  /** Ends the epoch: the next batch is numbered from 0 again. */
+  /**
+   * Starts the next epoch, with sequences from 0. In a transaction, or once epochs are exhausted, drops the producer ID
+   * instead.
+   */
   startAnew(): void {
     this.#epoch += 1
     this.#next = 0
@@ -86,7 +89,7 @@ export class ProducerSequences {
   }
 }
 
-/** The batch that begins `recordCount` records after another of its epoch. */
+/** The sequencing of a batch that starts `recordCount` records after `before`, in the same epoch. */
 export function numberedAfter(before: NumberedBatch, recordCount: number): NumberedBatch {
   const { position, producer, isTransactional } = before
   return numberedAt(position + recordCount, { ...producer, isTransactional })

@@ -1,13 +1,15 @@
 /**
- * Decides what follows a failed try: another one, with or without fresh metadata before it, or the end. The
- * pause grows with the failures in a row; the random part of it is an argument.
+ * The SDK's retry backoff, and the error codes that call for a metadata refresh before a retry. The backoff is
+ * exponential, and its jitter is an argument.
  */
 import { type ErrorCode } from '../api/error-code.ts'
 
-/** Pauses between tries of the SDK. */
+/** Backoff between the SDK's attempts. */
 export const retryPauses = { initialMs: 50, maxMs: 1000 } as const
 
-/** Pause before the next try, after `failureCount` failures before this one; `chance` in [0, 1). */
+/**
+ * The delay before the next attempt, given `failureCount` earlier consecutive failures. `jitter` is random in [0, 1).
+ */
 export function retryPauseMs(failureCount: number, chance: number): number {
   const stepMs = Math.min(
     retryPauses.maxMs,
@@ -16,7 +18,7 @@ export function retryPauseMs(failureCount: number, chance: number): number {
   return stepMs / 2 + (chance * stepMs) / 2
 }
 
-/** Codes which say that the client's picture of the cluster is old. */
+/** Error codes that indicate stale metadata. */
 const staleCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_LEADER_OR_FOLLOWER',
   'LEADER_NOT_AVAILABLE',
@@ -30,7 +32,7 @@ const staleCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_READY',
 ])
 
-/** Whether the answer asks for fresh metadata before the next try. */
+/** Whether metadata should be refreshed before a retry after this error. */
 export function wantsMetadata(code: ErrorCode): boolean {
   return staleCodes.has(code)
 }
