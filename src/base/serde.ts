@@ -83,8 +83,11 @@ export function isRehearsed(serde: object): boolean {
 
 /** A key with its time window. The end is inclusive for session and sliding windows, and exclusive for all others. */
 export interface Windowed<K> {
+  /** The record key. */
   readonly key: K
+  /** Start of the window, in ms since the Unix epoch. */
   readonly startMs: number
+  /** End of the window, in ms since the Unix epoch. */
   readonly endMs: number
 }
 

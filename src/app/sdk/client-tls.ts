@@ -1,4 +1,4 @@
-/** The option `tls` of the SDK's client: how it encrypts its connections. */
+/** The `tls` option of the SDK client, and its conversion to the transport's TLS settings. */
 import type { CallerTls } from '../../edge/tls/caller.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
@@ -11,10 +11,11 @@ import { type Telemetry } from '../../engine/ports/telemetry.ts'
 export interface TlsOptions {
   /** Trusted CA certificates. Default: the CAs that Node.js trusts. */
   readonly ca?: string | Uint8Array
-  /** Client certificate, for brokers that request one (`ssl.client.auth`). Requires `key`. */
+  /** Client certificate, for brokers that request one (`ssl.client.auth`). Requires `key`. Default: none. */
   readonly cert?: string | Uint8Array
+  /** Private key of the client certificate. Default: none. */
   readonly key?: string | Uint8Array
-  /** Passphrase of the private key. */
+  /** Passphrase of the private key. Default: none. */
   readonly passphrase?: string
   /** Host name that broker certificates must match. Default: the host being connected to. */
   readonly serverName?: string

@@ -1,6 +1,6 @@
 /**
- * The client of the SDK on this host: gRPC, the host's clock and its codecs. `engine/client` has all of its
- * behaviour. Here it only gets its ports, so that it starts quickly and the simulator can run the rest.
+ * The public `Client` class. It wires the host's ports (gRPC, clock, compression codecs) into `ClusterClient`. All
+ * behavior lives in `engine/client`, so that the simulator runs the same code.
  */
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { asyncCallOrigins } from '../../edge/system/async-call-origins.ts'
@@ -196,7 +196,7 @@ function hostPorts(
   }
 }
 
-/** Plain JavaScript may hand over anything. */
+/** Validates the `sasl` option, since untyped callers may pass anything. */
 function checkedLogin({
   username,
   password,
@@ -212,11 +212,11 @@ function checkedLogin({
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
-/** Threads of stream processing begin there; the build compiles it beside this file. */
+/** Entry point of the Streams worker threads. The build compiles it along with this file. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const threadProgram = new URL(`../streams/thread.${extension}`, import.meta.url).href
 
-/** Loads LevelDB only for programs that keep state. */
+/** Loads LevelDB only when a program opens a state store. */
 const lazyStores: KeyValueStores = {
   open: async (path, how) => {
     const { levelStores } = await import('../../edge/leveldb/level-stores.ts')
@@ -225,8 +225,8 @@ const lazyStores: KeyValueStores = {
 }
 
 /**
- * Without a logger, a program would not learn why it waits. Node prints warnings on stderr, unless it is told
- * not to.
+ * Emits warnings as process warnings, so that a program without a logger still learns why it is waiting. Node.js prints
+ * them to stderr by default.
  */
 function warnProcess(
   level: LogLevel,

@@ -1,4 +1,4 @@
-/** The package entry `.`: all exports of the client SDK. */
+/** The package's main entry point: every public export of the client SDK. */
 export { Client, type Logger, type SdkClientOptions as ClientOptions } from './client.ts'
 export { type TlsOptions } from './client-tls.ts'
 export { type Admin } from '../../engine/client/admin.ts'

@@ -1,4 +1,4 @@
-/** Shows keys and values that were written by a registered schema as JSON, and writes JSON as such: for the command line and the console. */
+/** Converts keys and values between their schema registry encoding and JSON, for the CLI and the console. */
 import { RecentMap } from '../../base/recent-map.ts'
 import { type Effort } from '../../core/schema/bounds.ts'
 import { schemaIdAt } from '../../core/schema/framing.ts'
@@ -10,19 +10,22 @@ import { knownSchemas } from '../../engine/client/schemas/known-schemas.ts'
 /** A key or value as JSON. */
 export interface ReadableValue {
   readonly schemaId: number
-  /** JSON on one line. A long keeps all its digits, which `JSON.parse` would round. */
+  /** Single-line JSON. Longs keep all their digits, which `JSON.parse` would round. */
   readonly json: string
-  /** For Protobuf, unless it is the first message of its file. */
+  /** The Protobuf message name. Absent for the first message of the file. */
   readonly message?: string
 }
 
 const askMs = 5000
-/** Ids without a schema after which no more are asked for: the topic has other bytes that begin with 0, such as counts. */
+/**
+ * Lookups stop after this many unknown IDs: the topic then holds other data that starts with a zero byte, such as
+ * counters.
+ */
 const missCountMax = 20
 
 export class ReadableRecords {
   readonly #cluster: ClusterView
-  /** By id, the translation or why there is none. */
+  /** The converter for each schema ID, or the reason why there is none. */
   readonly #known = new RecentMap<number, RecordJson | string>(1000)
   #missCount = 0
   #failure: SluiceError | undefined
@@ -31,12 +34,12 @@ export class ReadableRecords {
     this.#cluster = client.connection()
   }
 
-  /** Why the registry gave no answer; from then on nothing more is asked. */
+  /** The error of a failed registry lookup. Once it is set, no further lookups are made. */
   get failure(): SluiceError | undefined {
     return this.#failure
   }
 
-  /** Undefined for bytes that no schema of the registry reads, or that take more than `effort`. Never rejects. */
+  /** Returns undefined if no registered schema can decode the bytes, or if decoding exceeds `effort`. Never rejects. */
   async read(bytes: Uint8Array | undefined, effort?: Effort): Promise<ReadableValue | undefined> {
     const id = this.#lacking(bytes)
     try {
@@ -47,12 +50,12 @@ export class ReadableRecords {
     return this.readKnown(bytes, effort)
   }
 
-  /** Whether `read` would ask the registry. */
+  /** Whether `read` would query the registry. */
   lacks(bytes: Uint8Array | undefined): boolean {
     return this.#lacking(bytes) !== undefined
   }
 
-  /** As `read`, without asking. */
+  /** Like `read`, but uses only cached schemas. */
   readKnown(bytes: Uint8Array | undefined, effort?: Effort): ReadableValue | undefined {
     const schemaId = bytes && schemaIdAt(bytes)
     if (bytes === undefined || schemaId === undefined) return undefined
@@ -62,11 +65,11 @@ export class ReadableRecords {
         ? { schemaId, ...translation.read(bytes, effort) }
         : undefined
     } catch {
-      return undefined // the bytes only begin like a record of that schema
+      return undefined // the bytes only happen to start with a schema ID
     }
   }
 
-  /** The bytes of a value. Rejects with `INVALID_RECORD`, which names the field, or with the registry's error. */
+  /** Serializes a value. Rejects with `INVALID_RECORD`, which names the invalid field, or with the registry's error. */
   async write({ schemaId, json, message }: ReadableValue): Promise<Uint8Array> {
     const translation = this.#known.get(schemaId) ?? (await this.#translation(schemaId))
     if (typeof translation === 'string') throw new SluiceError('INVALID_RECORD', translation)

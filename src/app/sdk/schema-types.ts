@@ -1,4 +1,7 @@
-/** The TypeScript type of the values of a schema that is written as a literal, or `as const`. Any other schema gives `unknown`. */
+/**
+ * Infers the TypeScript value type from an Avro or JSON schema that is written as a literal or `as const`. Any other
+ * schema yields `unknown`.
+ */
 
 /** The value type of an Avro schema. `Long` is the type used for Avro longs. */
 export type AvroValue<S, Long = number> = unknown extends S
@@ -56,7 +59,7 @@ interface AvroScalars<Long> {
   fixed: Uint8Array
 }
 
-/** All types with a name within a schema. */
+/** All named types defined within a schema. */
 type Definitions<S> = S extends readonly (infer Branch)[]
   ? Definitions<Branch>
   : S extends { readonly fields: readonly { readonly type: infer Field }[] }
@@ -103,7 +106,10 @@ interface Field {
   readonly type: unknown
 }
 
-/** Where two branches have values of one kind, each value is wrapped in an object with its branch's name: `{ int: 5 }`. */
+/**
+ * If two branches map to the same JavaScript type, each value is wrapped in an object keyed by its branch name:
+ * `{ int: 5 }`.
+ */
 type Union<S extends readonly unknown[], All, Long> =
   IsAmbiguous<S, All, never> extends true
     ? | { [branch: string]: Avro<Exclude<S[number], 'null'>, All, Long> }

@@ -209,7 +209,9 @@ export type ErrorCode = keyof typeof facts
 
 /** The error for one item of a request. */
 export interface ItemError {
+  /** Identifies the error. Match on this, not on the message. */
   readonly code: ErrorCode
+  /** Human-readable description. */
   readonly message: string
 }
 

@@ -13,7 +13,9 @@ import { batchHeaderBytes, stampBatch, writeBatchHeader, type BatchHeader } from
 
 /** A header of a record: a name and, unless absent, its bytes. Names may repeat; order is kept. */
 export interface RecordHeader {
+  /** Name of the header. A record may have several headers with the same name. */
   readonly name: string
+  /** Value of the header, or undefined if it is null. */
   readonly value: Uint8Array | undefined
 }
 

@@ -5,7 +5,9 @@ export type AddedHeaders = Record<string, string | Uint8Array>
 
 /** Diagnostics message for a record being sent, as passed to the producer. */
 export interface SendMessage {
+  /** Name of the topic. */
   readonly topic: string
+  /** The record as passed to `send`, before serialization. */
   readonly record: object
   /** Add headers here, such as `traceparent`. The record's own headers are not overwritten. */
   readonly headers: AddedHeaders
@@ -13,7 +15,9 @@ export interface SendMessage {
 
 /** Diagnostics message for a record being processed by a `consumer.run` handler. */
 export interface HandleMessage {
+  /** ID of the consumer group or share group. */
   readonly group: string
+  /** The record as passed to the handler. */
   readonly record: object
 }
 
