@@ -1,4 +1,4 @@
-/** The arguments and results of `client.admin`, and the texts of the configs among them. */
+/** The argument and result types of `client.admin`, and the conversion of arguments to request fields. */
 import { type Offset, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type ElectLeadersRequest } from '../../core/api/cluster-admin.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
@@ -10,11 +10,13 @@ import { type CallOptions } from './records.ts'
 
 /** Options for creating a topic. Omitted counts use the cluster's defaults. */
 export interface NewTopicOptions extends CallOptions {
+  /** Number of partitions. Default: the cluster's `num.partitions`. */
   readonly partitions?: number
+  /** Number of replicas of each partition. Default: the cluster's `default.replication.factor`. */
   readonly replicationFactor?: number
-  /** Topic configuration with Kafka's keys, such as `retention.ms`. `flush` is `ack` or `interval`. */
+  /** Topic configuration with Kafka's keys, such as `retention.ms`. `flush` is `ack` or `interval`. Default: none. */
   readonly config?: Readonly<Record<string, string>>
-  /** Replicas of partition 0, 1, …, instead of the two counts. The first of each is the preferred leader. */
+  /** Broker IDs for partition 0, 1, …, instead of the two counts. The first of each is the preferred leader. */
   readonly assignments?: readonly (readonly number[])[]
   /** Succeeds if the topic already exists, whatever its settings. Default false. */
   readonly ifNotExists?: boolean
@@ -24,7 +26,9 @@ export interface NewTopicOptions extends CallOptions {
 
 /** The result of `createTopic`. */
 export interface CreatedTopic {
+  /** Name of the topic. */
   readonly name: string
+  /** ID of the new topic. Undefined if the topic already existed. */
   readonly id: TopicId | undefined
   /** False if `ifNotExists` was set and the topic already existed. */
   readonly isNew: boolean
@@ -32,23 +36,31 @@ export interface CreatedTopic {
 
 /** An entry in the result of `listTopics`. */
 export interface TopicSummary {
+  /** Name of the topic. */
   readonly name: string
+  /** ID of the topic. Undefined if the broker did not report one. */
   readonly id: TopicId | undefined
+  /** Number of partitions. */
   readonly partitionCount: number
+  /** Number of replicas of partition 0. */
   readonly replicationFactor: number
 }
 
 /** A partition with its end offset, which is undefined while the partition has no leader. */
 export interface PartitionDetail extends PartitionDescription {
+  /** The offset after the last committed record. Undefined if no leader responded. */
   readonly highWatermark: Offset | undefined
 }
 
 /** The result of `describeTopic`. */
 export interface TopicDetail {
+  /** Name of the topic. */
   readonly name: string
+  /** ID of the topic. A recreated topic has a new ID. */
   readonly id: TopicId
   /** Topic-level configuration overrides, without defaults. */
   readonly config: Readonly<Record<string, string>>
+  /** The partitions, ordered by index. */
   readonly partitions: readonly PartitionDetail[]
 }
 
@@ -66,9 +78,11 @@ export interface ListOffsetsOptions extends CallOptions {
   readonly isolation?: Isolation
 }
 
-/** The result of an offset lookup in one partition. The offset is undefined if no record is at or after the timestamp. */
+/** The result of an offset lookup in one partition. */
 export interface PartitionOffset {
+  /** Index of the partition. */
   readonly partition: PartitionIndex
+  /** The offset found. Undefined if no record is at or after the timestamp. */
   readonly offset: Offset | undefined
   /** For a lookup by time, the timestamp of the record at that offset, in ms since the Unix epoch. */
   readonly timestampMs: number | undefined
@@ -76,6 +90,7 @@ export interface PartitionOffset {
 
 /** The records to delete from the start of one partition. */
 export interface RecordDeletion {
+  /** Index of the partition. */
   readonly partition: number
   /** Deletes records below this offset. `end`: all records visible to consumers when the leader receives the request. */
   readonly before: number | 'end'
@@ -83,6 +98,7 @@ export interface RecordDeletion {
 
 /** A partition whose records were deleted. */
 export interface DeletedPartition {
+  /** Index of the partition. */
   readonly partition: PartitionIndex
   /** No in-sync replica has records below this offset. It may be higher than the requested offset. */
   readonly lowWatermark: Offset
@@ -90,13 +106,19 @@ export interface DeletedPartition {
 
 /** The kind of election that `admin.electLeaders` requests. */
 export interface ElectLeadersOptions {
-  /** Elects the online replica with the most complete log of each partition without a leader. May lose acknowledged records. */
+  /**
+   * Elects the online replica with the most complete log of each partition without a leader. May lose acknowledged
+   * records. Default false.
+   */
   readonly unclean?: boolean
-  /** With `unclean`: elects even an empty replica on a replaced disk while other replicas are offline, which erases their logs. */
+  /**
+   * With `unclean`: elects even an empty replica on a replaced disk while other replicas are offline, which erases
+   * their logs. Default false.
+   */
   readonly force?: boolean
 }
 
-/** The request for an election. */
+/** Validates the options of `electLeaders` and builds its request. */
 export function electionOf(
   partitions: ElectLeadersRequest['partitions'],
   options: ElectLeadersOptions,
@@ -114,12 +136,15 @@ export function electionOf(
 
 /** The result of a leader election for one partition. */
 export interface ElectedPartition {
+  /** Name of the topic. */
   readonly topic: string
+  /** Index of the partition. */
   readonly partition: PartitionIndex
+  /** Absent if a leader was elected. `ELECTION_NOT_NEEDED` means that nothing had to change. */
   readonly error?: ItemError
 }
 
-/** The changes of a config as requests have them. `null` from JSON removes a value, as undefined does. */
+/** Converts config changes to their request form. Like undefined, `null` (from JSON) removes a value. */
 export function configChanges(
   changes: Readonly<Record<string, unknown>>,
 ): readonly { readonly key: string; readonly value?: string }[] {
@@ -129,7 +154,9 @@ export function configChanges(
   })
 }
 
-/** The values of a config as texts; undefined ones are left out. Plain JavaScript writes numbers and truth values without quotes, and lists. */
+/**
+ * Converts config values to strings and omits undefined ones. Untyped callers also pass numbers, booleans and arrays.
+ */
 export function configTexts(
   config: Readonly<Record<string, unknown>>,
 ): Readonly<Record<string, string>> {

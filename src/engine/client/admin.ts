@@ -1,7 +1,7 @@
 /**
- * Administration: topics, configs, offsets, the cluster and its quorum. A request may go to any
- * broker, which forwards it to the active controller. What was refused for a passing reason is tried
- * again until the call's time is over. So is a change whose answer was lost, but for deletions (`outcome`).
+ * The admin client: topics, configuration, offsets, the cluster and its metadata quorum. Requests go to any broker,
+ * which forwards them to the active controller if necessary. Retriable errors are retried until the call's deadline. A
+ * change whose response was lost is retried too, except for deletions (see `SluiceError.outcome`).
  */
 import { directoryId as directoryIdOf, isUuid, type Offset } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -240,7 +240,8 @@ export class Admin {
     options: CallOptions & { readonly topics?: 'all' | 'none' } = {},
   ): Promise<MetadataResponse> {
     const answer = await this.#ask('metadata', { topics: options.topics ?? 'none' }, options)
-    // The cache learns the brokers, so that the next call can reach new ones. Even a broker that is cut off answers.
+    // Caches the brokers so that the next call can reach new ones. Even a broker that is partitioned from the cluster
+    // responds.
     this.#cluster.cache.learn({ ...answer, topics: [] })
     return answer
   }
@@ -255,7 +256,7 @@ export class Admin {
     await asked.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
   }
 
-  /** Describes a broker's log directories and the logs in them. */
+  /** Describes a broker's log directories and their logs, of all topics or only of `topics`. */
   async describeLogDirs(
     broker: number,
     options: CallOptions & { readonly topics?: readonly NamedTopic[] } = {},
@@ -381,7 +382,10 @@ export class Admin {
     })
   }
 
-  /** Checks all ends first: each leader checks only its own partitions, and would delete from them while another refuses. */
+  /**
+   * Checks all end offsets first. Each leader checks only its own partitions, so one could delete records while another
+   * rejects the request.
+   */
   async #checkEnds(
     name: string,
     deletions: readonly RecordDeletion[],
@@ -463,14 +467,14 @@ export class Admin {
     }
   }
 
-  /** The deadline of a call that begins now; throws `CLOSED` when the client is closed. */
+  /** The deadline of a call that starts now. Throws `CLOSED` if the client is closed. */
   #deadline(options: CallOptions): Deadline {
     if (this.#cluster.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
   }
 }
 
-/** A caller that may see a topic, but not its config, sees the rest. */
+/** A caller that may describe a topic but not its configuration still gets the rest of the description. */
 function noneWithoutRight(cause: unknown): readonly ConfigEntry[] {
   if (cause instanceof SluiceError && cause.code === 'TOPIC_AUTHORIZATION_FAILED') return []
   throw cause

@@ -1,7 +1,7 @@
 /**
- * Asks the cluster what any broker answers or passes on, or what one certain broker answers, such as a
- * coordinator. What was refused for a passing reason is asked again until the deadline. So is a change whose answer
- * was lost, where a second try does no harm (`isRepeatable`); else the error says that it may have happened (`outcome`).
+ * Sends a request that any broker can handle or forward, or one that is meant for a specific broker. Retriable errors
+ * are retried until the deadline. A change whose response was lost is retried only if it is idempotent
+ * (`isRepeatable`). Otherwise the call fails with an `unknown` outcome.
  */
 import { type TopicDescription } from '../../core/api/metadata.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -17,22 +17,22 @@ import { SluiceError, sluiceErrorOf } from './errors.ts'
 import { unsureAnswer, unsureError } from './lost-answer.ts'
 import { checkDeadline, leftMs, timedOut, type Deadline } from './waiting.ts'
 
-/** A read that is not answered for so long is asked of another broker. */
+/** Timeout of one attempt of a read, after which another broker is tried. */
 const readAttemptMs = 10_000
 
-/** Until when to ask, and which broker. */
+/** The deadline and target of a request. */
 export interface AskOptions {
   readonly deadline: Deadline
   /**
-   * Id of the only broker that can answer. A function is called again before each try: a coordinator moves.
-   * Absent: any broker.
+   * ID of the only broker that can handle the request. Default: any broker. A function is called before each attempt,
+   * since a coordinator can move.
    */
   readonly to?: number | (() => Promise<number>)
-  /** Whether a second try of this request does no harm. Default: as the operation's row says. */
+  /** Whether the request is safe to retry after a lost response. Default: as declared for the API. */
   readonly isRepeatable?: boolean
 }
 
-/** Asks one broker after the other, or only the broker `to`, until one answers. Rejects with `SluiceError`. */
+/** Tries one broker after another, or only the broker `to`, until one responds. Rejects with `SluiceError`. */
 export async function askAnyBroker<A extends AnyBrokerApi>(
   cluster: ClusterView,
   api: A,
@@ -78,11 +78,11 @@ async function askInTurn<A extends AnyBrokerApi>(
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
       if (isLost && error.outcome === 'unknown' && isRepeatable) tries.wasAnswerLost = true
       else if (error.outcome === 'unknown' || !error.isRetriable) throw error
-      // A broker's own error says more than that another is away, and that more than an answer that did not come.
+      // Keeps the most informative error: a broker's error response says more than an unreachable broker or a timeout.
       const isSilence = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'
       if (last === undefined || !isSilence) last = error
       cluster.waits.failed({ what, why: error, sinceMs })
-      // With so little time left another broker could only lose the answer that is known.
+      // With this little time left, another attempt would most likely just time out.
       if (deadline.signal?.aborted === true || leftMs(clock, deadline) <= tooLateMs) break
     }
     const pauseMs = backoff.nextMs()
@@ -94,7 +94,7 @@ async function askInTurn<A extends AnyBrokerApi>(
   }
 }
 
-/** The topic of a name; undefined when there is none. Asking does not have it made. */
+/** Describes a topic without auto-creating it. Returns undefined if it does not exist. */
 export async function existingTopic(
   cluster: ClusterView,
   name: string,
@@ -127,7 +127,7 @@ async function askOne<A extends AnyBrokerApi>(
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
     const error = faultError(cluster, api, cause)
-    // A read that got no answer may be asked again of another broker.
+    // A read has no side effects, so it can be retried on another broker when it gets no response.
     const mayRepeat = isRead && cause.code !== 'cancelled' && faultOutcome(cause) === 'unknown'
     if (!mayRepeat) return { ok: false, error }
     const { code, message } = error
@@ -139,8 +139,8 @@ async function askOne<A extends AnyBrokerApi>(
 }
 
 /**
- * A broker looks for the controller until 100 ms before the deadline, so on a busy machine its refusal comes too late. The
- * time-out then names the missing controller itself.
+ * A broker waits for a controller until 100 ms before the deadline, so on a busy host its error response can arrive too
+ * late. The timeout error therefore mentions the missing controller itself.
  */
 function faultError({ cache }: ClusterView, api: AnyBrokerApi, cause: TransportFault): SluiceError {
   const what = `the request ${api}`

@@ -1,7 +1,7 @@
 /**
- * Asks all live brokers the same, since each knows only the groups or transactions that it coordinates. When
- * a broker dies, others soon coordinate what it did: then all are asked again, and the answer is complete.
- * If no other broker can take its place, it counts as one that gives no answer.
+ * Sends a list request to every live broker, since each knows only the groups or transactions that it coordinates. When
+ * a broker fails, other brokers soon take over its coordinator partitions, so the whole round is retried to get a
+ * complete list. A failed broker that no other can replace is reported as unresponsive.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -14,16 +14,18 @@ import { errorOfRefusal, type SluiceError, sluiceErrorOf } from './errors.ts'
 import { type CallOptions } from './records.ts'
 import { type Deadline, leftMs } from './waiting.ts'
 
-/** After this time, in ms, a list is given without the brokers that did not answer. */
+/** After this time, the listing stops waiting for unresponsive brokers. */
 const patienceMs = 5000
-/** A broker that takes longer than this for one answer is asked again, in ms. */
+/** Timeout of one request to one broker. */
 const attemptMs = 2000
 const pauseMs = 200
 const askedAtOnceMax = 8
 
 /** A registered broker that did not respond, or that is down with no other broker able to take over. */
 export interface SilentBroker {
+  /** Node ID of the broker. */
   readonly id: number
+  /** Why its entries are missing. */
   readonly error: SluiceError
 }
 
@@ -36,10 +38,10 @@ export interface ListOptions extends CallOptions {
   readonly onSilentBroker?: (broker: SilentBroker) => void
 }
 
-/** Operations that each broker answers for what it coordinates. */
+/** APIs that each broker serves for the groups or transactions that it coordinates. */
 type ListApi = 'list-groups' | 'list-transactions'
 
-/** The answers of all live brokers, or of those that answer. */
+/** Returns the responses of all live brokers or, with `onSilentBroker`, of those that respond. */
 export async function askEveryBroker<A extends ListApi>(
   cluster: ClusterView,
   api: A,
@@ -75,7 +77,10 @@ export async function askEveryBroker<A extends ListApi>(
   }
 }
 
-/** The brokers that the answers name as awaited: a partition of theirs has no leader, so nobody lists what it keeps. */
+/**
+ * The brokers that the responses report as awaited. A coordinator partition on such a broker has no leader, so no
+ * response includes its entries.
+ */
 function awaitedIn(
   api: ListApi,
   answers: readonly Apis[ListApi]['response'][],

@@ -1,6 +1,6 @@
 /**
- * Asks the leaders of some partitions something: one try with one request a leader, or again until all have
- * answered.
+ * Sends per-partition queries to the partition leaders, in one request per leader. `requestLeaders` makes a single
+ * attempt, and `retryUntilDone` adds retries.
  */
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import {
@@ -18,30 +18,30 @@ import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { type Deadline } from './waiting.ts'
 
-/** A question about one partition. */
+/** A query about one partition. */
 export interface Inquiry {
   readonly topic: string
   readonly partition: number
 }
 
-/** A partition as requests name it. */
+/** A partition as identified in requests. */
 export interface TopicIdPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-/** An inquiry with the partition's name in requests. */
+/** A query with its topic ID resolved. */
 export type Located<I> = I & { readonly place: TopicIdPartition }
 
-/** Sends the inquiries of one leader in one request. */
+/** Sends the queries for one leader in one request. */
 export type AskLeader<I, T> = (
   leader: NodeId,
   inquiries: readonly Located<I>[],
 ) => Promise<Outcome<readonly Outcome<T>[]>>
 
 /**
- * One answer an inquiry, in order. A fault after which it may have happened becomes `onFault`, but for a
- * cancellation. Rejects when cancelled.
+ * Returns one result per query, in order. A transport fault with an unknown outcome becomes the error `onFault`.
+ * Rejects if the request is cancelled.
  */
 export async function askLeaders<I extends Inquiry, T>(
   cluster: ClusterView,
@@ -74,7 +74,10 @@ export async function askLeaders<I extends Inquiry, T>(
   return answers
 }
 
-/** Asks again, with fresh metadata, about what was refused for a passing reason; rejects with another. */
+/**
+ * Retries, with fresh metadata, the queries that failed with a retriable error. Rejects on any other error, or at the
+ * deadline.
+ */
 export async function untilAnswered<I, T>(
   cluster: ClusterView,
   inquiries: readonly I[],

@@ -1,6 +1,6 @@
 /**
- * Keeps audit lines in a topic, as JSON, by a client that lives inside the node. Lines that find no room while the cluster
- * takes none are lost, and the log says how many.
+ * Writes a node's audit records to a topic as JSON, through a client embedded in the node. Records that overflow the
+ * buffer while the cluster accepts no writes are lost, and their count is logged.
  */
 import { utf8 } from '../../base/bytes.ts'
 import { producerDefaults } from '../../core/config/client-defaults.ts'
@@ -15,7 +15,7 @@ const bufferBytesMax = 4 * 1024 * 1024
 const closeMsMax = 1000
 const connectTimeoutMs = 10_000
 const requestTimeoutMs = 30_000
-/** The log tells of lost lines once in this time. */
+/** Minimum interval between log entries about lost audit records. */
 const reportMs = 60_000
 
 export function auditTopic(topic: string, ports: ClientPorts): OpenAudit {
@@ -69,7 +69,7 @@ class AuditTopic implements Audit {
       await this.#admin.createTopic(this.#topic, { partitions: 1 })
     } catch (cause) {
       if (cause instanceof SluiceError && cause.code === 'TOPIC_ALREADY_EXISTS') return
-      // The next line tries again.
+      // The next audit record retries the creation.
       this.#isThere = undefined
       throw cause
     }

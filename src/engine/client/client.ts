@@ -1,6 +1,6 @@
 /**
- * The client: one picture of a cluster, and the producers, consumers and admin that share it. It
- * knows the outside only through ports, so the simulator runs it as it is.
+ * The platform-independent client: one view of a cluster, shared by its producers, consumers and admin client. It
+ * performs I/O only through ports, so the simulator runs it unchanged.
  */
 import { parseAddresses } from '../../core/client/address.ts'
 import {
@@ -25,7 +25,7 @@ import { Queue } from './queue/queue.ts'
 import { type CallOptions, type ProducerOptions } from './records.ts'
 import { handleOf, topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
 
-/** Which cluster, and how the client introduces itself. */
+/** Connection options of a client. */
 export interface ClientOptions {
   /** Bootstrap brokers as `host:port`, comma-separated or in an array; IPv6 in brackets. Default `127.0.0.1:7092`. */
   readonly bootstrap?: string | readonly string[]
@@ -42,14 +42,14 @@ export interface ClientOptions {
   readonly requestTimeoutMs?: number
 }
 
-/** Something that a client has made, and closes with itself. */
+/** A producer, consumer or queue that the client created, and closes when it is closed itself. */
 interface Part {
   readonly isClosed: boolean
   readonly close: (options: CallOptions) => Promise<void>
   readonly isCalledByHandler?: () => boolean
 }
 
-/** The SDK over ports; the package's `Client` gives it the real ones. */
+/** The SDK on top of ports. The public `Client` supplies the host's implementations. */
 export class ClusterClient {
   readonly admin: Admin
   readonly #cluster: ClusterView
@@ -78,7 +78,7 @@ export class ClusterClient {
     return topic(name, serdes)
   }
 
-  /** A producer of its own memory and order. `INVALID_ARGUMENT` for options out of bounds. */
+  /** Creates a producer with its own buffer. Throws `INVALID_ARGUMENT` if an option is out of range. */
   producer(options: ProducerOptions = {}): Producer {
     this.#checkOpen()
     const { transactionalId, ...others } = options
@@ -96,7 +96,7 @@ export class ClusterClient {
     return this.#keep(new Producer(this.#cluster, { ...full, idempotent, ...more }))
   }
 
-  /** A consumer; it reads nothing until it is told what. With `group` it shares topics with others. */
+  /** Creates a consumer, which fetches nothing until it subscribes. With `group`, it joins that consumer group. */
   consumer(options: GroupConsumerOptions): GroupConsumer
   consumer(options?: ConsumerOptions): Consumer
   consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer
@@ -104,7 +104,7 @@ export class ClusterClient {
     this.#checkOpen()
     checkIsObject(options, "{ group: 'billing' }")
     if ('group' in options) {
-      const group: unknown = options.group // plain JavaScript may hand over anything
+      const group: unknown = options.group // untyped callers may pass anything
       if (typeof group !== 'string' || group === '') {
         const message = `group is ${group === '' ? 'empty' : String(group)}: a group needs a name`
         throw new SluiceError('INVALID_ARGUMENT', message)
@@ -124,22 +124,22 @@ export class ClusterClient {
     this.#checkOpen()
     checkQueue(options)
     const full = { ...withDefaults<QueueOptions>(queueDefaults, options), topic: handleOf(jobs) }
-    // The queue closes this producer itself: handlers that end while the client closes may still need it.
+    // The queue closes this producer itself, because handlers that finish while the client closes may still need it.
     const newProducer = (): Producer => new Producer(this.#cluster, producerDefaults)
     return this.#keep(new Queue(this.#cluster, full, newProducer))
   }
 
-  /** The cluster as all parts of this client see it: what stream processing runs on. */
+  /** The shared cluster view, on which Streams applications also run. */
   connection(): ClusterView {
     this.#checkOpen()
     return this.#cluster
   }
 
   /**
-   * Closes its producers (which send what is left) and consumers, then the connections. A second call waits
-   * as well. What is not acknowledged after `timeoutMs` (default: when nothing was acknowledged for 10 s), or
-   * when `signal` aborts, fails with `CLOSED`, and the first reason is what `close` rejects with. From inside a
-   * handler of `run` it returns at once, since the handler is waited for.
+   * Flushes and closes the producers, then closes the consumers and connections. A second call also waits. Records
+   * still unacknowledged after `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts fail
+   * with `CLOSED`, and `close` rejects with the first error. Inside a `run` handler it returns immediately, because
+   * closing waits for that handler.
    */
   async close(options: CallOptions = {}): Promise<void> {
     this.#isClosing = true
@@ -149,7 +149,7 @@ export class ClusterClient {
       await this.#closeAll(options)
       return
     }
-    // Outside of the handler each consumer waits for its own.
+    // Closes outside the handler's async context, so that each consumer waits for its handlers.
     origins
       .within(new Set(), async () => this.#closeAll(options))
       .catch((cause: unknown) => {
@@ -181,7 +181,7 @@ export class ClusterClient {
   }
 }
 
-/** The options with defaults where they are absent; `INVALID_ARGUMENT` for unknown ones and values out of bounds. */
+/** Applies defaults to absent options. Throws `INVALID_ARGUMENT` for an unknown option or an invalid value. */
 export function withDefaults<T extends object>(defaults: Required<T>, options: T): Required<T> {
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
   for (const [name, value] of given) {

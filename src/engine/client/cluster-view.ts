@@ -1,9 +1,9 @@
 /**
- * The cluster as one client sees it: channels by address, the metadata cache, and the one refresh
- * that runs at a time, whoever asks for it. Producers, consumers and the admin all go through here.
+ * A client's view of the cluster: its connections, its metadata cache and the metadata refresh. Producers, consumers
+ * and the admin client send all their requests through it.
  *
- * Invariants: one channel an address; one refresh at a time; a broker is called only at the address
- * that the newest metadata gives.
+ * Invariants: there is one channel per address and at most one refresh in flight. A broker is contacted only at its
+ * address in the newest metadata.
  */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -33,41 +33,44 @@ export type ClientPorts = Pick<
   Ports,
   'clock' | 'entropy' | 'transport' | 'compressor' | 'telemetry'
 > &
-  // Where stream processing keeps its state, threads for it, and hashes of passwords, on hosts that have them.
+  // State stores and worker threads for Streams, and password hashing. Present only on hosts that support them.
   Partial<Pick<Ports, 'stores' | 'threads' | 'passwords'>> & {
-    /** Absent: no call is known to come from a handler. */
+    /** Tracks whether a call comes from a handler. If absent, no call is treated as coming from one. */
     readonly origins?: CallOrigins
-    /** Absent: nobody is told about single records. */
+    /** Per-record tracing hooks. If absent, records are not traced. */
     readonly diagnostics?: Diagnostics
   }
 
-/** How long one broker may take to describe the cluster before another is asked, in ms. */
+/** Timeout of a metadata request to one broker, after which the next is tried. */
 const metadataTimeoutMs = 2000
 
-/** How long a client that uses topics goes without looking for new leaders and partitions, in ms. */
+/**
+ * Interval of the periodic metadata refresh, which discovers new leaders and partitions (Kafka's
+ * `metadata.max.age.ms`).
+ */
 const metadataAgeMsMax = 5000
 
-/** How long only another cluster may answer at our addresses, before the client gives its own up, in ms. */
+/** If only a different cluster responds at the known addresses for this long, the client considers its cluster lost. */
 const foreignMsMax = 3000
 const foreignPauseMs = 500
 
-/** Listeners of the quorum are no place for clients. */
+/** Clients never connect to the controller listener. */
 const controllerListener = 'CONTROLLER'
 
-/** A refusal that another try would meet again, such as that of a login: it has the same name and password. */
+/** Returns the error of a response that no retry can change, such as an authentication failure. */
 function finalRefusal(outcome: Outcome<unknown>): SluiceError | undefined {
   if (outcome.ok || isRetriable(outcome.code) || outcomeOf(outcome.code) === 'unknown')
     return undefined
   return errorOfRefusal(outcome)
 }
 
-/** Shared by everything that one client made. */
+/** Shared by everything that one client creates. */
 export class ClusterView {
   readonly ports: ClientPorts
   readonly cache = new MetadataCache()
-  /** Rung after each answer that was learned. */
+  /** Notified after each metadata update. */
   readonly learned = new Bell()
-  /** The reasons why parts of this client wait. */
+  /** Reports why this client's operations are waiting. */
   readonly waits: LongWaits
   readonly passedOver: PassedOver
   readonly #lifecycle: Lifecycle
@@ -76,12 +79,12 @@ export class ClusterView {
   readonly #connectTimeoutMs: number
   readonly #refusedTimeoutMs: number
   readonly #channels = new Map<string, Channel>()
-  /** Topics that somebody uses, with how many do. */
+  /** Reference counts of the topics in use. */
   readonly #interest = new Map<string, number>()
   #refreshing: { readonly topics: ReadonlySet<string>; readonly done: Promise<void> } | undefined
   #isRefreshWanted = false
   #isKeptFresh = false
-  /** Since when no broker answers at all. */
+  /** Since when no broker has responded. */
   #unreachableSinceMs: number | undefined
   #foreignSinceMs: number | undefined
   #isLookDue = false
@@ -107,8 +110,8 @@ export class ClusterView {
   }
 
   /**
-   * Set once the cluster is gone for good: another one answers at its addresses (it was made anew).
-   * Every request is refused with it from then on, which ends all parts of the client.
+   * Set once the cluster is permanently gone: it was recreated, and a different cluster responds at its addresses.
+   * Every later request fails with this error, which stops all producers and consumers of the client.
    */
   get lost(): SluiceError | undefined {
     return this.#lost
@@ -119,7 +122,7 @@ export class ClusterView {
     return this.#lifecycle.isClosing
   }
 
-  /** From now on refreshes ask for the topic as well. */
+  /** Includes the topic in metadata refreshes until `release` is called. */
   use(topic: string): void {
     if (!this.#isKeptFresh) {
       this.#isKeptFresh = true
@@ -140,8 +143,8 @@ export class ClusterView {
   }
 
   /**
-   * Resolves after an answer that was asked for no earlier than this call, about every topic in
-   * use. Rejects with `BROKER_UNREACHABLE` when nobody answers, and at the deadline.
+   * Resolves after a metadata request that was sent no earlier than this call and covers every topic in use. Rejects
+   * with `BROKER_UNREACHABLE` if no broker responds, and at the deadline.
    */
   async refresh(deadline: Deadline): Promise<void> {
     const what = 'reading the cluster’s metadata'
@@ -159,9 +162,8 @@ export class ClusterView {
   }
 
   /**
-   * As `refresh`, again and again with growing pauses until somebody answers or the deadline. A
-   * cluster that was never reached gets `connectTimeoutMs` at most, and `refusedTimeoutMs` while nobody listens
-   * at its addresses.
+   * Like `refresh`, but retries with backoff until a broker responds or the deadline passes. The initial connection is
+   * also limited to `connectTimeoutMs`, or to `refusedTimeoutMs` while connections are refused.
    */
   async refreshUntilReached(until: Deadline): Promise<void> {
     const { clock, entropy } = this.ports
@@ -186,7 +188,10 @@ export class ClusterView {
     }
   }
 
-  /** Asks for fresh metadata in the background; many calls become one. Failures wait for the next call. */
+  /**
+   * Refreshes metadata in the background. Concurrent calls are coalesced. A failure is only logged, and the next call
+   * retries.
+   */
   refreshSoon(): void {
     if (this.#isRefreshWanted) return
     this.#isRefreshWanted = true
@@ -201,7 +206,7 @@ export class ClusterView {
     })
   }
 
-  /** Sends a request to a broker by id. Rejects with `TransportFault`; an unknown broker counts as unreachable. */
+  /** Sends a request to a broker by ID. Rejects with `TransportFault`. An unknown broker counts as unreachable. */
   async request<A extends ApiName>(
     to: NodeId,
     api: A,
@@ -218,7 +223,7 @@ export class ClusterView {
     try {
       return await channel.request(api, request, options)
     } catch (cause) {
-      // Nobody was ever reached at the address that the metadata gives.
+      // If the advertised address has never been reachable, the error points to `advertised.listeners`.
       if (!(cause instanceof TransportFault) || channel.peer() !== undefined) throw cause
       if (cause.code === 'cancelled' || cause.code === 'closed') throw cause
       const place = `broker ${to} is advertised at ${keyOf(address)} and cannot be reached there`
@@ -227,7 +232,7 @@ export class ClusterView {
     }
   }
 
-  /** Addresses worth asking, live brokers first in random order, then the bootstrap list. */
+  /** The addresses to try: live brokers, starting at a random one, then the bootstrap list. */
   candidates(): readonly Address[] {
     const live = this.cache.brokers.filter((broker) => !broker.isFenced)
     const addresses = live.map(addressOf).filter((address) => address !== undefined)
@@ -237,7 +242,7 @@ export class ClusterView {
     return [...byKey.values()]
   }
 
-  /** Where a broker is reached, as last heard; `BROKER_NOT_AVAILABLE` when the cluster has none of that id. */
+  /** A broker's last known address. Throws `BROKER_NOT_AVAILABLE` if the cluster has no broker with this ID. */
   addressOfBroker(id: number): Address {
     const { brokers } = this.cache
     const broker = brokers.find((candidate) => candidate.id === id)
@@ -248,7 +253,7 @@ export class ClusterView {
     throw new SluiceError('BROKER_NOT_AVAILABLE', message, { isRetriable: false })
   }
 
-  /** Sends a request to an address, whoever listens there. */
+  /** Sends a request to an address, regardless of which broker listens there. */
   async requestAt<A extends ApiName>(
     address: Address,
     api: A,
@@ -259,7 +264,7 @@ export class ClusterView {
     return this.#channel(address).request(api, request, options)
   }
 
-  /** Ends every request and channel. A second call waits as well. */
+  /** Aborts all requests and closes all channels. A second call also waits. */
   async close(): Promise<void> {
     const work = this.#lifecycle.close()
     const channels = [...this.#channels.values()]
@@ -269,7 +274,7 @@ export class ClusterView {
     this.learned.ring()
   }
 
-  /** Refreshes regularly: partitions that were added show only in the metadata. */
+  /** Refreshes periodically, because added partitions show up only in the metadata. */
   async #keepFresh(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(backgroundOf(this.ports.clock), metadataAgeMsMax, signal)
@@ -338,15 +343,18 @@ export class ClusterView {
     throw why
   }
 
-  /** The reason of a wait that ends before anything has failed: a busy machine may take long for its first answer. */
+  /**
+   * The cause reported for a timeout that comes before any attempt has failed. A busy host may be slow to send its
+   * first response.
+   */
   #unanswered(): SluiceError {
     const places = this.candidates().map(keyOf).join(', ')
     return new SluiceError('BROKER_UNREACHABLE', `no response from ${places} yet`)
   }
 
   /**
-   * One broker's answer. A broker that refuses our Hello is asked again without it: it may tell of another
-   * cluster.
+   * Requests metadata from one broker. If it rejects the Hello, retries without the cluster ID, to find out whether the
+   * broker belongs to another cluster.
    */
   async #describe(
     address: Address,
@@ -367,7 +375,7 @@ export class ClusterView {
     }
   }
 
-  /** Takes an answer over; false when it is of another cluster. */
+  /** Applies a metadata response. Returns false if it is from another cluster. */
   #learn(answer: Apis['metadata']['response']): boolean {
     if (!this.cache.learn(answer)) return false
     this.#unreachableSinceMs = undefined
@@ -381,7 +389,10 @@ export class ClusterView {
     return new SluiceError('INCONSISTENT_CLUSTER_ID', message)
   }
 
-  /** An address may lead elsewhere for a moment while its broker is away; after a while the cluster is given up. */
+  /**
+   * An address may briefly lead to another cluster while its broker is down, so the cluster counts as lost only after
+   * `foreignMsMax`.
+   */
   #hearForeign(foreign: SluiceError): SluiceError {
     const nowMs = this.ports.clock.nowMs()
     this.#foreignSinceMs ??= nowMs
@@ -427,7 +438,7 @@ export class ClusterView {
   }
 }
 
-/** A broker names the listener first over which it was asked for the cluster. */
+/** A broker lists first the listener on which it received the metadata request. */
 function addressOf(broker: BrokerDescription): Address | undefined {
   const endpoint = broker.endpoints.find((candidate) => candidate.listener !== controllerListener)
   return endpoint === undefined ? undefined : { host: endpoint.host, port: endpoint.port }

@@ -1,6 +1,6 @@
 /**
- * The records and batches of records that a consumer hands over. Both are views of fetched memory; key,
- * value and headers materialise when they are touched, by the topic's serdes.
+ * The records and batches that a consumer delivers. Both are views of the fetch response. Keys, values and headers are
+ * decoded lazily, with the topic's serdes.
  */
 import { MalformedBytesError, SharedBytes, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
@@ -13,24 +13,24 @@ import { SluiceError } from './errors.ts'
 import { type Inspect, inspectSymbol, shownObject, shownText } from './shown-record.ts'
 import { type TopicHandle } from './topic-handle.ts'
 
-/** Where records come from: shared by all records of a batch. */
+/** The origin of a record, shared by all records of a batch. */
 export interface RecordSource<K, V> {
   readonly topic: TopicHandle<K, V>
   readonly partition: PartitionIndex
-  /** Set when a group reads: it goes on after what is done. */
+  /** Set for group consumers, which commit the records that are marked as done. */
   readonly owner?: RecordOwner | undefined
 }
 
-/** Is told what becomes of the records of a partition. */
+/** Tracks the delivery and completion of a partition's records. */
 export interface RecordOwner {
   readonly handedOver: (record: Offset) => void
-  /** A batch that begins at this offset was handed over. */
+  /** Called when the batch that starts at this offset is delivered. */
   readonly batchHandedOver: (start: Offset) => void
-  /** The records of that batch, at these offsets, are marked one by one. */
+  /** Switches that batch to per-record tracking. `offsets` yields its records. */
   readonly split: (batch: Offset, offsets: () => Iterable<Offset>) => void
-  /** The records from `from` to before `to` are done. */
+  /** Marks the records in [`from`, `to`) as done. */
   readonly done: (from: Offset, to: Offset) => void
-  /** Everything handed over before `to` is done: resolves with true once that is safe. */
+  /** Marks all delivered records below `to` as done. Resolves with true once their offset is committed. */
   readonly commit: (to: Offset) => Promise<boolean>
 }
 
@@ -48,6 +48,7 @@ async function commitWork(owner: RecordOwner | undefined, to: number): Promise<b
  * `structuredClone`.
  */
 export class ConsumedRecord<K, V> {
+  /** Offset of the record in its partition. */
   declare readonly offset: Offset
   /** Timestamp in ms since the Unix epoch: create time or log append time, depending on the topic. -1 if absent. */
   declare readonly timestampMs: number
@@ -56,7 +57,10 @@ export class ConsumedRecord<K, V> {
    * but not getters, distinguish records.
    */
   declare readonly fingerprint: number
-  /** Where it lies, in fields of its own: an object for them, or more of them, slows all reading down. */
+  /**
+   * The record's location is kept in as few flat fields as possible: a nested object, or more fields, slows down all
+   * consumption.
+   */
   readonly #source: RecordSource<K, V>
   readonly #bytes: SharedBytes
   readonly #keyAt: number
@@ -64,7 +68,7 @@ export class ConsumedRecord<K, V> {
   readonly #valueBytes: number
   readonly #recordEnd: number
 
-  /** Views the record at which the cursor stands. */
+  /** Creates a view of the record at the cursor. */
   constructor(source: RecordSource<K, V>, bytes: BatchBytes, cursor: RecordCursor) {
     this.offset = cursor.offset as Offset // decoder: the batch header was verified
     this.timestampMs = cursor.timestampMs
@@ -77,7 +81,7 @@ export class ConsumedRecord<K, V> {
     this.#recordEnd = cursor.recordEnd
   }
 
-  /** @internal The same record in memory of its own, without the rest of its batch. */
+  /** @internal Copies the record into a separate buffer, which does not retain its batch. */
   static copyOf<K, V>(record: ConsumedRecord<K, V>): ConsumedRecord<K, V> {
     const bytes = record.#bytes.part(record.#keyAt, record.#recordEnd - record.#keyAt).slice()
     const cursor = new RecordCursor()
@@ -186,7 +190,7 @@ export class ConsumedRecord<K, V> {
     return shownObject('ConsumedRecord', fields, { options, inspect })
   }
 
-  /** The value lies behind the key and its own length. */
+  /** The value follows the key and the value's length prefix. */
   #valueAt(): number {
     return afterVarint(this.#bytes.whole, this.#keyAt + Math.max(0, this.#keyBytes))
   }
@@ -207,27 +211,27 @@ function shownHeader(name: string, value: Uint8Array | undefined): string {
   return `${name}=${shownText(value) ?? `(${value.length} bytes)`}`
 }
 
-/** The memory of a batch's records. */
+/** The buffer that holds a batch's records. */
 interface BatchBytes {
   readonly shared: SharedBytes
   readonly fingerprint: number
 }
 
-/** Made of the partition's name and the batch's CRC, which covers all that its records say. */
+/** Combines the topic and partition with the batch's CRC, which covers the content of all its records. */
 function fingerprintOf<K, V>(source: RecordSource<K, V>, { bytes, at }: StoredBatch): number {
   return int32At(bytes, at + 17) ^ crc32c(utf8(`${source.topic.name}-${source.partition}`))
 }
 
-/** A stored batch, inflated if it was compressed. */
+/** A fetched batch, with its decompressed records if it was compressed. */
 export interface OpenedBatch {
   readonly stored: StoredBatch
   readonly plain: Uint8Array | undefined
 }
 
-/** Returns a record as it was read, in memory of its own, whatever a serde or a handler has done to the bytes that it got. */
+/** Returns a fresh copy of a record as it was fetched, even if a serde or handler has modified its bytes. */
 export type RecordAgain<K, V> = (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
 
-/** Keeps a copy of batches that no serde has seen yet: one copy for all their records costs less than one for each. */
+/** Backs up batches before any serde sees them. One copy per batch is cheaper than one per record. */
 export function spareOf<K, V>(
   source: RecordSource<K, V>,
   parts: readonly OpenedBatch[],
@@ -241,7 +245,7 @@ export function spareOf<K, V>(
 }
 
 function copyOfBatch({ stored, plain }: OpenedBatch): OpenedBatch {
-  // Not by `slice`: the native codecs return a `Buffer`, whose `slice` is a view.
+  // Avoids `slice`: the native codecs return a `Buffer`, whose `slice` does not copy.
   const bytes = new Uint8Array(stored.bytes.subarray(stored.at, stored.at + stored.length))
   return { stored: { ...stored, bytes, at: 0 }, plain: plain && new Uint8Array(plain) }
 }
@@ -274,7 +278,7 @@ export class RecordBatch<K, V> {
     this.nextOffset = range.to
   }
 
-  /** @internal As `spareOf`, for the records of `batch`. */
+  /** @internal Like `restorerOf`, for the records of `batch`. */
   static spareOf<K, V>(batch: RecordBatch<K, V>): RecordAgain<K, V> {
     return spareOf(batch.#source, batch.#parts)
   }
@@ -313,7 +317,10 @@ export class RecordBatch<K, V> {
     return new BatchIterator({ ...this.#source, owner }, this.#parts, range)
   }
 
-  /** Takes the marks of single records. Until the first of them, the batch is one piece of work, which costs less. */
+  /**
+   * Wraps the owner for per-record marks. Until the first such mark, the batch is tracked as one item, which is
+   * cheaper.
+   */
   #ownerOfEach(): RecordOwner | undefined {
     const { owner } = this.#source
     if (owner === undefined) return undefined
@@ -340,7 +347,7 @@ export class RecordBatch<K, V> {
   }
 }
 
-/** Steps through the records of some batches within a range of offsets. */
+/** Iterates over the records of several batches within an offset range. */
 export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
   readonly #source: RecordSource<K, V>
   readonly #parts: readonly OpenedBatch[]
@@ -383,7 +390,7 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
     }
   }
 
-  /** To the next record of this batch or of the batches after it. */
+  /** Advances the cursor to the next record, and opens the next batch if necessary. */
   #step(): boolean {
     while (!this.#cursor.next()) if (!this.#openNext()) return false
     return true

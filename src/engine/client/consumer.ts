@@ -1,9 +1,9 @@
 /**
- * The consumer: reads partitions that it was assigned, from where it was told, and hands their
- * records over one by one or in batches. Fetching goes on in the background within a bound.
+ * The standalone consumer, without a consumer group. It delivers the records of its partitions one by one or in
+ * batches, and prefetches in the background up to its buffer limit.
  *
- * Invariants: between seeks the offsets handed over of a partition strictly increase; `position` is
- * always the offset after the last record handed over; at most one iteration runs at a time.
+ * Invariants: between seeks, the delivered offsets of a partition strictly increase. `position` is always the offset
+ * after the last delivered record. At most one iteration runs at a time.
  */
 import { offset, partitionIndex, type Offset } from '../../base/id.ts'
 import { type ConsumedRecord, type RecordBatch } from './consumed-record.ts'
@@ -84,11 +84,13 @@ export interface BatchOptions extends SubscribeOptions {
 
 /** A partition of a topic, by name and index. */
 export interface TopicPartition {
+  /** Name of the topic. */
   readonly topic: string
+  /** Index of the partition, starting at 0. */
   readonly partition: number
 }
 
-/** The reading of one topic. */
+/** The consumer's state for one topic. */
 interface Subscription {
   readonly partitions: readonly number[] | undefined
   readonly readers: Map<number, PartitionReader>
@@ -112,11 +114,11 @@ export class Consumer {
   readonly #reading: Reading
   readonly #subscriptions = new Map<string, Subscription>()
   #isIterating = false
-  /** Partitions that are read from now on are paused from the first. */
+  /** If true, newly assigned partitions start paused. */
   #isPaused = false
 
   constructor(cluster: ClusterView, options: Required<ConsumerOptions>) {
-    questionOf(options.from) // an option that makes no sense is refused here
+    questionOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry)
@@ -144,7 +146,7 @@ export class Consumer {
     return new RecordIteration(handles, {
       begin: async () => {
         ends = await this.#begin(handles, options)
-        ending = eitherOf(left.signal, options.signal) // only what has begun is ended, and released
+        ending = eitherOf(left.signal, options.signal) // `end` is called, and releases this, only if `begin` succeeded
       },
       reading: this.#reading,
       next: async () =>
@@ -236,10 +238,10 @@ export class Consumer {
     await this.close()
   }
 
-  /** Subscribes; returns where the iteration has to end, if it has to. */
+  /** Subscribes to the topics. Returns the end offsets at which the iteration stops, if `until` is set. */
   async #begin<K, V>(handles: Handles<K, V>, options: SubscribeOptions): Promise<Ends | undefined> {
     refuseForeign(options)
-    const until: unknown = options.until // plain JavaScript may hand over anything
+    const until: unknown = options.until // untyped callers may pass anything
     if (until !== undefined && until !== 'end')
       throw new SluiceError('INVALID_ARGUMENT', "until can only be 'end'")
     if (this.#lifecycle.isClosing) throw new SluiceError('CLOSED', 'the consumer is closed')
@@ -256,7 +258,7 @@ export class Consumer {
     } catch (cause) {
       this.#isIterating = false
       const error = sluiceErrorOf(cause, 'subscribing')
-      // A `close` ends the loop before its first record as it does later.
+      // `close` ends the loop without an error, even before the first record.
       if (this.isClosed && isCutOff(error)) return undefined
       return this.#fail(error, handles)
     }
@@ -343,8 +345,8 @@ export class Consumer {
   }
 
   /**
-   * Also reads partitions that are added to a topic that is read whole: from their beginning, or records
-   * would be missed.
+   * Picks up partitions that are added to a fully subscribed topic. They are read from the beginning, so that no record
+   * is missed.
    */
   async #followMetadata(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
@@ -381,7 +383,7 @@ function checkPartitions(
   }
 }
 
-/** The start of each of these partitions, as a question. */
+/** The start position of each partition. */
 function startsOf(
   topic: string,
   partitions: readonly number[],
@@ -393,11 +395,11 @@ function startsOf(
   )
 }
 
-/** The place to begin as a question; `INVALID_ARGUMENT` for one that makes no sense. */
+/** Converts a start position to an offset or an offset lookup. Throws `INVALID_ARGUMENT` if it is invalid. */
 export function questionOf(from: StartFrom): StartQuestion {
   if (from === 'beginning' || from === 'earliest') return { type: 'earliest' }
   if (from === 'end' || from === 'latest') return { type: 'latest' }
-  // Plain JavaScript may hand over anything.
+  // Untyped callers may pass anything.
   const value: unknown = typeof from === 'number' ? from : Reflect.get(Object(from), 'timestampMs')
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
     const given: unknown = from

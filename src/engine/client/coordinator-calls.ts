@@ -1,7 +1,6 @@
 /**
- * Asks the coordinator of a group or a transactional id, whoever that is now. What failed for a passing
- * reason, or got no answer, is asked again until the deadline: every request here may be made twice without
- * harm.
+ * Finds the coordinator of a group or transactional ID, and sends requests to it. Retriable errors and lost responses
+ * are retried until the deadline, which is safe because all these requests are idempotent.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -22,40 +21,43 @@ import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkDeadline, leftMs, type Deadline } from './waiting.ts'
 
-/** A coordinator that does not answer for so long may be gone without a word: another one is looked for. */
+/** Timeout of one attempt. A coordinator that takes longer may have failed silently, so it is looked up again. */
 const attemptMs = 5000
 
 /** A group or a transactional id. */
 export interface Coordinated {
   readonly type: 'group' | 'transaction'
-  /** Name of the group, or the transactional id. */
+  /** The group ID or transactional ID. */
   readonly key: string
 }
 
-/** Operations that coordinators answer. */
+/** APIs that coordinators serve. */
 type CoordinatorApi =
   | AnsweredBy<'group-coordinator' | 'transaction-coordinator'>
   | 'init-producer-id'
   | 'explain'
 
-/** When a call ends. */
+/** The deadline and retry options of one call. */
 export interface Asking extends Deadline {
   /**
-   * True: the call also ends, with a retriable refusal, after a try that may have happened. The caller then asks
-   * anew, in other words. Default: false.
+   * If true, the call returns the retriable error of an attempt with an unknown outcome instead of retrying, so that
+   * the caller can send a different request. Default false.
    */
   readonly endsWhenUnsure?: boolean
-  /** Hears of each failed try at once, before the pause that follows it. */
+  /** Called after each failed attempt, before the backoff. */
   readonly tryFailed?: () => void
 }
 
-/** The line to one coordinator. */
+/** A client for the coordinator of one group or transactional ID. */
 export class CoordinatorCalls {
   readonly #of: Coordinated
   readonly #cluster: ClusterView
   #coordinator: NodeId | undefined
   #mayHaveHappened = false
-  /** When the calls began to fail: those that end unsure are made anew, and would be young for ever. */
+  /**
+   * When attempts began to fail. It spans calls, or a caller that uses `stopsOnUnknownOutcome` would never log a long
+   * wait.
+   */
   #failingSinceMs: number | undefined
 
   constructor(cluster: ClusterView, of: Coordinated) {
@@ -63,22 +65,28 @@ export class CoordinatorCalls {
     this.#of = of
   }
 
-  /** Name of the group, or the transactional id. */
+  /** The group ID or transactional ID. */
   get key(): string {
     return this.#of.key
   }
 
-  /** The caller asks again after a refusal, as it has since `sinceMs`: that is said after a while. */
+  /** Reports that the caller has been retrying after this error since `sinceMs`, so that a long wait is logged. */
   asksAgain(what: string, { code, message }: Refusal, sinceMs: number): void {
     this.#cluster.waits.failed({ what, why: new SluiceError(code, message), sinceMs })
   }
 
-  /** Whether a try of the last call was never answered: it may have happened, however the call ended. */
+  /**
+   * Whether any attempt of the last call had an unknown outcome. If so, the request may have been applied, whatever the
+   * call returned.
+   */
   mayHaveHappened(): boolean {
     return this.#mayHaveHappened
   }
 
-  /** The answer, or a refusal that will not pass by itself. Rejects with `SluiceError` at the deadline. */
+  /**
+   * Resolves with the response or a non-retriable error. At the deadline, resolves with the last retriable error, or
+   * rejects with `SluiceError`.
+   */
   async ask<A extends CoordinatorApi>(
     api: A,
     request: Apis[A]['request'],
@@ -100,7 +108,7 @@ export class CoordinatorCalls {
         this.#failingSinceMs = undefined
         return outcome
       }
-      const isGivenUp = deadline.signal?.aborted === true // which says nothing about the coordinator
+      const isGivenUp = deadline.signal?.aborted === true // a cancellation says nothing about the coordinator
       if (outcome.code !== 'COORDINATOR_LOAD_IN_PROGRESS' && !isGivenUp)
         this.#coordinator = undefined
       last = outcome
@@ -115,7 +123,7 @@ export class CoordinatorCalls {
     }
   }
 
-  /** The coordinator, or a refusal that will not pass by itself, such as for a missing right. */
+  /** Returns the coordinator's node ID, or a non-retriable error such as an authorization failure. */
   async #find(deadline: Deadline): Promise<NodeId | Refusal> {
     const { clock, entropy } = this.#cluster.ports
     const backoff = new Backoff(retryPauses, entropy)
@@ -141,7 +149,7 @@ export class CoordinatorCalls {
     }
   }
 
-  /** One try; `isUnsure` when it was not answered, or not clearly, and may have happened. */
+  /** Makes one attempt, and reports whether its outcome is unknown. */
   async #try<A extends CoordinatorApi>(
     coordinator: NodeId,
     api: A,
@@ -167,8 +175,8 @@ export class CoordinatorCalls {
 }
 
 /**
- * Some requests may name several groups or transactional ids, and are answered for each by itself. Here they
- * name one: if it was refused for a passing reason, so was the request.
+ * Some APIs take several groups or transactional IDs and return an error for each. This client sends only one, so a
+ * retriable error of that item counts as an error of the request.
  */
 function passingRefusalIn(answer: Apis[CoordinatorApi]['response']): Refusal | undefined {
   const items =

@@ -1,7 +1,7 @@
 /**
- * Lists dead letters by reason, puts them back and deletes them. A topic has two kinds: records for later that could
- * not be delivered to it, which the cluster keeps; and, if it is the dead-letter topic of a group or a Streams
- * application, its own records (`letter-topic.ts`). Every call takes both.
+ * Implements `admin.deadLetters`: lists, retries and deletes dead-letter records. Every call covers both kinds that a
+ * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, and its own
+ * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`).
  */
 import { type ScheduledEntry, scheduleIdOf } from '../../core/api/scheduled.ts'
 import { producerDefaults } from '../../core/config/client-defaults.ts'
@@ -23,6 +23,7 @@ export { type DeadLetterChoice } from './dead-letter-selection.ts'
 export interface DeadLetter {
   /** The `scheduleId` of a scheduled record (`2-1517`), or the partition and offset in a dead-letter topic (`0@17`). */
   readonly id: string
+  /** Why the record was dead-lettered. */
   readonly reason: string
   /** When the record was dead-lettered (in a dead-letter topic, its timestamp), in ms since the Unix epoch. */
   readonly atMs: number
@@ -30,8 +31,9 @@ export interface DeadLetter {
   readonly topic: string
   /** The group or application that dead-lettered it. Undefined for a scheduled record. */
   readonly group: string | undefined
-  /** The key and value are truncated to 1024 bytes. */
+  /** The serialized key, truncated to 1024 bytes. Undefined if it is null. */
   readonly key: Uint8Array | undefined
+  /** The serialized value, truncated to 1024 bytes. Undefined if it is null. */
   readonly value: Uint8Array | undefined
   /** Size of the untruncated value, in bytes. */
   readonly valueBytes: number
@@ -39,6 +41,7 @@ export interface DeadLetter {
 
 /** The dead-letter records of a topic. */
 export interface DeadLetterList {
+  /** Number of matching records, regardless of `countMax`. */
   readonly count: number
   /** Counts by reason, most frequent first. Reasons beyond the first 1000 are counted as `(other reasons)`. */
   readonly reasons: readonly { readonly reason: string; readonly count: number }[]
@@ -53,6 +56,7 @@ export interface DeadLetterList {
 
 /** The result of `retry`. */
 export interface RetriedLetters {
+  /** Number of records that were retried. */
   readonly count: number
   /**
    * Records not retried because the dead-letter topic holds only their original location: they were too large for it, or
@@ -75,7 +79,7 @@ type Selector = ReturnType<typeof selectorOf>
 const shownBytesMax = 1024
 const reasonCountMax = 1000
 const listedCountDefault = 100
-/** Letters are dealt with in pieces of so many, or so many bytes. */
+/** Dead-letter records are processed in pages of at most this many records or bytes. */
 const pieceCountMax = 1000
 const pieceBytesMax = 4 * 1024 * 1024
 
@@ -190,7 +194,7 @@ export class DeadLetterAdmin {
     }
   }
 
-  /** After a refused right, reads the letters again: only they say which other topics the call needs. */
+  /** After an authorization failure, rereads the records, because only they show which other topics the call needs. */
   async #withAllRights(
     cause: unknown,
     name: string,
@@ -201,11 +205,11 @@ export class DeadLetterAdmin {
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     const used = await LetterTopic.open(parts, name)
       .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of), topic.id)))
-      .catch(() => undefined) // the letters cannot be read, so only their own topic is known
+      .catch(() => undefined) // the records are unreadable, so only the dead-letter topic is known
     return withAllRights(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
 
-  /** Settles the letters that were written, also when others were not. */
+  /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */
   async #putBack(
     producer: Producer,
     { topic, letters }: { readonly topic: LetterTopic; readonly letters: readonly TopicLetter[] },

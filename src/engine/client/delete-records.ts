@@ -12,7 +12,7 @@ import { type Deadline, leftMs } from './waiting.ts'
 /** The share of the timeout in which a leader may wait for its replicas. The rest is left for its response. */
 const replicaWaitShare = 0.8
 
-/** The records to delete of one partition: those below an offset, or all that readers can see now. */
+/** The records to delete from one partition: those below an offset, or all that are currently visible to consumers. */
 interface Deletion extends Inquiry {
   readonly before: number | 'end'
 }
@@ -62,7 +62,7 @@ async function requestDeletions(
   const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
   const waitMsMax = Math.max(1, Math.floor(timeoutMs * replicaWaitShare))
   const outcomes = await askLeaders<Deletion, Offset>(cluster, deletions, {
-    // Nobody knows whether the leader did it.
+    // The leader may or may not have applied the deletion.
     onFault: 'UNKNOWN_OUTCOME',
     ask: async (leader, those) => {
       const partitions = those.map(({ place, before }) => ({

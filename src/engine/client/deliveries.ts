@@ -1,17 +1,20 @@
-/** Resolves the promises of `send`, a run of batches at a time. */
+/** Resolves the promises that `send` returned, for one run of batches at a time. */
 import { type PartitionIndex } from '../../base/id.ts'
 import { type PartitionProduced } from '../../core/api/produce.ts'
 import { type Run } from '../../core/client/partition-queue.ts'
 import { type SluiceError } from './errors.ts'
 import { type SendResult } from './records.ts'
 
-/** The two ends of the promise that a `send` waits for. */
+/** The resolve and reject functions of a `send` promise. */
 export interface Delivery {
   readonly resolve: (result: SendResult) => void
   readonly reject: (error: SluiceError) => void
 }
 
-/** Tells each record of a run that was taken where it lies; without an answer (`acks: 0`) its offset is -1. */
+/**
+ * Resolves each record of an acknowledged run with its partition and offset. Without a response (`acks: 0`), the offset
+ * is -1.
+ */
 export function resolveRun(run: Run<Delivery>, answer: PartitionProduced | undefined): void {
   const { partition } = run.queue
   const common = { partition, logAppendTimeMs: answer?.logAppendTimeMs }
@@ -29,7 +32,8 @@ function resolveBatch(
 ): void {
   const { partition, logAppendTimeMs } = common
   for (let index = 0; index < tokens.length; index++) {
-    // The broker's base offset was checked where it came in; the sum stays below the next batch's.
+    // The base offset was validated when the response was decoded, and the sum stays below the next batch's base
+    // offset.
     const offset = (baseOffset === undefined ? -1 : baseOffset + index) as SendResult['offset']
     const result =
       logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }

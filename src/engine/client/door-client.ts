@@ -1,6 +1,6 @@
 /**
- * The SDK's way to partition leaders behind the port `PartitionLeaders`: a node's plain door asks through it,
- * and is told refusals where the SDK throws.
+ * Implements the `PartitionLeaders` port with the SDK's metadata and routing. A node's Publish/Subscribe API uses it to
+ * reach partition leaders. Errors are returned as values, where the SDK would throw.
  */
 import { type Apis } from '../../core/api/apis.ts'
 import { outcomeOf, refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
@@ -21,7 +21,7 @@ import { leftMs, type Deadline } from './waiting.ts'
 
 const connectTimeoutMs = 10_000
 
-/** Opens the port `PartitionLeaders` over the ports of the host. */
+/** Creates the `PartitionLeaders` port from the host's ports. */
 export function partitionLeaders(ports: ClientPorts): OpenPartitionLeaders {
   return (listen) =>
     new DoorClient(
@@ -46,7 +46,8 @@ class DoorClient implements PartitionLeaders {
     const refusal = await this.#refusalToSee(name, context)
     if (refusal !== undefined) return refusal
     return this.#withTopic(name, async () => {
-      // Answered at once, where the SDK waits for a new topic: meanwhile the node would hold the caller's records.
+      // Unlike the SDK, this does not wait for a new topic to appear, because the node would hold the caller's records
+      // meanwhile.
       await this.#cluster.refreshUntilReached(deadlineOf(context))
       const { id, partitions, error } = this.#cluster.cache.topic(name) ?? { partitions: [] }
       if (id !== undefined) return { id, name, partitionCount: partitions.length }
@@ -55,7 +56,9 @@ class DoorClient implements PartitionLeaders {
     })
   }
 
-  /** The door asks about topics as the node itself, so what the caller may know of is asked first. */
+  /**
+   * This client fetches metadata as the node itself, so the caller's permission to describe the topic is checked first.
+   */
   async #refusalToSee(name: string, context: RequestContext): Promise<Refusal | undefined> {
     if (this.#listen.topicsSeenBy === undefined) return undefined
     const outcome = await this.#listen.handler.handle('metadata', { topics: [name] }, context)
@@ -88,7 +91,7 @@ class DoorClient implements PartitionLeaders {
             return outcome.ok ? { ok: true, value: [outcome] } : outcome
           },
         })
-        // A request that may have happened is not sent again.
+        // A request with an unknown outcome is not retried.
         const unknown = outcomes.find((each) => !each.ok && outcomeOf(each.code) === 'unknown')
         if (unknown?.ok === false) throw new SluiceError(unknown.code, unknown.message)
         return outcomes

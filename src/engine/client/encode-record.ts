@@ -1,4 +1,4 @@
-/** Turns a user's record into bytes, and finds the partition to which it goes. */
+/** Validates and serializes an application's record, and chooses its partition. */
 import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
 import { partitionOfKey } from '../../core/client/murmur2.ts'
 import { type RecordInput } from '../../core/client/partition-queue.ts'
@@ -15,8 +15,8 @@ type HeaderPair = readonly [string, string | Uint8Array | undefined]
 const noHeaders: readonly RecordHeader[] = []
 
 /**
- * The record's bytes. `wallMs` is its time when it has none of its own; `added` are headers for names that it
- * does not have.
+ * Serializes a record. `wallMs` is the default timestamp. Headers in `added` are appended unless the record already has
+ * one with the same name.
  */
 export function encodeRecord<K, V>(
   topic: TopicHandle<K, V>,
@@ -24,11 +24,11 @@ export function encodeRecord<K, V>(
   wallMs: number,
   added?: HeadersInput,
 ): RecordInput {
-  const given: unknown = record // plain JavaScript may hand over anything
+  const given: unknown = record // untyped callers may pass anything
   if (typeof given !== 'object' || given === null)
     throw new SluiceError('INVALID_ARGUMENT', 'a record must be an object: { key, value, … }')
   const { key, value, headers, timestampMs } = record
-  // A misspelt field would send a null, which deletes the key of a compacted topic.
+  // A misspelled `value` field would otherwise send a tombstone, which deletes the key in a compacted topic.
   if (value === undefined && !('value' in given))
     throw new SluiceError(
       'INVALID_ARGUMENT',
@@ -40,14 +40,14 @@ export function encodeRecord<K, V>(
       `timestampMs must be a non-negative integer in ms, not ${timestampMs}`,
     )
   }
-  // `null` from plain JavaScript is no key either: as JSON it would be the text null.
+  // `null` from untyped callers also means no key. A JSON serde would turn it into the string `null`.
   const hasKey = key !== undefined && (key as unknown) !== null
   const keyBytes = hasKey ? serialized(topic.key.serialize, key, topic.name) : undefined
   const valueBytes = serialized(topic.value.serialize, value, topic.name)
   const own = headers === undefined ? noHeaders : headerList(headers, topic.name)
   const list = added === undefined ? own : withAdded(own, headerList(added, topic.name))
   const bytesMax = recordBytesMax(keyBytes, valueBytes, list)
-  // Compressed, the record might be taken; but then nobody could read it, nor what lies behind it.
+  // The broker might accept the record in compressed form, but then no consumer could read it or get past it.
   if (bytesMax > inflatedBytesMax) {
     const message = `a record for ${topic.name} has ${bytesMax} bytes, but consumers accept at most ${inflatedBytesMax}: split it into smaller records`
     throw new SluiceError('MESSAGE_TOO_LARGE', message)
@@ -68,14 +68,14 @@ function namesIn(record: object): string {
   return names.length === 0 ? 'no field' : names.join(', ')
 }
 
-/** The iterator of what `sendMany` was given; throws when that is not iterable. */
+/** Returns an iterator over the argument of `sendMany`. Throws if the argument is not iterable. */
 export function iteratorOf<T>(records: Iterable<T>): Iterator<T> {
-  const given = records as Iterable<T> | null | undefined // plain JavaScript may hand over anything
+  const given = records as Iterable<T> | null | undefined // untyped callers may pass anything
   if (typeof given?.[Symbol.iterator] === 'function') return given[Symbol.iterator]()
   throw new SluiceError('INVALID_ARGUMENT', 'sendMany takes an array of records, or an iterable')
 }
 
-/** The same record in memory of its own. Not by `slice`, which is a view where the program gave a `Buffer`. */
+/** Deep-copies a record. Avoids `slice`, which does not copy if the application passed a `Buffer`. */
 export function copyOf(record: RecordInput): RecordInput {
   return {
     ...record,
@@ -88,7 +88,7 @@ export function copyOf(record: RecordInput): RecordInput {
   }
 }
 
-/** The partition the record must go to, or undefined when any will do. */
+/** Returns the record's explicit or key-based partition, or undefined if any partition will do. */
 export function partitionFor(
   key: Uint8Array | undefined,
   explicit: number | undefined,
@@ -110,7 +110,7 @@ function serialized<T>(
   value: T,
   topic: string,
 ): Uint8Array | undefined {
-  let bytes: unknown // plain JavaScript may hand over anything
+  let bytes: unknown // an untyped serde may return anything
   try {
     bytes = serialize(value)
   } catch (cause) {
@@ -126,13 +126,13 @@ function serialized<T>(
 }
 
 function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
-  const given: unknown = headers // plain JavaScript may hand over anything
+  const given: unknown = headers // untyped callers may pass anything
   if (given === null || (typeof given === 'string' && given !== ''))
     throw new SluiceError(
       'INVALID_ARGUMENT',
       `a record for ${topic}: headers must be { name: value }`,
     )
-  if (typeof given !== 'object') return noHeaders // `RecordFields` warns
+  if (typeof given !== 'object') return noHeaders // `RecordFieldChecker` logs a warning
   const list = isHeaderList(headers)
     ? headers
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)

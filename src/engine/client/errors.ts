@@ -1,7 +1,7 @@
 /**
- * The one error class of the SDK. Match on `code`, never on the text. `outcome` says whether the
- * request certainly did not happen (`refused`) or may have (`unknown`); `isRetriable` whether the
- * same call may succeed later.
+ * The SDK's only error class, and conversions to and from it. Applications match on `code`, never on the message.
+ * `outcome` says whether the request had no effect (`refused`) or may have had one (`unknown`). `isRetriable` says
+ * whether the same call may succeed later.
  */
 import {
   isRetriable,
@@ -24,12 +24,15 @@ export interface SluiceErrorFacts {
   readonly outcome?: 'refused' | 'unknown'
   /** Default: determined by the code; for the SDK's own codes, true if the error is transient. */
   readonly isRetriable?: boolean
+  /** The underlying error. Default: none. */
   readonly cause?: unknown
 }
 
 /** The error with which every call of the SDK rejects. */
 export class SluiceError extends Error {
+  /** Always `SluiceError`. */
   override readonly name = 'SluiceError'
+  /** Identifies the error. Match on this, not on the message. */
   readonly code: SluiceErrorCode
   /** Whether the same call may succeed later. */
   readonly isRetriable: boolean
@@ -74,12 +77,14 @@ function isRetriableCode(code: SluiceErrorCode): boolean {
   return isClientCode(code) ? clientCodes[code] : isRetriable(code)
 }
 
-/** The error of a call that the cluster refused. */
+/** Converts an error response to a `SluiceError`. */
 export function errorOfRefusal({ code, message }: Refusal): SluiceError {
   return new SluiceError(code, message)
 }
 
-/** The error a user sees for whatever ended a request: faults of the transport become codes. */
+/**
+ * Converts any failure of a request to the error that the application sees. Transport faults map to SDK error codes.
+ */
 export function sluiceErrorOf(cause: unknown, what: string): SluiceError {
   if (cause instanceof SluiceError) return cause
   if (cause instanceof TransportFault) {
@@ -91,7 +96,7 @@ export function sluiceErrorOf(cause: unknown, what: string): SluiceError {
   return new SluiceError('UNKNOWN_SERVER_ERROR', `${what}: ${text}`, { cause })
 }
 
-/** The refusal with which a node answers where the SDK would throw. */
+/** Converts a thrown error to an error response, for a client that runs inside a node. */
 export function refusalOf(cause: unknown, what: string): Refusal {
   const { code, message } = sluiceErrorOf(cause, what)
   return refuse(isClientCode(code) ? (answered[code] ?? 'UNKNOWN_SERVER_ERROR') : code, message)
@@ -104,7 +109,10 @@ const answered: Readonly<Partial<Record<ClientErrorCode, ErrorCode>>> = {
   BROKER_UNREACHABLE: 'BROKER_NOT_AVAILABLE',
 }
 
-/** The error of a call that had taken some records before: those may be written, whatever became of the rest. */
+/**
+ * The error of a call that failed after it accepted some records. Those may still be written, so the outcome is
+ * unknown.
+ */
 export function partlyDone(cause: unknown, takenCount: number): SluiceError {
   const error = sluiceErrorOf(cause, 'sending')
   if (error.outcome === 'unknown') return error
@@ -113,7 +121,7 @@ export function partlyDone(cause: unknown, takenCount: number): SluiceError {
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }
 
-/** The error of a call that took some of its records, and refused others. */
+/** The error of a call that accepted some of its records and rejected the others. */
 export function partlyRefused(
   error: SluiceError,
   { count, refusedCount }: { readonly count: number; readonly refusedCount: number },
@@ -123,7 +131,7 @@ export function partlyRefused(
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }
 
-/** Whether this is the error of a wait that a `close` or a signal has ended. */
+/** Whether the error means that `close` or an abort signal interrupted a wait. */
 export function isCutOff(cause: unknown): boolean {
   return cause instanceof SluiceError && (cause.code === 'CANCELLED' || cause.code === 'CLOSED')
 }

@@ -1,9 +1,9 @@
 /**
- * Performs a consumer's fetches: finds out where to start, keeps long polls open to the leaders,
- * fills the readers, and deals with what brokers refuse. Never hands anything over itself.
+ * Fetches records for a consumer, like Kafka's `Fetcher`. It resolves start offsets, keeps long polls open to the
+ * leaders, fills the partition readers and handles fetch errors. It does not deliver records to the application.
  *
- * Invariants: a reader is in at most one request; an answer is taken only if its reader was not
- * sought elsewhere meanwhile; a refusal that will not pass by itself ends up in `failure`.
+ * Invariants: a reader is in at most one request. A response is accepted only if its reader has not been repositioned
+ * since the request. A non-retriable error is reported through `takeFailure`.
  */
 import { offset, type NodeId, type Offset } from '../../base/id.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -31,11 +31,11 @@ export interface FetcherOptions {
   readonly bufferBytesMax: number
   readonly fetchWaitMsMax: number
   readonly requestTimeoutMs: number
-  /** Records before the log's start are gone: go on at its start, or fail. */
+  /** Reset policy for an offset that is out of range. */
   readonly outOfRange: 'earliest' | 'latest' | 'fail'
 }
 
-/** Where a reader starts: an offset, or a question for its leader. */
+/** Where a reader starts: at an offset, or at the result of an offset lookup. */
 export type StartQuestion = OffsetQuestion | { readonly type: 'offset'; readonly offset: Offset }
 
 /** A request to a leader that is in flight. */
@@ -43,25 +43,25 @@ interface LeaderRequest {
   readonly broker: NodeId
   readonly readers: readonly PartitionReader[]
   readonly abort: AbortController
-  /** When a request is not answered by then, the metadata has to tell whether its leader still leads. */
+  /** If there is no response by this time, metadata is refreshed to check whether the broker is still the leader. */
   suspectAtMs: number
-  /** When it should have been answered, at the latest. */
+  /** When the response was due at the latest. */
   readonly sinceMs: number
 }
 
 /**
- * A leader is suspect when it takes so much longer than it may hold a fetch, and again each time that this
- * has passed, in ms.
+ * A leader becomes suspect when its response is this much later than the fetch wait time. The check repeats at this
+ * interval.
  */
 const suspectAfterMs = 1500
-/** Wrong batches in a row after which a partition fails: the first may have been damaged on the way. */
+/** A partition fails after this many consecutive corrupt responses. The first may have been corrupted in transit. */
 const corruptTriesMax = 3
-/** Answers in a row that say an offset is beyond the log's end, before it is believed. */
+/** An offset is considered beyond the log end only after this many consecutive failed fetches. */
 const beyondEndTriesMax = 8
-/** How long a topic may be unknown: it may have been created a moment ago. */
+/** How long an unknown topic is retried, since it may have just been created. */
 const missingTopicMs = 3000
 
-/** The error that stopped a partition. It counts only while the reader has the same generation. */
+/** The error that stopped a partition. It applies only while the reader has the same generation. */
 interface ReaderFailure {
   readonly reader: PartitionReader
   readonly generation: number
@@ -69,17 +69,17 @@ interface ReaderFailure {
 }
 
 export class Fetcher {
-  /** Rung when there is something new to hand over, or a failure. */
+  /** Notified when there are new records to deliver, or a failure. */
   readonly arrived = new Bell()
   readonly #cluster: ClusterView
   readonly #options: FetcherOptions
   readonly #lifecycle: Lifecycle
   readonly #changed = new Bell()
   readonly #readers = new Set<PartitionReader>()
-  /** Readers whose start is not known yet. */
+  /** Readers whose start offset is not yet resolved. */
   readonly #starting = new Map<PartitionReader, OffsetQuestion>()
   readonly #inFlight = new Set<LeaderRequest & FetchInFlight>()
-  /** Requests that ask leaders where readers start. */
+  /** In-flight lookups of start offsets. */
   readonly #asking = new Set<LeaderRequest>()
   #failure: ReaderFailure | undefined
 
@@ -90,15 +90,15 @@ export class Fetcher {
     this.#lifecycle.spawn('fetch', async (signal) => this.#run(signal))
   }
 
-  /** Starts to read a partition. */
+  /** Starts fetching a partition. */
   add(reader: PartitionReader, start: StartQuestion): void {
     this.#readers.add(reader)
     this.start(reader, start)
   }
 
   /**
-   * Reads a partition no more. The reader keeps its position and drops what was fetched: whoever waits for more
-   * of it before taking a batch finds nothing, since the records may be another member's by then.
+   * Stops fetching a partition. The reader keeps its position but drops its buffered records, so a caller that is
+   * waiting to fill a batch finds nothing. The partition may belong to another member by then.
    */
   remove(reader: PartitionReader): void {
     this.#readers.delete(reader)
@@ -106,7 +106,7 @@ export class Fetcher {
     reader.seek(reader.position)
   }
 
-  /** Goes on elsewhere; answers under way are dropped. */
+  /** Repositions a reader. Responses to its in-flight fetches are dropped. */
   start(reader: PartitionReader, start: StartQuestion): void {
     if (start.type === 'offset') {
       this.#starting.delete(reader)
@@ -118,26 +118,26 @@ export class Fetcher {
     this.#changed.ring()
   }
 
-  /** Something was handed over, paused or resumed: there may be room to fetch. */
+  /** Replans the fetches. Call this after records are delivered or a partition is paused or resumed. */
   reconsider(): void {
     this.#changed.ring()
   }
 
-  /** The error that stopped a partition, given once; undefined when there is none. */
+  /** Returns and clears the error that stopped a partition, if any. */
   takeFailure(): SluiceError | undefined {
     const failure = this.#failure
     this.#failure = undefined
     return isStale(failure) ? undefined : failure?.error
   }
 
-  /** Whether so much waits to be handed over that nothing is fetched before some of it was. */
+  /** Whether enough data is buffered that prefetching has stopped until some of it is delivered. */
   isAhead(): boolean {
     let bytes = 0
     for (const { isPaused, bufferedBytes } of this.#readers) if (!isPaused) bytes += bufferedBytes
     return bytes >= this.#options.fetchBytesMax
   }
 
-  /** Ends every fetch. A second call waits as well. */
+  /** Aborts all fetches. A second call also waits. */
   async close(): Promise<void> {
     for (const { abort } of [...this.#inFlight, ...this.#asking]) abort.abort()
     await this.#lifecycle.close()
@@ -149,7 +149,7 @@ export class Fetcher {
     this.#lifecycle.spawn('follow-metadata', async () => this.#followMetadata(signal))
     while (!signal.aborted) {
       const nowMs = clock.nowMs()
-      // Suspicion last: it looks at what was sent just now as well.
+      // The check for slow requests comes last, so that it covers the requests that were just sent.
       const wakeAtMs = Math.min(this.#startReaders(nowMs), this.#fetch(nowMs), this.#suspect(nowMs))
       const timeout = { clock, ms: Math.max(1, wakeAtMs - nowMs) }
       await this.#changed.wait(Number.isFinite(wakeAtMs) ? { signal, timeout } : { signal })
@@ -182,7 +182,7 @@ export class Fetcher {
     return plan.wakeAtMs
   }
 
-  /** Ends requests to leaders that are silent and lead no more; when to look again. */
+  /** Aborts overdue requests to brokers that are no longer the leader. Returns the time of the next check. */
   #suspect(nowMs: number): number {
     let wakeAtMs = Infinity
     for (const request of [...this.#inFlight, ...this.#asking]) {
@@ -215,7 +215,7 @@ export class Fetcher {
     }
     const found = this.#cluster.cache.leaderOf(reader.topic, reader.partition)
     if (found !== undefined && reader.topicId !== undefined && found.topicId !== reader.topicId) {
-      // Deleted and created anew: the old offsets mean nothing in the new log.
+      // The topic was deleted and recreated, so the old offsets are meaningless.
       const { topic } = reader
       const reason = `Topic ${topic} was deleted and recreated: consuming from the beginning.`
       this.#cluster.ports.telemetry.log('warn', 'topic-was-recreated', { topic, reason })
@@ -315,11 +315,12 @@ export class Fetcher {
     }
     const end = this.#options.isolation === 'committed' ? lastStableOffset : highWatermark
     reader.isBehind = (reader.fetchOffset ?? end) < end
-    // A leader that was elected a moment ago has nothing to show yet, which mends no damage.
+    // An empty response from a newly elected leader does not show that the corruption is gone, so it does not reset the
+    // count.
     if (run.length > 0 || (reader.fetchOffset ?? 0) >= highWatermark) reader.failureCount = 0
   }
 
-  /** Tries again after a pause what may pass by itself; the rest is a failure that the user sees. */
+  /** Schedules a retry with backoff for a retriable error. Any other error is reported to the application. */
   #refused(
     reader: PartitionReader,
     why: { readonly code: ErrorCode; readonly message: string },
@@ -332,7 +333,7 @@ export class Fetcher {
     reader.failure = why.message
     if (wantsMetadata(why.code)) this.#cluster.refreshSoon()
     if (why.code === 'OFFSET_OUT_OF_RANGE') {
-      // Records that were fetched before are handed over first: to go on at another offset would drop them.
+      // Buffered records are delivered first, because an offset reset would drop them.
       if (reader.bufferedBytes > 0) return
       this.#stillWaits(reader, why)
       this.#lifecycle.spawn('out-of-range', async (signal) => this.#outOfRange(reader, signal))
@@ -365,7 +366,7 @@ export class Fetcher {
     this.arrived.ring()
   }
 
-  /** The offset is outside the log as its leader knows it: gone by retention, or not there yet. */
+  /** Handles an offset outside the leader's log: either retention has deleted it, or it does not exist yet. */
   async #outOfRange(reader: PartitionReader, signal: AbortSignal): Promise<void> {
     const { topic, partition, generation, fetchOffset } = reader
     const [start, end] = await askOffsets(
@@ -381,7 +382,7 @@ export class Fetcher {
     const startOffset = start.value.offset ?? offset(0)
     const endOffset = end.value.offset ?? startOffset
     const isGone = fetchOffset < startOffset
-    // A new leader may learn a moment late how far the log is committed.
+    // A new leader may take a moment to learn the high watermark.
     if (!isGone && (fetchOffset <= endOffset || reader.failureCount < beyondEndTriesMax)) return
     const { outOfRange } = this.#options
     if (outOfRange === 'fail' || (!isGone && outOfRange === 'earliest')) {
@@ -400,8 +401,8 @@ export class Fetcher {
   }
 
   /**
-   * Asks the leaders where readers begin, each by itself: one that is silent holds up only its own; when to
-   * look again.
+   * Looks up start offsets with a separate request per leader, so that an unresponsive leader delays only its own
+   * partitions. Returns the time of the next retry.
    */
   #startReaders(nowMs: number): number {
     const due = new Map<NodeId, PartitionReader[]>()
@@ -441,7 +442,7 @@ export class Fetcher {
         if (reader.generation === generation) this.#found(reader, findings[index])
       }
     } catch (cause) {
-      // Cancelled: the consumer closes, or another leader is asked.
+      // The request was cancelled, because the consumer is closing or the leader has changed.
       if (!(cause instanceof TransportFault)) throw cause
     } finally {
       for (const reader of readers) reader.isInFlight = false
@@ -457,14 +458,14 @@ export class Fetcher {
       reader.failureCount = 0
       this.start(reader, { type: 'offset', offset: finding.value.offset })
     } else {
-      // No record is that late yet: from where the log ended when it was asked.
+      // No record is at or after the timestamp yet, so the reader starts at the high watermark as of the lookup.
       reader.failureCount = 0
       this.start(reader, { type: 'offset', offset: finding.value.highWatermark })
     }
   }
 }
 
-/** True when the reader was sent elsewhere, or removed, after the failure. */
+/** Whether the reader was repositioned or removed after the failure. */
 function isStale(failure: ReaderFailure | undefined): boolean {
   return failure !== undefined && failure.reader.generation !== failure.generation
 }

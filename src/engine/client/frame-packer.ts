@@ -1,4 +1,4 @@
-/** Compresses the frames of a producer's sender: side by side, yet ready in the order in which they were taken. */
+/** Compresses a producer's frames concurrently, and completes them in their original order for each broker. */
 import { concatBytes } from '../../base/bytes.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type Frame } from '../../core/client/accumulator.ts'
@@ -8,11 +8,10 @@ import { type CompressionName } from '../../core/record/compression.ts'
 import { type Compressor } from '../ports/compressor.ts'
 import { type Delivery } from './deliveries.ts'
 
-/** Compresses with one codec. */
 export class FramePacker {
   readonly #codec: CompressionName
   readonly #compressor: Compressor
-  /** Resolves when the newest frame for a broker is compressed. */
+  /** Resolves when the latest frame for a broker is compressed. */
   readonly #packing = new Map<NodeId, Promise<void>>()
 
   constructor(codec: CompressionName, compressor: Compressor) {
@@ -20,7 +19,10 @@ export class FramePacker {
     this.#compressor = compressor
   }
 
-  /** An entry for each run of the frame, made of its compressed bytes; not before earlier frames for that broker. */
+  /**
+   * Compresses each run of the frame and builds its request entry. Resolves only after earlier frames for the same
+   * broker.
+   */
   async pack<Entry>(
     { brokerId, runs }: Frame<Delivery>,
     entryOf: (run: Run<Delivery>, records: Uint8Array) => Entry,
@@ -43,7 +45,7 @@ export class FramePacker {
   }
 }
 
-/** The run's batches with their records compressed, each batch that becomes smaller by it. */
+/** Compresses the batches of a run. A batch that would not shrink is left uncompressed. */
 async function packRun(
   run: Run<Delivery>,
   codec: CompressionName,

@@ -1,14 +1,14 @@
 /**
- * Writes values as JSON, if JSON can hold them. `JSON.stringify` writes a `Set` as `{}` and `NaN` as `null` without a
- * word; whoever reads the record would get something else than was written. Objects with a `toJSON` of their own,
- * such as dates, say themselves how they are written.
+ * Serializes values as JSON, and rejects those that JSON cannot represent. `JSON.stringify` silently writes a `Set` as
+ * `{}` and `NaN` as `null`, so consumers would read a different value. Objects with a `toJSON` method, such as dates,
+ * define their own encoding.
  */
 
-/** The text of a value, or why there is none: `items[2].tags is a Set, which JSON cannot hold`. */
+/** Returns the JSON text, or an error message such as `items[2].tags is a Set, which JSON cannot represent`. */
 export function jsonTextOf(
   value: unknown,
 ): { readonly text: string } | { readonly refusal: string } {
-  let text: unknown // undefined for functions and undefined itself, whatever the types say
+  let text: unknown // undefined for a function or for undefined, despite the declared return type
   let cause: unknown
   try {
     text = JSON.stringify(value)
@@ -27,10 +27,10 @@ export function jsonTextOf(
   return { refusal: `the value cannot be written as JSON: ${why}` }
 }
 
-/** Deeper values are left to `JSON.stringify`, which refuses circles. */
+/** Values nested deeper than this are left to `JSON.stringify`, which rejects cycles. */
 const depthMax = 100
 
-/** Whether a value that `JSON.stringify` took has nothing to look at closely: most have not, and this is quick. */
+/** Fast path for the common case: whether a value that `JSON.stringify` accepted needs no detailed check. */
 function isPlain(value: unknown): boolean {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true
   if (typeof value === 'number') return Number.isFinite(value)
@@ -71,7 +71,7 @@ function unfitPlaceIn(value: unknown, depth: number): UnfitPlace | undefined {
   for (const name in value) {
     if (!Object.hasOwn(value, name)) continue
     const field = (value as Readonly<Record<string, unknown>>)[name]
-    if (field === undefined) continue // left out, and read as undefined
+    if (field === undefined) continue // omitted from the JSON, and read back as undefined
     const unfit = unfitPlaceIn(field, depth + 1)
     if (unfit !== undefined) return { ...unfit, path: `.${name}${unfit.path}` }
   }
@@ -86,13 +86,13 @@ function unfitItemOf(list: readonly unknown[], depth: number): UnfitPlace | unde
   return undefined
 }
 
-/** Names the kind of an object whose contents are not in its fields; undefined for others. */
+/** Names the kind of an object whose content is not in its fields. Returns undefined for other objects. */
 function kindOf(value: object): string | undefined {
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return 'bytes'
   if (value instanceof Error) return 'an Error'
   const kind = [Set, Map, RegExp, WeakMap, WeakSet, Promise].find((each) => value instanceof each)
   if (kind !== undefined) return `a ${kind.name}`
-  // A user's class that has its items in a field is written by its fields, as any other class is.
+  // An iterable class that keeps its items in a field is serialized by its fields, like any other class.
   return isIterable(value) && Object.keys(value).length === 0 ? 'a non-array iterable' : undefined
 }
 

@@ -1,7 +1,7 @@
 /**
- * Records for later, in a producer. Such a record waits in the line of its own topic like any other and gets its
- * partition there; then it goes into the queue of `__scheduled` instead, with a header that says where and when it
- * is due. So batches, retries, `flush` and transactions are those of every record.
+ * Routes a producer's scheduled records. Such a record waits for its target topic's metadata and is assigned a
+ * partition like any other. It is then appended to `__scheduled` instead, with a header that holds its destination and
+ * due time. Batching, retries, `flush` and transactions therefore need no special cases.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
@@ -17,7 +17,7 @@ import { SluiceError } from './errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from './records.ts'
 import { type TopicLine, type TopicLines } from './topic-lines.ts'
 
-/** A record with the queue that it goes into. */
+/** A record and the queue to which it is appended. */
 export interface Routed {
   readonly topic: TopicQueues<Delivery>
   readonly partition: number | undefined
@@ -25,22 +25,22 @@ export interface Routed {
   readonly delivery: Delivery | undefined
 }
 
-/** When `__scheduled` cannot be had, the records that come in this time fail without another look. */
+/** After a failed lookup of `__scheduled`, scheduled records fail for this long without another lookup. */
 const failureMs = 1000
-/** A time of day below this is in seconds, or is a delay: it lies before September 2001. */
+/** A `deliverAtMs` below this (September 2001) was most likely given in seconds, or as a delay. */
 const timeOfDayMsMin = 1e12
 
-/** When a record is due that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
+/** The due time of a record that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
 export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
   const { deliverAtMs, delayMs } = record
   if (deliverAtMs !== undefined && delayMs !== undefined)
     throw new SluiceError('INVALID_ARGUMENT', 'a record can have deliverAtMs or delayMs, not both')
   const keepsTimestamp = record.timestampMs !== undefined
-  const given: unknown = deliverAtMs ?? delayMs // plain JavaScript may hand over anything
+  const given: unknown = deliverAtMs ?? delayMs // untyped callers may pass anything
   const ms = typeof given === 'number' ? Math.ceil(given) : NaN
   const shown = typeof given === 'number' ? String(given) : `a value of type ${typeof given}`
   if (deliverAtMs === undefined) {
-    // A delay that was computed, `end - Date.now()`, may be just over.
+    // A computed delay, such as `end - Date.now()`, may be slightly negative.
     if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
     throw new SluiceError(
       'INVALID_ARGUMENT',
@@ -57,7 +57,7 @@ export class LaterRecords {
   readonly #lines: TopicLines
   readonly #options: Pick<FullProducerOptions, 'acks'>
   #line: TopicLine | undefined
-  /** Counts records without a key, which go to the partitions of their topic in turn. */
+  /** Round-robin counter that spreads keyless records over the partitions of their target topic. */
   #turn: number | undefined
 
   constructor(cluster: ClusterView, lines: TopicLines, options: Pick<FullProducerOptions, 'acks'>) {
@@ -66,7 +66,10 @@ export class LaterRecords {
     this.#options = options
   }
 
-  /** The record as it goes to `__scheduled`; undefined while that topic is looked up. Throws `SluiceError`. */
+  /**
+   * Returns the record to append to `__scheduled`, or undefined while that topic is being looked up. Throws
+   * `SluiceError`.
+   */
   route(record: Routed, due: Due): Routed | undefined {
     const scheduled = this.#queues()
     if (scheduled === undefined) return undefined
@@ -75,7 +78,8 @@ export class LaterRecords {
     const partition = record.partition ?? this.#nextTurn() % partitionCount
     const metadataOffset = this.#cluster.cache.offsetOf(topic)
     const headers = [wishHeader({ ...due, topic, partition, metadataOffset }), ...own]
-    // All records for one partition wait in one place, so they arrive in the order of their times.
+    // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
+    // due time.
     const keeperCount = scheduled.partitionCount
     return {
       topic: scheduled,
@@ -111,7 +115,7 @@ export class LaterRecords {
         resolve({ partition: partitionIndex(target), offset: -1, scheduleId })
       },
       reject: (error) => {
-        // Its topic may have been made again, with other partitions.
+        // The target topic may have been recreated with a different partition count.
         this.#cluster.refreshSoon()
         reject(error)
       },

@@ -1,7 +1,7 @@
 /**
- * Reads a topic of dead letters, as the SDK or the broker writes them, for `admin.deadLetters`. No record
- * can be taken out of a log. So letters that were retried or deleted are noted in a second topic, `TOPIC.settled`,
- * and left out from then on; other readers of the topic still see them.
+ * Reads a dead-letter topic, written by the SDK or a broker, for `admin.deadLetters`. Records cannot be removed from a
+ * log, so the offsets of retried and deleted records are written to a companion topic, `TOPIC.settled`, and skipped
+ * from then on. Other consumers of the dead-letter topic still see those records.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { type TopicDescription } from '../../core/api/metadata.ts'
@@ -16,7 +16,7 @@ import { isRefusedRight, type UsedResources } from './missing-rights.ts'
 import { type Producer } from './producer.ts'
 import { before, type Deadline } from './waiting.ts'
 
-/** A dead letter in its topic. */
+/** A record of a dead-letter topic, with its parsed headers. */
 export interface TopicLetter extends ParsedDeadLetter {
   readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
 }
@@ -35,7 +35,7 @@ export type LetterAction = 'list' | 'retry' | 'cancel'
 
 export interface LetterTopicParts {
   readonly cluster: ClusterView
-  /** The deadline of one request. */
+  /** Returns the deadline for one request. */
   readonly deadline: () => Deadline
 }
 
@@ -51,23 +51,29 @@ export class LetterTopic {
     this.#settledName = `${topic.name}.settled`
   }
 
-  /** Undefined when there is no such topic. */
+  /** Resolves with undefined if the topic does not exist. */
   static async open(parts: LetterTopicParts, name: string): Promise<LetterTopic | undefined> {
     const topic = await existingTopic(parts.cluster, name, parts.deadline())
     return topic && new LetterTopic(parts, topic)
   }
 
-  /** Tells this topic from an earlier one with the same name. */
+  /** The topic ID, which distinguishes this topic from an earlier one with the same name. */
   get id(): string {
     return this.#topic.id ?? ''
   }
 
-  /** The letters that are not settled. A topic whose first record is no letter has none, and is read no further. */
+  /**
+   * Yields the records that are not marked as handled. If the first record is not a dead-letter record, the topic is
+   * not read further.
+   */
   letters(): AsyncGenerator<TopicLetter> {
     return this.#lettersWithout(async () => this.#settled())
   }
 
-  /** The topics that `action` uses for the chosen letters. Where `TOPIC.settled` may not be read, no letter counts as settled. */
+  /**
+   * The topics that `action` would use for the selected records. If reading `TOPIC.settled` is denied, no record counts
+   * as handled.
+   */
   async usedBy(
     action: LetterAction,
     isChosen: (letter: TopicLetter) => boolean,
@@ -98,14 +104,17 @@ export class LetterTopic {
       const letter = letterOf(record)
       if (letter === undefined && settled === undefined) return
       settled ??= await readSettled()
-      // Each partition comes in the order of its offsets, and its ranges lie in the opposite one.
+      // Offsets ascend within a partition and the ranges are sorted in descending order, so passed ranges are popped
+      // from the end.
       const ranges = settled.get(record.partition) ?? []
       while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()
       if (letter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity)) yield letter
     }
   }
 
-  /** Makes sure that letters can be settled, before anything is done to them. */
+  /**
+   * Creates `TOPIC.settled` if necessary. Call this before acting on records, so that they can be marked afterwards.
+   */
   async prepare(): Promise<void> {
     if (this.#hasSettled) return
     const configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
@@ -119,7 +128,7 @@ export class LetterTopic {
     this.#hasSettled = true
   }
 
-  /** Notes that letters, which `letters` gave in this order, are dealt with. */
+  /** Marks records as handled. They must be in the order in which they were read. */
   async settle(producer: Producer, action: string, letters: readonly TopicLetter[]): Promise<void> {
     const byPartition = new Map<number, Range[]>()
     for (const { partition, offset } of letters.map(({ record }) => record)) {
@@ -136,7 +145,7 @@ export class LetterTopic {
     await Promise.all(sent)
   }
 
-  /** The settled offsets of each partition, the range that begins last first. */
+  /** The handled offset ranges of each partition, in descending order. */
   async #settled(): Promise<Map<number, Range[]>> {
     const { cluster, deadline } = this.#parts
     const byPartition = new Map<number, Range[]>()
@@ -153,7 +162,7 @@ export class LetterTopic {
     return byPartition
   }
 
-  /** Rejects with `TIMED_OUT` when no record comes for as long as a request may take. */
+  /** Reads a topic to its end. Rejects with `TIMED_OUT` if no record arrives within the request timeout. */
   async *#read(name: string): AsyncGenerator<TopicLetter['record']> {
     const { cluster, deadline } = this.#parts
     const { clock } = cluster.ports
@@ -184,7 +193,7 @@ function settledOf({ topic, offset, value }: TopicLetter['record']): Settled {
     if (settled.ranges.every(([from, to]) => Number.isInteger(from) && Number.isInteger(to)))
       return settled
   } catch {
-    // The error below says it.
+    // Reported by the error below.
   }
   const message = `${topic} is reserved for tracking handled dead-letter records, but has an unrelated record at offset ${offset}: use another name for that topic`
   throw new SluiceError('DESERIALIZATION_FAILED', message)

@@ -1,4 +1,4 @@
-/** Asks partition leaders for offsets: one try; callers decide about the next. */
+/** Sends ListOffsets requests to partition leaders. It makes a single attempt, and callers decide whether to retry. */
 import { type Offset } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
@@ -7,22 +7,19 @@ import { type RequestOptions } from '../ports/transport.ts'
 import { askLeaders, type Inquiry } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 
-/** A question about the offsets of one partition. */
+/** An offset lookup in one partition. */
 export interface OffsetInquiry extends Inquiry {
   readonly question: OffsetQuestion
 }
 
-/** The answer; without an offset no record is that late. */
+/** The result of a lookup. `offset` is undefined if no record is at or after the timestamp. */
 export interface FoundOffset {
   readonly offset: Offset | undefined
   readonly timestampMs: number | undefined
   readonly highWatermark: Offset
 }
 
-/**
- * Asks the leaders of partitions for offsets. Returns one result for each inquiry, in order; rejects only
- * when cancelled.
- */
+/** Looks up offsets. Returns one result per query, in order. Rejects only if it is cancelled. */
 export async function askOffsets(
   cluster: ClusterView,
   inquiries: readonly OffsetInquiry[],

@@ -1,33 +1,32 @@
 /**
- * Nobody waits in silence: what has been tried again for more than two seconds is said once, with its
- * reason, to the client's log at `warn`. The newest reason is also the `cause` of a call whose time runs
- * out. One for all parts of a client, so that a hundred partitions of one silent broker are one line.
+ * Logs why a client is waiting. An operation that has been retried for more than two seconds is logged once, at `warn`,
+ * with its reason. The latest reason also becomes the `cause` of a call that times out. One instance serves the whole
+ * client, so a hundred partitions on one unresponsive broker produce one log entry.
  */
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type SluiceError } from './errors.ts'
 
-/** How long something may fail before it is worth a line, in ms. */
+/** How long an operation may keep failing before it is logged. */
 const patienceMs = 2000
-/** A reason that was not heard for so long is said again when it comes back, in ms. */
+/** A reason is logged again if it recurs after being absent for this long. */
 const silenceMs = 60_000
-/** A failure that old explains no call that ends now, in ms. */
+/** A failure older than this is not reported as the cause of a timeout. */
 const recentMs = 10_000
 
-/** Something that failed and will be tried again. */
+/** A failed attempt that will be retried. */
 export interface FailedTry {
-  /** In words, as `sending to orders-0`. */
+  /** The operation, such as `sending to orders-0`. */
   readonly what: string
   readonly why: SluiceError
-  /** When it failed first, on the monotonic clock. */
+  /** When the operation first failed, on the monotonic clock. */
   readonly sinceMs: number
 }
 
-/** The reasons why one client waits. */
 export class LongWaits {
   readonly #clock: Clock
   readonly #telemetry: Telemetry
-  /** When each reason was heard last. */
+  /** When each reason last occurred. */
   readonly #heardAtMs = new Map<string, number>()
   #latest: { readonly why: SluiceError; readonly atMs: number } | undefined
 
@@ -36,12 +35,13 @@ export class LongWaits {
     this.#telemetry = ports.telemetry
   }
 
-  /** Hears of a try that failed. */
+  /** Records a failed attempt, and logs it if the operation has been failing for long enough. */
   failed({ what, why, sinceMs }: FailedTry): void {
     const nowMs = this.#clock.nowMs()
     this.#latest = { why, atMs: nowMs }
     if (nowMs - sinceMs < patienceMs) return
-    // Brokers put the partition in front, and sockets the system's code at the end: the reason stays the same.
+    // Strips the partition prefix that brokers add and the system error suffix that sockets add, so that equal reasons
+    // match.
     const reason = why.message
       .replace(/^\S+-\d+:? /, '')
       .replace(/: (E[A-Z]+|no connection)\b.*$/, '')
@@ -53,7 +53,7 @@ export class LongWaits {
     this.#telemetry.log('warn', 'still-waiting', { what, code, reason: message })
   }
 
-  /** Why something failed a moment ago, and since `sinceMs`; undefined when nothing did. */
+  /** The error of the latest failure, if that is recent and later than `sinceMs`. */
   reason(sinceMs = -Infinity): SluiceError | undefined {
     const latest = this.#latest
     const fromMs = Math.max(sinceMs, this.#clock.nowMs() - recentMs)

@@ -1,6 +1,6 @@
 /**
- * A change whose answer was lost is asked for again. A refusal of the second try then proves nothing: "Topic orders
- * already exists" may be the work of the first. So such errors say that, and their `outcome` is `unknown`.
+ * Adjusts the errors of a change that was retried after a lost response. An error of the retry proves nothing: "Topic
+ * orders already exists" may be the effect of the first attempt. Such errors say so, and have the outcome `unknown`.
  */
 import { type ErrorCode, type ItemError } from '../../core/api/error-code.ts'
 import { SluiceError, type SluiceErrorFacts } from './errors.ts'
@@ -11,7 +11,7 @@ function withDoubt(message: string): string {
   return `The response to an earlier attempt was lost, and that attempt may have succeeded. ${message}`
 }
 
-/** The error of a call of which an earlier try may have happened. */
+/** Marks an error as uncertain, because an earlier attempt may have been applied. */
 export function unsureError(error: SluiceError): SluiceError {
   if (error.outcome === 'unknown') return error
   const { code, message, isRetriable } = error
@@ -19,7 +19,7 @@ export function unsureError(error: SluiceError): SluiceError {
   return new SluiceError(code, withDoubt(message), facts)
 }
 
-/** The same for an answer that has errors of single topics, partitions or users. */
+/** Marks the per-topic, per-partition or per-user errors of a response as uncertain. */
 export function unsureAnswer<Answer extends object>(answer: Answer): Answer {
   const doubt = (item: { readonly error?: ItemError }): { readonly error?: UnsureItemError } => {
     if (item.error === undefined) return item
@@ -33,12 +33,14 @@ export function unsureAnswer<Answer extends object>(answer: Answer): Answer {
   return Object.fromEntries(fields) as Answer
 }
 
-/** Throws the error of an item of an answer, if it has one. */
+/** Throws the error of a response item, if it has one. */
 export function throwItem(error: UnsureItemError | undefined): void {
   if (error !== undefined) throw new SluiceError(error.code, error.message, error)
 }
 
-/** For `catch`: passes over the refusal by which a second try learns that the first has done the work. */
+/**
+ * Returns a `catch` callback that ignores `code` after a lost response, when it shows that the first attempt succeeded.
+ */
 export function unlessDoneBefore(code: ErrorCode): (cause: unknown) => void {
   return (cause) => {
     const isDone =

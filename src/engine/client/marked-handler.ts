@@ -1,7 +1,12 @@
-/** Wraps the handler of a `run`, so that tools hear of its work, and its calls are known to come from it. */
+/**
+ * Wraps the handler of a `run`, so that tracing tools observe it and the client can recognize calls made from inside
+ * it.
+ */
 import { type ClientPorts } from './cluster-view.ts'
 
-/** The handler that `run` calls. `owner` is what a call of `close` asks the origins for. */
+/**
+ * Returns the wrapped handler. `close` looks for `owner` in the call origins to detect that the handler is calling it.
+ */
 export function markedHandler<R extends object, C>(
   { diagnostics, origins }: ClientPorts,
   { group, owner }: { readonly group: string; readonly owner: object },

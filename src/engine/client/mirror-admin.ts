@@ -1,4 +1,4 @@
-/** The calls of operators that have topics of another cluster continue here. */
+/** Implements `admin.mirrors`: starts, inspects, promotes and stops the mirroring of topics from another cluster. */
 import {
   type AlterMirrorRequest,
   type MirroredTopicStatus,
@@ -24,7 +24,7 @@ export interface NewMirror {
   readonly from: string
   /** Pattern of the topics to mirror, including matching topics created later. */
   readonly topics: string
-  /** Pattern of the topics to exclude. */
+  /** Pattern of the topics to exclude. Default: none. */
   readonly except?: string
   /** Pattern of the groups whose offsets are mirrored. Default: all. An empty string selects none. */
   readonly groups?: string
@@ -56,7 +56,7 @@ export interface MirrorChoice extends CallOptions {
 export interface PromoteOptions extends MirrorChoice {
   /** Pattern of the topics to promote. Default: all, which ends the mirror. */
   readonly topics?: string
-  /** Promotes immediately: records not yet mirrored are left behind, and open transactions are aborted. */
+  /** Promotes immediately: records not yet mirrored are left behind, and open transactions are aborted. Default false. */
   readonly now?: boolean
   /** Called periodically with the reason that the promotion is waiting. */
   readonly onWaiting?: (reason: string) => void
@@ -139,7 +139,7 @@ export class MirrorAdmin {
     const topics = pattern === undefined ? [] : ready.topics.map(({ name }) => name)
     const { sourceId } = ready
     await this.#alter({ sourceId, action: now ? 'promote-now' : 'promote', topics }, asking)
-    // A topic that the mirror has made since is none of these.
+    // Topics that the mirror has created since then are not part of this promotion.
     const unfinished = (mirror: MirrorStatus): string | undefined =>
       notPromoted({
         ...mirror,
@@ -147,7 +147,7 @@ export class MirrorAdmin {
       })
     const later = { from: sourceId, pauseMs: promotedAgainMs }
     await until(unfinished, later)
-    // The next answer may come from a broker that has not heard of it yet.
+    // Polls again, because the next response may come from a broker that has not seen the promotion yet.
     const promoted = await until(unfinished, { ...later, findsTorn: true })
     const own = promoted.topics.filter(({ name }) => pattern === undefined || topics.includes(name))
     return promotionResult({ ...promoted, topics: own }, ready.problems)
@@ -172,7 +172,7 @@ export class MirrorAdmin {
   async stop(choice: MirrorChoice = {}): Promise<void> {
     checkSelector('mirrors.stop', choice, ['from'])
     const { sourceId } = await this.describe(choice)
-    // A mirror without topics is gone once it has stopped.
+    // A mirror without topics is removed when it stops.
     await this.#alter({ sourceId, action: 'stop', topics: [] }, choice).catch(
       unlessDoneBefore('RESOURCE_NOT_FOUND'),
     )
@@ -185,7 +185,7 @@ export class MirrorAdmin {
 
   async #alter(request: AlterMirrorRequest, options: CallOptions): Promise<readonly string[]> {
     const deadline = this.#deadline(options)
-    // A second restart would delete the copies that were made since the first.
+    // A retried restart would delete the mirror topics that were recreated after the first attempt.
     const isRepeatable = request.action !== 'restart'
     return (await askAnyBroker(this.#cluster, 'alter-mirror', request, { deadline, isRepeatable }))
       .topics
@@ -232,7 +232,7 @@ function chosenMirror(all: readonly MirrorStatus[], from: string | undefined): M
   throw new SluiceError('RESOURCE_NOT_FOUND', message)
 }
 
-/** The mirror with only the topics that a pattern names. */
+/** Restricts a mirror's status to the topics that match a pattern. */
 function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStatus {
   if (pattern === undefined) return mirror
   const parsed = parseNames(pattern)
@@ -247,7 +247,7 @@ function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStat
   )
 }
 
-/** Says what a promotion waits for, look after look. */
+/** Returns a function that is called on each poll and says what the promotion is still waiting for. */
 function readiness(): (mirror: MirrorStatus) => string | undefined {
   let endsBefore = ''
   return ({ topics, missing, phase, from }) => {
@@ -267,7 +267,8 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
     }
     const waiting = copies.find(({ state }) => state === 'waiting')
     if (waiting !== undefined) return `${waiting.name} is waiting: ${waiting.message ?? ''}.`
-    // Only a running mirror creates topics, and it adds no partitions after the cut. The result names the others.
+    // Only a running mirror creates topics, and it adds no partitions once a promotion has begun. The result lists any
+    // others.
     const isCut = (name: string): boolean =>
       topics.some((topic) => topic.name === name && topic.phase !== 'copying')
     const awaited = phase === 'running' ? missing.filter((name) => !isCut(name)) : []

@@ -1,33 +1,33 @@
 /**
- * Asks the cluster for all rights that a piece of work needs, so that a program without rights hears of each that is
- * missing at once. Its requests would be refused one after the other: first `describe`, which `read` and `write` include,
- * and some days later, since nothing is written to the dead letters before a record fails. So a `run` asks at its start;
- * other calls ask only after a refusal, and cost callers that have their rights nothing.
+ * Checks all the permissions that an operation needs in one request, so that a single error lists every missing ACL.
+ * Otherwise the denials would come one at a time: first `describe`, which `read` and `write` imply, and others days
+ * later, since the dead-letter topic is not written until a record fails. `run` checks at startup. Other calls check
+ * only after a denial, so authorized callers pay nothing.
  */
 import { type CheckRightsRequest, type CheckRightsResponse } from '../../core/api/security.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 
-/** Work that gets no answer for so long goes on without one: each of its requests is checked anyway. */
+/** If the check takes longer, the operation proceeds without it. Brokers authorize each of its requests anyway. */
 const patienceMs = 3000
 
-/** The topics, the group and the transactional id that a piece of work uses, by name. */
+/** Names of the topics, group and transactional ID that an operation uses. */
 export interface UsedResources {
   /** The topics that it reads. */
   readonly topics?: readonly string[]
   readonly group?: string
   readonly transactionalId?: string | undefined
   readonly deadLetter?: string | undefined
-  /** The topics to which it writes. */
+  /** The topics that it writes. */
   readonly sinks?: readonly string[]
-  /** A queue writes it and reads it. */
+  /** A queue's retry topic, which it both writes and reads. */
   readonly retryTopic?: string
-  /** The `TOPIC.settled` of dead letters that are retried or deleted: read, written, and made if it is new. */
+  /** The `TOPIC.settled` topic of a dead-letter retry or deletion. It is read, written and, if new, created. */
   readonly settled?: { readonly name: string; readonly mayBeNew: boolean }
 }
 
-/** Rejects with the code of the first missing right; the message has a line for each of them. */
+/** Rejects with the error code of the first missing permission. The message has one line per missing permission. */
 export async function requireRights(
   cluster: ClusterView,
   used: UsedResources,
@@ -37,7 +37,9 @@ export async function requireRights(
   if (missing !== undefined) throw missing
 }
 
-/** For a refusal of one right, an error that names all that `used` lacks. Any other `cause` is returned as it is. */
+/**
+ * Replaces an authorization error with one that lists all missing permissions. Any other `cause` is returned unchanged.
+ */
 export async function withAllRights<E>(
   cluster: ClusterView,
   cause: E,
@@ -52,7 +54,7 @@ export function isRefusedRight(cause: unknown): boolean {
   return cause instanceof SluiceError && cause.code.endsWith('_AUTHORIZATION_FAILED')
 }
 
-/** The error that `requireRights` throws; undefined when no right is missing, or the cluster does not say. */
+/** The error that `requirePermissions` throws. Undefined if no permission is missing or the check failed. */
 export async function missingRights(
   cluster: ClusterView,
   used: UsedResources,
@@ -64,7 +66,7 @@ export async function missingRights(
   try {
     answer = await askAnyBroker(cluster, 'check-rights', { rights: rightsFor(used) }, { deadline })
   } catch (cause) {
-    // An older broker does not know the question, and an outage is waited out by the requests that follow.
+    // An older broker does not support this API, and the requests that follow will wait out an outage.
     if (cause instanceof SluiceError) return undefined
     throw cause
   }

@@ -1,19 +1,21 @@
 /**
- * Records that are acknowledged and gone seconds later: their topic deletes what is older than its
- * `retention.ms`. That is as it should be, and nobody expects it who copies old data, so the client's log
- * says it once a topic.
+ * Warns, once per topic, when a producer sends records whose timestamps are older than the topic's `retention.ms`. Such
+ * records are acknowledged and then deleted within seconds. That is correct behavior, but it surprises users who
+ * backfill old data.
  */
 import { askAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 
-/** Records are a little late often. Who is told of a shorter retention than this wanted it so. */
+/**
+ * Younger records are not checked. Slightly late records are common, and a shorter retention than this is deliberate.
+ */
 const oldMs = 60_000
 const askMsMax = 2000
 
-/** Looks at the times of one producer's records. */
+/** Checks the timestamps of one producer's records. */
 export class OldRecords {
   readonly #cluster: ClusterView
-  /** `retention.ms` of topics that got old records; undefined while it is being asked for. */
+  /** `retention.ms` of each topic that received old records. Undefined while the lookup is in flight. */
   readonly #retentionMs = new Map<string, number | undefined>()
   #asking: Promise<void> = Promise.resolve()
 
@@ -21,14 +23,14 @@ export class OldRecords {
     this.#cluster = cluster
   }
 
-  /** A record that is about to be sent. */
+  /** Called for each record before it is sent. */
   saw(topic: string, timestampMs: number, wallMs: number): void {
     if (wallMs - timestampMs < oldMs) return
     if (!this.#retentionMs.has(topic)) this.#ask(topic, timestampMs)
     else this.#judge(topic, timestampMs, wallMs)
   }
 
-  /** Resolves when all that there is to say was said. */
+  /** Resolves when all pending lookups have finished and their warnings are logged. */
   async told(): Promise<void> {
     await this.#asking
   }
@@ -43,7 +45,7 @@ export class OldRecords {
     })
   }
 
-  /** Never rejects: whatever is wrong, the send itself will tell. */
+  /** Never rejects, because the send itself reports any real problem. */
   async #retentionOf(topic: string): Promise<number> {
     const request = { resources: [{ type: 'topic', name: topic }] } as const
     const deadline = { atMs: this.#cluster.ports.clock.nowMs() + askMsMax }
@@ -62,7 +64,7 @@ export class OldRecords {
   #judge(topic: string, timestampMs: number, wallMs: number): void {
     const retentionMs = this.#retentionMs.get(topic) ?? Infinity
     if (wallMs - timestampMs <= retentionMs) return
-    this.#retentionMs.set(topic, Infinity) // said once
+    this.#retentionMs.set(topic, Infinity) // warns only once
     const time = new Date(timestampMs).toISOString()
     const message = `a record for ${topic} has the timestamp ${time}, older than the topic's retention.ms=${retentionMs}: it will be deleted soon. To keep it, set retention.ms=-1`
     this.#cluster.ports.telemetry.log('warn', 'records-expire-at-once', { topic, message })

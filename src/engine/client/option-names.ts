@@ -1,12 +1,12 @@
 /**
- * Options that other Kafka clients for Node have (kafkajs, @platformatic/kafka), and what does the same here. People
- * who come from them write those names first, so every refusal of an option looks here for its hint.
+ * Validates option names. Users who come from kafkajs or @platformatic/kafka try those libraries' names first, so the
+ * error for an unknown option suggests its Sluice equivalent.
  */
 import { nearestWord } from '../../core/config/nearest.ts'
 import { SluiceError } from './errors.ts'
 
 const namesHere: Readonly<Record<string, string>> = {
-  // Options of their client.
+  // Client options.
   brokers: "new Client({ bootstrap: 'host:7092' })",
   bootstrapBrokers: "new Client({ bootstrap: 'host:7092' })",
   bootstrapServers: "new Client({ bootstrap: 'host:7092' })",
@@ -17,14 +17,14 @@ const namesHere: Readonly<Record<string, string>> = {
   ssl: 'new Client({ tls })',
   logLevel: 'new Client({ logger })',
   logCreator: 'new Client({ logger })',
-  // Options of their producers.
+  // Producer options.
   'acks: -1': "acks: 'all'",
   messages: "producer.sendMany('orders', records)",
   serializers: "topic('orders', { key: serde.string, value: serde.json() })",
   transactionId: 'client.producer({ transactionalId })',
   transactionTimeout: 'transactionTimeoutMs',
   allowAutoTopicCreation: "client.admin.createTopic('orders')",
-  // Options of their consumers.
+  // Consumer options.
   groupId: 'client.consumer({ group })',
   groupInstanceId: 'instanceId',
   fromBeginning: "client.consumer({ from: 'earliest' })",
@@ -46,13 +46,13 @@ const namesHere: Readonly<Record<string, string>> = {
   maxBytesPerPartition: 'fetchBytesMax',
   maxWaitTime: 'fetchWaitMsMax',
   maxWaitTimeInMs: 'fetchWaitMsMax',
-  // Options of their topics.
+  // Topic options.
   numPartitions: 'partitions',
   configEntries: "config: { 'retention.ms': '3600000' }",
   configs: "config: { 'retention.ms': '3600000' }",
 }
 
-/** Options of theirs for which there is nothing to set here: the client sees to it, or the group's coordinator. */
+/** Options of other clients that have no equivalent, because the client or the group coordinator manages them. */
 const needless = [
   'maxInFlightRequests',
   'metadataMaxAge',
@@ -62,8 +62,8 @@ const needless = [
 ]
 
 /**
- * The end of a sentence that refuses an option: the name for it here, or the known one that is spelt nearly so.
- * `name` may have a value with it, such as `acks: -1`.
+ * The hint that ends an unknown-option error: the Sluice equivalent, or a known option with a similar spelling. `name`
+ * may include a value, as in `acks: -1`.
  */
 export function hintFor(name: string, known: readonly string[] = []): string | undefined {
   if (Object.hasOwn(namesHere, name)) return `use ${namesHere[name]}`
@@ -72,15 +72,15 @@ export function hintFor(name: string, known: readonly string[] = []): string | u
   return near === undefined ? undefined : `did you mean ${near}?`
 }
 
-/** Throws `INVALID_ARGUMENT` for options that are no object, with one that is. */
+/** Throws `INVALID_ARGUMENT`, showing `example`, unless `options` is an object. */
 export function checkIsObject(options: unknown, example: string): void {
   if (typeof options === 'object' && options !== null) return
   throw new SluiceError('INVALID_ARGUMENT', `options must be an object, such as ${example}`)
 }
 
 /**
- * Throws `INVALID_ARGUMENT` for options of other clients, which a call would pass over: a consumer that does not begin
- * where `fromBeginning` says looks like a topic without records.
+ * Throws `INVALID_ARGUMENT` for options of other Kafka clients instead of ignoring them. A consumer that ignored
+ * `fromBeginning` would make the topic look empty.
  */
 export function refuseForeign(options: object): void {
   const foreign = Object.keys(options).find((name) => Object.hasOwn(namesHere, name))
@@ -89,7 +89,10 @@ export function refuseForeign(options: object): void {
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
-/** Throws `INVALID_ARGUMENT` for an option of `owner` that is not known. `hints` has names that other libraries use for its options. */
+/**
+ * Throws `INVALID_ARGUMENT` for an unknown option of `owner`. `hints` maps the option names of other libraries to
+ * advice.
+ */
 export function checkNames(
   owner: string,
   options: object,
@@ -127,7 +130,7 @@ export function checkFields(owner: string, fields: object, known: readonly strin
   throw new SluiceError('INVALID_ARGUMENT', `${owner} has no option ${name}, ${hint}`)
 }
 
-/** The sentence that `owner` has no such option, with what to write instead. */
+/** The message that `owner` has no such option, with a hint at what to use instead. */
 export function unknownName(
   owner: string,
   name: string,

@@ -1,6 +1,7 @@
 /**
- * A transport for a client that lives inside a node: the node's own handler answers what concerns the node, and every
- * question about the cluster; other brokers are reached as usual, on the listener of the same name.
+ * A transport for a client embedded in a node. The node's own request handler serves all metadata requests and any
+ * request addressed to this node, without a socket. Other brokers are reached over the network, on the listener with
+ * the same name.
  */
 import { findListener } from '../../base/listener-name.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -18,10 +19,10 @@ import {
   type Transport,
 } from '../ports/transport.ts'
 
-/** Where the client finds its own node. */
+/** The placeholder address of the local node. */
 export const ownAddress: Address = { host: 'this node', port: 0 }
 
-/** Reaches the node of `listen` without a socket, and others by `transport`. */
+/** Reaches the node of `listen` in process, and other nodes through `transport`. */
 export function transportWithin(
   listen: ListenOptions,
   { transport, clock }: { readonly transport: Transport; readonly clock: Clock },
@@ -55,8 +56,8 @@ export function transportWithin(
 }
 
 /**
- * Whether a request writes to `__scheduled`. No guard knows the topics of such records: their leader checks those, and
- * would go by the rights of this node.
+ * Whether a request writes to `__scheduled`. Only the leader of that topic authorizes the target topics of scheduled
+ * records, and it would apply this node's permissions instead of the caller's.
  */
 function isForLater({ topics }: ListenOptions, request: Apis[ApiName]['request']): boolean {
   if (!isProduce(request)) return false
@@ -107,7 +108,7 @@ function isMetadata(value: Apis[ApiName]['response']): value is MetadataResponse
   return 'metadataOffset' in value && 'brokers' in value
 }
 
-/** A broker with the one endpoint at which it is asked from here. */
+/** Reduces a broker's endpoints to the one that this client should use. */
 function seenFrom(
   { nodeId, endpoint }: ListenOptions,
   broker: BrokerDescription,

@@ -1,14 +1,14 @@
 /**
- * Tells of arguments that have no effect. A program that gives one does its job all the same, so it is not refused:
- * the client's log gets each sentence once, at `warn`.
+ * Warns about arguments that have no effect. They are not rejected, because a program that passes one still works. Each
+ * distinct message is logged once, at `warn`.
  */
 import { type Telemetry } from '../ports/telemetry.ts'
 import { unknownName } from './option-names.ts'
 
-/** Names may come from a program's input, so the sentences that are remembered have a bound. */
+/** Option names may come from a program's input, so the number of remembered messages is limited. */
 const toldCountMax = 100
 
-/** The arguments that one client has passed over. */
+/** The warnings of one client. */
 export class PassedOver {
   readonly #telemetry: Telemetry
   readonly #told = new Set<string>()
@@ -17,14 +17,14 @@ export class PassedOver {
     this.#telemetry = telemetry
   }
 
-  /** Warns, unless this client has said the same before. */
+  /** Logs a warning, unless this client has already logged the same one. */
   tell(reason: string): void {
     if (this.#told.has(reason) || this.#told.size >= toldCountMax) return
     this.#told.add(reason)
     this.#telemetry.log('warn', 'argument-passed-over', { reason })
   }
 
-  /** Warns of each option of `owner` that has a value and is not known. `hints` as for `checkNames`. */
+  /** Warns about each unknown option of `owner` that has a value. `hints` is as in `checkNames`. */
   tellUnknown(
     owner: string,
     options: object,

@@ -1,6 +1,6 @@
 /**
- * Turns the refusal or fault of a produce request into what it means for its batches, and into the errors
- * that users see.
+ * Classifies the error response or transport fault of a produce request, and builds the errors that the application
+ * sees.
  */
 import { isRetriable, outcomeOf, type ErrorCode } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
@@ -12,7 +12,7 @@ import { type Delivery } from './deliveries.ts'
 import { SluiceError } from './errors.ts'
 import { shownText } from './shown-record.ts'
 
-/** Why a try failed. */
+/** Why a produce attempt failed. */
 export interface SendFailure {
   readonly code: ErrorCode | 'BROKER_UNREACHABLE' | 'CLOSED'
   readonly message: string
@@ -21,7 +21,7 @@ export interface SendFailure {
   readonly isStale: boolean
 }
 
-/** The failure of records that are left when the producer is closed. */
+/** The failure of records that are still buffered when the producer closes. */
 export const closed: SendFailure = {
   code: 'CLOSED',
   message: 'the producer was closed before the record was acknowledged',
@@ -30,7 +30,7 @@ export const closed: SendFailure = {
   isStale: false,
 }
 
-/** The failure of records behind a lost one: they may be in the log, or get there late. */
+/** The failure of records that follow a lost one. They may be in the log already, or arrive there later. */
 export const gap: SendFailure = {
   code: 'OUT_OF_ORDER_SEQUENCE_NUMBER',
   message: 'an earlier record was lost',
@@ -39,14 +39,14 @@ export const gap: SendFailure = {
   isStale: false,
 }
 
-/** The broker lacks the batches before these, or does not know the producer any more. */
+/** Errors which mean that the broker is missing earlier batches, or no longer knows the producer. */
 export const sequenceCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code']>([
   'OUT_OF_ORDER_SEQUENCE_NUMBER',
   'INVALID_PRODUCER_EPOCH',
   'UNKNOWN_PRODUCER_ID',
 ])
 
-/** Refusals that may be the fault of one record: the others of its batch are sent without it. */
+/** Errors that a single record can cause. The batch is split so that its other records can be sent. */
 const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code']>([
   'CORRUPT_MESSAGE',
   'INVALID_RECORD',
@@ -56,13 +56,16 @@ const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code'
   'UNSUPPORTED_COMPRESSION_TYPE',
 ])
 
-/** Whether one record may be why its batch was refused. Records for later share batches, whatever their topics. */
+/**
+ * Whether a single record may have caused the rejection. Scheduled records for different topics share batches, so for
+ * them this includes an authorization failure.
+ */
 export function mayBeOfRecord(queue: PartitionQueue<Delivery>, { code }: SendFailure): boolean {
   if (code === 'TOPIC_AUTHORIZATION_FAILED') return queue.topic === scheduledTopic
   return recordCodes.has(code)
 }
 
-/** A partition as people write it. */
+/** Formats a partition as `topic-0`. */
 export function nameOf(queue: PartitionQueue<Delivery>): string {
   return `${queue.topic}-${queue.partition}`
 }
@@ -79,7 +82,7 @@ export function errorOf(
     ? failure.message.slice(place.length)
     : failure.message
   const outcome = isUnknown ? 'unknown' : 'refused'
-  // The reason names the record's own topic; where it was to wait means nothing to its sender.
+  // The reason names the record's target topic. The partition of `__scheduled` would mean nothing to the application.
   if (queue.topic === scheduledTopic)
     return new SluiceError(failure.code, `scheduling a record: ${reason}`, { outcome })
   const why =
@@ -89,7 +92,7 @@ export function errorOf(
   return new SluiceError(failure.code, `sending to ${why}`, { outcome })
 }
 
-/** How an error names the one record of a batch. */
+/** Identifies the only record of a batch in an error message. */
 function recordName({ writer }: PendingBatch<Delivery>): string {
   const [record] = readRecords(writer.bytes, writer.start)
   const key = record?.key()
@@ -97,7 +100,7 @@ function recordName({ writer }: PendingBatch<Delivery>): string {
   return `the record with key ${shownText(key) ?? `of ${key.length} bytes`}`
 }
 
-/** The failure that a broker's refusal means. */
+/** Classifies an error response. */
 export function failureOfCode(code: ErrorCode, message: string): SendFailure {
   return {
     code,
@@ -108,7 +111,7 @@ export function failureOfCode(code: ErrorCode, message: string): SendFailure {
   }
 }
 
-/** Anything but a transport fault (a codec that fails, a bug) is final. */
+/** Classifies a thrown error. Transport faults are retriable. Others, such as a codec failure or a bug, are final. */
 export function failureOf(cause: unknown): SendFailure {
   const message = cause instanceof Error ? cause.message : String(cause)
   if (cause instanceof StorageFault && cause.code === 'no-codec')

@@ -1,9 +1,9 @@
 /**
- * Performs what the accumulator decides: sends frames to partition leaders, and settles or retries
- * their runs by the answers. Retries go on until a record's delivery time is over; a try without an
- * answer makes the outcome of its records unknown unless a later try succeeds.
+ * The producer's I/O loop, like Kafka's `Sender`. It sends the accumulator's frames to the partition leaders, and
+ * completes or retries their runs according to the responses. A record is retried until its delivery timeout. After an
+ * attempt without a response, its outcome is unknown unless a later attempt succeeds.
  *
- *   pump ─▶ drain lanes ─▶ deliver (one request a frame) ─▶ settle | retry later ─▶ pump
+ *   pump ─▶ drain lanes ─▶ deliver (one request per frame) ─▶ complete | retry later ─▶ pump
  */
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -45,22 +45,19 @@ import { type FullProducerOptions } from './records.ts'
 import { type WritingProducer } from './writing-producer.ts'
 
 const frameBytesMax = 1_048_576
-/** Answers in a row that call a batch corrupt before it is believed: the first may have been damaged on the way. */
+/** Consecutive failures before a batch counts as corrupt. The first may have been corrupted in transit. */
 const corruptTriesMax = 3
 const framesInFlightMax = 5
 const sweepMs = 500
 const leaderlessPauseMs = 100
-/**
- * Longest pause while the leader is being looked for: each try asks for metadata, and a new leader is there
- * in half a second.
- */
+/** Maximum backoff while the leader is unknown. Each retry refreshes metadata, and a failover takes about 500 ms. */
 const stalePauseMsMax = 200
-/** When a frame is not answered for so long, the metadata has to tell whether its leader still leads. */
+/** If a frame gets no response for this long, metadata is refreshed to check whether the broker is still the leader. */
 const suspectAfterMs = 1500
 /** How long a topic may be missing from the metadata before its records fail. */
 const missingTopicMs = 5000
 
-/** A frame on its way. */
+/** An in-flight frame. */
 interface ProduceRequest {
   readonly frame: Frame<Delivery>
   readonly abort: AbortController
@@ -68,8 +65,9 @@ interface ProduceRequest {
 }
 
 /**
- * Says whether the records still are the sender's to write. While that is not sure, and after a request that got no answer,
- * the sender may have been cut off for long: nothing is sent, nor sent again, before `confirm` resolves.
+ * Tells whether the sender is still entitled to write its records. While that is uncertain, and after any request that
+ * got no response, the sender may have been partitioned for a long time. It then sends and retries nothing until
+ * `confirm` resolves.
  */
 export interface RightToWrite {
   readonly isSure: () => boolean
@@ -79,7 +77,7 @@ export interface RightToWrite {
 /** Sends the records of one producer. */
 export class ProduceSender {
   readonly accumulator: Accumulator<Delivery>
-  /** Rung when records were settled: memory may be free, a flush may be over. */
+  /** Notified when records complete, which may free buffer space or finish a flush. */
   readonly progressed = new Bell()
   readonly #cluster: ClusterView
   readonly #options: FullProducerOptions
@@ -88,14 +86,14 @@ export class ProduceSender {
   #isConfirming = false
   #writing: WritingProducer | undefined
   #hasSent = false
-  /** Why records of the transaction were refused last. */
+  /** The latest error message for a record of the current transaction. */
   #refusal: string | undefined
   readonly #requests = new InFlight<ProduceRequest>()
   readonly #missingSinceMs = new Map<string, number>()
   readonly #topicNames = new Set<string>()
   readonly #lastFailure = new WeakMap<PartitionQueue<Delivery>, SluiceError>()
   readonly #failingSinceMs = new WeakMap<PartitionQueue<Delivery>, number>()
-  /** Topics with records for a partition without a leader, and since when. */
+  /** Since when each topic has had records for a leaderless partition. */
   #leaderlessSinceMs = new Map<string, number>()
   #isStopped = false
   #pressCount = 0
@@ -127,7 +125,7 @@ export class ProduceSender {
     })
   }
 
-  /** Records that come from now on belong to this transaction; all before are settled. */
+  /** Assigns all further records to this transaction. All earlier records must be complete. */
   beginTransaction(writing: WritingProducer): void {
     this.#writing = writing
     this.#hasSent = false
@@ -140,18 +138,18 @@ export class ProduceSender {
     return this.#hasSent
   }
 
-  /** Holds nothing back until as many `unpress` follow: somebody waits for memory or for the end. */
+  /** Disables lingering until the matching `endFlush`, because a caller is waiting for all records to be sent. */
   press(): void {
     this.#pressCount += 1
     this.pump()
   }
 
-  /** Undoes one `press`. */
+  /** Undoes one `beginFlush`. */
   unpress(): void {
     this.#pressCount -= 1
   }
 
-  /** Sends what is ready, now. */
+  /** Sends everything that is ready. */
   pump(): void {
     const { accumulator } = this
     const nowMs = this.#cluster.ports.clock.nowMs()
@@ -161,7 +159,7 @@ export class ProduceSender {
     this.#arm(nowMs)
   }
 
-  /** As `pump`, after the code that runs now: records of one turn meet in one batch. */
+  /** Like `pump`, but deferred to a microtask, so that records sent in the same turn share a batch. */
   pumpSoon(): void {
     if (this.#isPumpDue) return
     this.#isPumpDue = true
@@ -172,7 +170,7 @@ export class ProduceSender {
     })
   }
 
-  /** Takes over a topic's leaders from the metadata; true when the topic can be written to. */
+  /** Applies a topic's leaders from the metadata cache. Returns true if the topic can be written to. */
   takeMetadata(name: string): boolean {
     const topic = this.#cluster.cache.topic(name)
     if (topic?.id !== undefined && topic.partitions.length > 0) {
@@ -192,7 +190,7 @@ export class ProduceSender {
     return false
   }
 
-  /** The failure of records that nobody waited for one by one, once; undefined when there was none. */
+  /** Returns and clears the failure of records that have no promise of their own, if there was one. */
   takeLoss(): SluiceError | undefined {
     const first = this.#lostFirst
     if (first === undefined) return undefined
@@ -207,7 +205,7 @@ export class ProduceSender {
     return error
   }
 
-  /** Fails everything that waits and ends what is in flight: nothing is tried again. */
+  /** Fails all buffered records and aborts in-flight requests. Nothing is retried afterwards. */
   stop(): void {
     this.#isStopped = true
     this.#timer?.timer.cancel()
@@ -234,7 +232,7 @@ export class ProduceSender {
     })
   }
 
-  /** A record of the transaction is lost, or its end came first: nothing more is written in it. */
+  /** Fails all buffered records, because a record of the transaction was lost or the transaction has already ended. */
   #failTransaction(): void {
     const why = this.#refusal === undefined ? '' : `: ${this.#refusal}`
     const message = `a record of the transaction was not written, so it cannot be committed${why}`
@@ -409,7 +407,7 @@ export class ProduceSender {
     this.progressed.ring()
   }
 
-  /** The one timer: for what lingers or waits to be retried, for missing leaders, and for the sweep. */
+  /** Arms the only timer, which covers lingering, retry backoff, leaderless partitions and the timeout sweep. */
   #arm(nowMs: number): void {
     const { accumulator } = this
     let atMs = accumulator.wakeAtMs
@@ -443,7 +441,7 @@ export class ProduceSender {
       const broker = `broker ${frame.brokerId}`
       const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
       this.#cluster.waits.failed({ what: `sending to ${broker}`, why, sinceMs: sentAtMs })
-      // The leader has changed while the old one is silent: no answer of it will count any more.
+      // The leader has changed and the old one is unresponsive, so its response would no longer count.
       if (frame.runs.some((run) => this.#hasMoved(run.queue, frame.brokerId))) abort.abort()
     }
   }
@@ -460,7 +458,7 @@ export class ProduceSender {
     }
   }
 
-  /** Nothing will be acknowledged by a cluster that is gone. */
+  /** Fails all buffered records if the cluster is permanently gone. */
   #failLost(): void {
     const { lost } = this.#cluster
     if (lost === undefined) return
@@ -475,7 +473,7 @@ export class ProduceSender {
     return leader !== undefined && leader !== from
   }
 
-  /** `lastTry`: what became of a try that ended just now. */
+  /** The error for an expired delivery timeout. `lastOutcome` is the outcome of an attempt that just ended. */
   #lateError(
     queue: PartitionQueue<Delivery>,
     batch: PendingBatch<Delivery>,

@@ -1,4 +1,4 @@
-/** Gets an idempotent producer its id: from any broker, asked again until one answers. */
+/** Obtains an idempotent producer's ID with InitProducerId. Tries every broker, and retries until one responds. */
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { retryPauses } from '../../core/client/retry-policy.ts'
 import { type Address } from '../../core/client/address.ts'
@@ -12,8 +12,8 @@ import { withAllRights } from './missing-rights.ts'
 const requestTimeoutMs = 3000
 
 /**
- * An id that no other producer has, or why no broker will ever give one; undefined when `signal` aborted first. The right
- * to write to any topic includes that to get an id, so a refusal names the rights on the producer's `topics`.
+ * Returns a unique producer ID, a non-retriable error, or undefined if `signal` aborted first. Write permission on any
+ * topic also allows getting an ID, so an authorization error lists the missing permissions on the producer's `topics`.
  */
 export async function askProducerId(
   cluster: ClusterView,

@@ -1,9 +1,9 @@
 /**
- * The producer: takes records in the order of the calls, holds them back when memory is used up,
- * and hands them to the sender. `send` keeps a promise a record; `sendMany` keeps nothing a record.
+ * The producer. It accepts records in call order, makes calls wait while the buffer is full, and passes records to the
+ * sender. `send` allocates one promise per record, while `sendMany` keeps no per-record state.
  *
- * Invariants: records of one topic enter the accumulator in the order of the calls, also when calls
- * had to wait; a call that waits holds one place in its topic's line.
+ * Invariants: the records of one topic enter the accumulator in call order, even if calls had to wait. A waiting call
+ * holds one entry in its topic's wait queue.
  */
 import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { type RecordInput } from '../../core/client/partition-queue.ts'
@@ -33,15 +33,15 @@ import { WaitingCalls, type Progress, type WaitingCall } from './waiting-calls.t
 import { before, cancelled, deadlineOf } from './waiting.ts'
 import { afterIds, type AwaitedIds } from './schemas/writing.ts'
 
-/** Bytes handed over in one turn of the event loop, so that the socket gets its turn too. */
+/** Maximum bytes that `sendMany` accepts in one event loop turn, so that the socket gets to run too. */
 const turnBytesMax = 1_048_576
 const waitingSweepMs = 1000
 /** How long `close` waits for the next acknowledgement, in ms. */
 const closeStallMs = 10_000
 
-/** Producers that are not made by `client.producer`. */
+/** Options for producers that are created internally, rather than by `client.producer`. */
 export interface ProducerUse {
-  /** Made by the producer whose transactions it writes, one after the other. */
+  /** True for the inner producer that writes the successive transactions of a transactional producer. */
   readonly isForTransactions?: boolean
   readonly right?: RightToWrite
 }
@@ -269,10 +269,10 @@ export class Producer {
     await this.#flush(options, Infinity)
   }
 
-  /** `stallMsMax`: how long nothing may be settled before it is given up. */
+  /** Gives up if no record completes for `stallMsMax`. */
   async #flush(options: CallOptions, stallMsMax: number): Promise<void> {
     const { clock } = this.#cluster.ports
-    // Every record has its fate by then.
+    // Every record has succeeded or failed by then.
     const limitMs = this.#options.deliveryTimeoutMs + this.#options.requestTimeoutMs
     const deadline = deadlineOf(clock, options, limitMs)
     const lines = [...this.#lines.all()].map((line) => ({ line, waiting: [...line.waiting] }))
@@ -288,7 +288,7 @@ export class Producer {
     const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#why } as const
     const countLeft = (): number => this.#waiting.count + this.#sender.accumulator.unsettledCount
     let left = { count: countLeft(), atMs: clock.nowMs() }
-    // Without any time left nothing more is sent: no answer could come.
+    // With no time left, nothing more is sent, since no response could arrive.
     const hasTime = deadline.atMs > clock.nowMs()
     if (hasTime) this.#sender.press()
     try {
@@ -311,7 +311,7 @@ export class Producer {
    */
   async close(options: CallOptions = {}): Promise<void> {
     if (this.#closing !== undefined) {
-      await this.#closing.catch(() => undefined) // its failure was the first call's to report
+      await this.#closing.catch(() => undefined) // the first call reports the failure
       return
     }
     this.#closing = this.#close(options)
@@ -362,7 +362,10 @@ export class Producer {
     return input
   }
 
-  /** The time, looked at once for all records of one turn: that is a twentieth of what a record costs. */
+  /**
+   * Reads the wall clock once per event loop turn. Reading it for each record would be a twentieth of the record's
+   * cost.
+   */
   #wallMs(): number {
     if (this.#turnWallMs === undefined) {
       this.#turnWallMs = this.#cluster.ports.clock.wallMs()
@@ -375,8 +378,8 @@ export class Producer {
   }
 
   /**
-   * Lets a record wait, in memory of its own: the caller may write to its buffers again. It is a method of
-   * its own so that `#enter` makes no closure for each record.
+   * Queues a copy of the record, since the caller may reuse its buffers. This is a separate method so that `#accept`
+   * allocates no closure per record.
    */
   #enterLater(
     line: TopicLine,
@@ -393,7 +396,10 @@ export class Producer {
     this.#wait(line, { proceed, done: () => undefined, fail: delivery.reject, bytes, movedAtMs })
   }
 
-  /** False when there is no memory, or `__scheduled` is being looked up; a record that makes no sense rejects here and counts as handed over. */
+  /**
+   * Returns false if the buffer is full or `__scheduled` is being looked up. An invalid record is rejected here and
+   * returns true.
+   */
   #append(
     queues: TopicQueues<Delivery>,
     input: RecordInput,
@@ -408,7 +414,7 @@ export class Producer {
         return to !== undefined && this.#append(to.topic, to.input, to.partition, to.delivery)
       }
     } catch (cause) {
-      this.#cluster.refreshSoon() // it may have been added just now
+      this.#cluster.refreshSoon() // the partition may have just been added
       if (delivery === undefined) throw cause
       delivery.reject(sluiceErrorOf(cause, 'the send'))
       return true
@@ -425,7 +431,7 @@ export class Producer {
     this.#admitSoon()
   }
 
-  /** In the next turn of the event loop, calls that wait go on. */
+  /** Resumes waiting calls in the next event loop turn. */
   #admitSoon(): void {
     if (this.#isTurnDue) return
     this.#isTurnDue = true
@@ -436,10 +442,10 @@ export class Producer {
     })
   }
 
-  /** Lets the calls at the head of each line hand over what they can. */
+  /** Lets the calls at the head of each topic's wait queue append as much as they can. */
   #admit(): void {
     const nowMs = this.#cluster.ports.clock.nowMs()
-    // The line that begins changes, or one topic would get all the memory that comes free.
+    // Rotates the first topic, so that one topic does not take all the freed buffer space.
     const lines = [...this.#lines.all()]
     this.#firstLine += 1
     for (let index = 0; index < lines.length; index++) {
@@ -470,7 +476,7 @@ export class Producer {
     }
   }
 
-  /** A producer with a transactionalId takes records only in transactions. */
+  /** A transactional producer accepts records only within a transaction. */
   #checkWritable(): void {
     this.#checkOpen()
     if (this.#transactions === undefined) return

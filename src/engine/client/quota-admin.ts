@@ -1,4 +1,4 @@
-/** The calls of operators that bound what clients may use of each broker. */
+/** Implements `admin.quotas`: lists and sets the client quotas that each broker enforces. */
 import { type ConfigEntry, type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type QuotaEntity, type QuotaKey } from '../../core/config/client-quotas.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
@@ -11,8 +11,11 @@ import { deadlineOf } from './waiting.ts'
 
 /** A quota entity: a user, a client ID, both, or an IP address. An empty string selects the default entity. */
 export interface QuotaOwner {
+  /** User name. May be combined with `clientId`. */
   readonly user?: string
+  /** Client ID. May be combined with `user`. */
   readonly clientId?: string
+  /** IP address. Cannot be combined with the other fields. */
   readonly ip?: string
 }
 
@@ -25,6 +28,7 @@ export type Quotas = Readonly<Partial<Record<QuotaKey, number>>>
 
 /** A quota entity with its configured quotas. */
 export interface OwnedQuotas extends QuotaOwner {
+  /** The quotas set on this entity, without inherited defaults. */
   readonly quotas: Quotas
 }
 
@@ -81,7 +85,7 @@ export class QuotaAdmin {
     return new Map(clients.map(({ resource, entries }) => [resource.name, entries]))
   }
 
-  /** Brokers that know quotas of client ids alone answer with those. */
+  /** Older brokers support only client ID quotas, and return just those. */
   async #describe(
     options: CallOptions,
   ): Promise<
@@ -99,7 +103,7 @@ function ownerOf({ type, name, clientId }: ConfigResource): QuotaOwner {
   return { user: name, ...(clientId !== undefined && { clientId }) }
 }
 
-/** The owner as the metadata name it. */
+/** Converts an owner to the quota entity that the metadata uses. */
 export function entityOf({ user, clientId, ip }: QuotaOwner): QuotaEntity {
   if (ip !== undefined && user === undefined && clientId === undefined)
     return { type: 'ip', name: ip }

@@ -1,6 +1,7 @@
 /**
- * The reading that both kinds of consumers share: partitions take turns, batches are opened, and what was
- * handed over frees its place. The consumer decides which partitions are read, and from where.
+ * Collects fetched records for delivery, like Kafka's `FetchCollector`. It serves partitions round-robin, decompresses
+ * batches and frees buffer space as records are delivered. Standalone and group consumers both use it, and decide which
+ * partitions it reads and from which offsets.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../core/client/partition-reader.ts'
@@ -24,31 +25,31 @@ import { cancelled, handlerSliceMs } from './waiting.ts'
 import { ReadingSchemas } from './schemas/reading.ts'
 import { hasSchemas } from './schemas/schema-serde.ts'
 
-/** How batches are cut. */
+/** Limits on the size of a delivered batch, and on the wait for it. */
 export interface BatchCut {
   readonly recordCountMax?: number
   readonly waitMsMax?: number
   readonly signal?: AbortSignal
-  /** Where reading ends in each partition; it goes on for ever without. */
+  /** The end offset of each partition. If absent, reading continues indefinitely. */
   readonly ends?: Ends | undefined
 }
 
-/** Offsets by reader: from there on nothing is handed over. */
+/** The exclusive end offset for each reader. */
 export type Ends = ReadonlyMap<PartitionReader, Offset>
 
-/** Reads on behalf of one consumer. */
+/** Collects records for one consumer. */
 export class Reading {
   readonly fetcher: Fetcher
   readonly schemas: ReadingSchemas
-  /** Lets the event loop go on while the program works on records that were fetched before. */
+  /** Yields to the event loop while the application works through records that are already fetched. */
   readonly turns: Turns
   readonly #cluster: ClusterView
   readonly #bufferBytesMax: number
   readonly #isOver: () => boolean
   readonly #confirmed: ((signal: AbortSignal | undefined) => Promise<unknown>) | undefined
-  /** Hears what becomes of a partition's records; undefined unless a group reads. */
+  /** Returns the tracker of a partition's records. Undefined for a consumer without a group. */
   readonly ownerOf: (reader: PartitionReader) => RecordOwner | undefined
-  /** All readers, in the order in which they take turns. */
+  /** All readers, in round-robin order. */
   #turns: readonly PartitionReader[] = []
   #turn = 0
   #failure: SluiceError | undefined
@@ -58,10 +59,12 @@ export class Reading {
     cluster: ClusterView,
     options: FetcherOptions,
     host: {
-      /** True once the consumer is closed: then there is nothing more. */
+      /** True once the consumer is closed. */
       readonly isOver: () => boolean
       readonly ownerOf?: (reader: PartitionReader) => RecordOwner | undefined
-      /** Resolves when the partitions that are read still belong to this consumer, or it has heard that they do not. */
+      /**
+       * Resolves once the consumer has confirmed that it still owns its partitions, or has learned that it does not.
+       */
       readonly confirmed?: (signal: AbortSignal | undefined) => Promise<unknown>
     },
   ) {
@@ -75,31 +78,34 @@ export class Reading {
     this.turns = new Turns(cluster.ports.clock, handlerSliceMs)
   }
 
-  /** The readers of all partitions that are read now. */
+  /** The readers of all current partitions. */
   get readers(): readonly PartitionReader[] {
     return this.#turns
   }
 
-  /** Sets the readers that take turns. Whoever adds or removes one tells the fetcher. */
+  /** Sets the readers to serve. The caller must also add them to, or remove them from, the fetcher. */
   arrange(readers: readonly PartitionReader[]): void {
     this.#turns = readers
     this.#turn = 0
   }
 
-  /** Makes the read that waits, or else the next one, reject with `error`. */
+  /** Makes the pending read, or else the next one, reject with `error`. */
   fail(error: SluiceError): void {
     this.#failure = error
     this.fetcher.arrived.ring()
   }
 
-  /** The error that stopped the reading, given once. */
+  /** Returns and clears the error that stopped consumption, if any. */
   takeFailure(): SluiceError | undefined {
     const failure = this.#failure ?? this.fetcher.takeFailure()
     this.#failure = undefined
     return failure
   }
 
-  /** The next partition with something to hand over; undefined when the consumer was closed, or all is read. */
+  /**
+   * Waits for the next partition with records. Returns undefined if the consumer is closed or has reached all end
+   * offsets.
+   */
   async nextReader(
     signal: AbortSignal | undefined,
     ends?: Ends,
@@ -123,8 +129,8 @@ export class Reading {
   }
 
   /**
-   * Waits until there may be something to hand over, or one of `others` rings. Fetching holds no program,
-   * this does.
+   * Waits until records may be available or one of `others` is notified. Unlike background fetching, this keeps the
+   * process alive.
    */
   async news(signal: AbortSignal | undefined, others: readonly Bell[] = []): Promise<void> {
     const staying = keepAlive(this.#cluster.ports.clock)
@@ -134,16 +140,16 @@ export class Reading {
   }
 
   /**
-   * Lets the event loop go on after a program has worked for a while. A program that worked, or slept, for longer than
-   * its session may have lost its partitions by then: it hears so before it gets another record.
+   * Yields to the event loop after the application has run for a while. An application that blocked or slept beyond its
+   * session timeout may have lost its partitions, and finds that out here, before it gets another record.
    */
   async rest(signal?: AbortSignal): Promise<void> {
-    // One for all who ask meanwhile: they go on in the order in which they came.
+    // Concurrent callers share one yield, and resume in arrival order.
     this.#resting ??= this.#rest(signal)
     await this.#resting
   }
 
-  /** Whether nobody gets another record before a `rest`. */
+  /** Whether `yieldToEventLoop` must be awaited before the next record is delivered. */
   isRestDue(): boolean {
     return this.#resting !== undefined || this.turns.isPauseDue()
   }
@@ -157,7 +163,7 @@ export class Reading {
     }
   }
 
-  /** Hands over nothing of a partition for `ms`. */
+  /** Suspends delivery from a partition for `ms`. */
   hold(reader: PartitionReader, ms: number): void {
     reader.isHeld = true
     this.#cluster.ports.clock.after(ms, () => {
@@ -166,7 +172,7 @@ export class Reading {
     })
   }
 
-  /** The next records of a partition at once; undefined when the consumer was closed. */
+  /** Returns the next batch of records from one partition, or undefined when `nextReader` does. */
   async nextBatch<K, V>(
     handles: Handles<K, V>,
     cut: BatchCut,
@@ -185,12 +191,12 @@ export class Reading {
       if (last === undefined) continue
       const topic = hasSchemas(given) ? await this.schemas.topicFor(given, parts) : given
       if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
-      // A stop may have come during one of the waits above.
+      // The consumer may have been stopped during one of the waits above.
       if (cut.signal?.aborted === true || this.#isOver()) continue
       const owner = this.ownerOf(reader)
       const source = { topic, partition: reader.partition, owner }
       const whole = { from: position, to: last.nextOffset }
-      // After compaction the next record may be a million offsets away.
+      // After compaction, the next record may be far beyond the position, so the limit is counted from that record.
       const first = Number.isFinite(countMax)
         ? new BatchIterator(source, parts, whole).nextRecord()?.offset
         : position
@@ -202,12 +208,12 @@ export class Reading {
     }
   }
 
-  /** A stored batch whose records can be read. */
+  /** Decompresses a batch if necessary. */
   async open(stored: StoredBatch): Promise<OpenedBatch> {
     return openBatch(this.#cluster.ports, stored)
   }
 
-  /** Waits a while for as many records as the caller would like at once. */
+  /** Waits up to `waitMsMax` for `recordCountMax` records to be buffered. */
   async #fill(reader: PartitionReader, cut: BatchCut): Promise<void> {
     const { recordCountMax, waitMsMax, signal } = cut
     if (recordCountMax === undefined || waitMsMax === undefined) return
@@ -219,7 +225,7 @@ export class Reading {
     )
   }
 
-  /** Opens batches until they fill the consumer's memory: 1 MiB of compressed ones may inflate to gigabytes. */
+  /** Decompresses batches up to the consumer's buffer size, since 1 MiB of compressed data can expand to gigabytes. */
   async #openSome(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
     if (batches.every((batch) => batch.compression === 'none')) {
       return batches.map((stored) => ({ stored, plain: undefined }))
@@ -236,7 +242,7 @@ export class Reading {
   }
 }
 
-/** A stored batch whose records can be read. */
+/** Decompresses a batch if necessary. Rejects with `CORRUPT_MESSAGE` or `UNSUPPORTED_COMPRESSION_TYPE`. */
 export async function openBatch(
   { compressor }: ClientPorts,
   stored: StoredBatch,
@@ -256,7 +262,7 @@ export async function openBatch(
   }
 }
 
-/** A partition that was added since the ends were asked for is not read. */
+/** A partition that was added after the end offsets were looked up counts as finished. */
 function isAtEnd(reader: PartitionReader, ends: Ends | undefined): boolean {
   return ends !== undefined && (reader.position ?? -1) >= (ends.get(reader) ?? -1)
 }

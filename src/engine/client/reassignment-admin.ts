@@ -1,4 +1,7 @@
-/** The calls of operators that move partitions to other brokers. Moves go on in the cluster, without the client. */
+/**
+ * Implements `admin.reassignments`: starts, cancels and lists partition reassignments. They run in the cluster,
+ * independently of the client.
+ */
 import { nodeId, type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type AlterReassignmentsRequest } from '../../core/api/reassignments.ts'
@@ -12,17 +15,23 @@ import { deadlineOf } from './waiting.ts'
 
 /** A partition reassignment in progress. */
 export interface Reassignment {
+  /** Name of the topic. */
   readonly topic: string
+  /** Index of the partition. */
   readonly partition: PartitionIndex
   /** All current replicas, including those being added or removed. */
   readonly replicas: readonly NodeId[]
+  /** Brokers whose replicas are being added. */
   readonly addingReplicas: readonly NodeId[]
+  /** Brokers whose replicas are removed once the new replicas are in sync. */
   readonly removingReplicas: readonly NodeId[]
 }
 
 /** The target replicas of a partition. */
 export interface PartitionMove {
+  /** Name of the topic. */
   readonly topic: string
+  /** Index of the partition. */
   readonly partition: number
   /** IDs of the target brokers. The first is the preferred leader. */
   readonly replicas: readonly number[]
@@ -30,8 +39,11 @@ export interface PartitionMove {
 
 /** The result of starting or cancelling one partition's reassignment. It succeeded if `error` is absent. */
 export interface MovedPartition {
+  /** Name of the topic. */
   readonly topic: string
+  /** Index of the partition. */
   readonly partition: number
+  /** Why the request failed for this partition. */
   readonly error?: ItemError
 }
 
@@ -95,7 +107,7 @@ export class ReassignmentAdmin {
   }
 }
 
-/** The id, or `INVALID_ARGUMENT` when no broker can have it. */
+/** Returns the ID as a `NodeId`. Throws `INVALID_ARGUMENT` if it is not a valid broker ID. */
 export function checkedNodeId(id: number): NodeId {
   if (Number.isInteger(id) && id >= 0 && id <= 0x7fffffff) return nodeId(id)
   throw new SluiceError('INVALID_ARGUMENT', `not a broker ID: ${id}`)

@@ -1,20 +1,20 @@
 /**
- * Warns of the fields of a record that a producer ignores. To list the fields of each record would cost an array a
- * record, so only a producer's first record is looked at as a whole; of the others, `timestamp` and `headers`.
+ * Warns about record fields that the producer ignores. Listing the fields costs an array per record, so only a
+ * producer's first record is checked in full. For later records, only `timestamp` and `headers` are checked.
  */
 import { hintFor } from './option-names.ts'
 import { type PassedOver } from './passed-over.ts'
 
 const known = ['key', 'value', 'headers', 'timestampMs', 'partition', 'deliverAtMs', 'delayMs']
 
-/** Names that kafkajs and BullMQ have for these fields. */
+/** Hints for the field names of kafkajs and BullMQ. */
 const hints: ReadonlyMap<string, string> = new Map([
   ['timestamp', 'use timestampMs, a number'],
   ['delay', 'use delayMs'],
   ['topic', 'the topic is the first argument of send'],
 ])
 
-/** Looks at the fields of one producer's records. */
+/** Checks the records of one producer. */
 export class RecordFields {
   readonly #passedOver: PassedOver
   #isFirst = true
@@ -24,16 +24,16 @@ export class RecordFields {
     this.#passedOver = passedOver
   }
 
-  /** A record that is about to be sent. */
+  /** Called for each record before it is sent. */
   saw(record: { readonly headers?: unknown; readonly timestamp?: unknown }): void {
     const { headers, timestamp } = record
-    // `isTraced && { trace }` gives false, which means what it does.
+    // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
       this.#passedOver.tell('headers of a record are ignored: they must be { name: value }')
     if (!this.#isFirst && (timestamp === undefined || this.#sawTimestamp)) return
     this.#isFirst = false
     this.#sawTimestamp = timestamp !== undefined
-    // A record that was read and is sent on has more fields, of which nobody expects an effect.
+    // A consumed record that is forwarded has extra fields, which the application does not expect to have an effect.
     const isSentOn = 'offset' in record && 'timestampMs' in record
     if (isSentOn) return
     for (const [name, value] of Object.entries(record)) {

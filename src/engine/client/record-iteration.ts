@@ -1,7 +1,7 @@
 /**
- * The iteration of a consumer record by record. Within a fetched batch a step is synchronous but
- * for the promise that the language asks for; between batches it waits for its consumer. Leaving
- * the loop loses nothing: a batch stays with its reader until its last record was handed over.
+ * The async iterator behind `subscribe`. Within a fetched batch, a step is synchronous apart from the promise that the
+ * iterator protocol requires. Between batches, it waits for the consumer. Exiting the loop loses no records, because a
+ * batch stays in its reader until its last record is delivered.
  */
 import { offset } from '../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../core/client/partition-reader.ts'
@@ -11,24 +11,26 @@ import { type Reading } from './reading.ts'
 import { type Handles } from './topic-handle.ts'
 import { hasSchemas } from './schemas/schema-serde.ts'
 
-/** The functions of a consumer that an iteration needs. */
+/** The consumer functions that the iterator needs. */
 export interface IterationHost {
   readonly begin: () => Promise<void>
-  /** The next partition with records; undefined when the consumer was closed. */
+  /** Returns the next partition with records, or undefined if the consumer is closed. */
   readonly next: () => Promise<PartitionReader | undefined>
   readonly isOver: () => boolean
   readonly reading: Reading
-  /** Called once. `isLeft`: the caller left the loop, most likely in the middle of a record. */
+  /**
+   * Called once. `hasExited` is true if the application exited the loop, most likely while it was processing a record.
+   */
   readonly end: (how: { readonly isLeft: boolean }) => void
 }
 
-/** One record after the other. Within a batch `next` does no more than step and wrap. */
+/** Yields records one at a time. Within a batch, `next` only advances the cursor and wraps the record. */
 export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedRecord<K, V>> {
   readonly #handles: Handles<K, V>
   readonly #host: IterationHost
   #hasBegun = false
   #hasEnded = false
-  /** While a call of `next` waits; those after it take their turn. */
+  /** Set while a call of `next` is waiting. Later calls queue behind it. */
   #waiting: Promise<void> | undefined
   #current:
     | {
@@ -126,7 +128,7 @@ export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedReco
     if (this.#isLeft()) this.#host.end({ isLeft: true })
   }
 
-  /** True when the caller left the loop during an `await`: then it takes no more records. */
+  /** True if the application exited the loop during an `await`, so that no more records may be taken. */
   #isLeft(): boolean {
     return this.#hasEnded
   }

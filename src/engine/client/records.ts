@@ -1,4 +1,4 @@
-/** The records that users hand in, and what they get back for them. */
+/** The public types for producing: records, send results, call options and producer options. */
 import { type Acks } from '../../core/api/produce.ts'
 import { type CompressionName } from '../../core/record/compression.ts'
 import { type RecordHeader } from '../../core/record/batch-writer.ts'
@@ -13,16 +13,18 @@ export type HeadersInput =
   | Iterable<readonly [string, string | Uint8Array | undefined]>
   | readonly RecordHeader[]
 
-/** `T`, which TypeScript infers from the topic and not from values of this type. */
+/** `T`, excluded from inference, so that TypeScript infers it from the topic rather than from the record. */
 export type NotInferred<T> = [T][T extends unknown ? 0 : never]
 
 /** A record to send. */
 export interface ProducerRecord<K, V> {
   /** Records with the same key go to the same partition (Kafka's murmur2). Keyless records use sticky partitioning. */
   readonly key?: K | undefined
+  /** The value. A null value (a tombstone) is sent as `undefined`; with a serde, that requires `serde.nullable`. */
   readonly value: V
+  /** Record headers. String values are encoded as UTF-8. Default: none. */
   readonly headers?: HeadersInput
-  /** Milliseconds since the Unix epoch; default: now. */
+  /** Timestamp in ms since the Unix epoch. Default: the current time. */
   readonly timestampMs?: number
   /** Explicit partition. Overrides partitioning by key. */
   readonly partition?: number
@@ -39,9 +41,11 @@ export interface ProducerRecord<K, V> {
 export type LaterRecord<K, V> = ProducerRecord<K, V> &
   ({ readonly deliverAtMs: number } | { readonly delayMs: number })
 
-/** The result of a send. The offset is -1 with acks=0 and for scheduled records. */
+/** The result of a send. */
 export interface SendResult {
+  /** The partition to which the record was written or, if it is scheduled, will be delivered. */
   readonly partition: PartitionIndex
+  /** Offset of the record, or -1 with `acks: 0` and for a scheduled record. */
   readonly offset: Offset | -1
   /** The broker's time in ms since the Unix epoch, where the topic has `message.timestamp.type=LogAppendTime`. */
   readonly logAppendTimeMs?: number
@@ -51,6 +55,7 @@ export interface SendResult {
 
 /** The result of sending a scheduled record. */
 export interface ScheduledResult extends SendResult {
+  /** ID of the scheduled record, for `admin.scheduled.cancel` and `admin.scheduled.deliverNow`. */
   readonly scheduleId: string
 }
 
@@ -90,13 +95,13 @@ export interface ProducerOptions {
   readonly requestTimeoutMs?: number
   /**
    * Makes the producer transactional: it can write only within `transaction`. Its first transaction permanently fences
-   * every earlier producer with this ID, so reuse the ID after a restart.
+   * every earlier producer with this ID, so reuse the ID after a restart. Default: none.
    */
   readonly transactionalId?: string
   /** Time after which the cluster aborts an open transaction, in ms. Default 60 000. */
   readonly transactionTimeoutMs?: number
 }
 
-/** Every option has its value. */
+/** Producer options with defaults applied. */
 export type FullProducerOptions = Required<Omit<ProducerOptions, 'transactionalId'>> &
   Pick<ProducerOptions, 'transactionalId'>

@@ -1,4 +1,7 @@
-/** The calls that concern records for later. Each partition of `__scheduled` keeps its own, so lists ask all of them. */
+/**
+ * Implements `admin.scheduled`: lists, cancels and expedites scheduled records. Each partition of `__scheduled` holds
+ * its own records, so listings query all partitions.
+ */
 import { present } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -24,6 +27,7 @@ import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
 
 /** Counts of the scheduled records for one topic. */
 export interface ScheduledCounts {
+  /** Name of the target topic. */
   readonly topic: string
   /** Records awaiting delivery, excluding those of open transactions. */
   readonly waitingCount: number
@@ -33,15 +37,19 @@ export interface ScheduledCounts {
 
 /** A scheduled record awaiting delivery. */
 export interface ScheduledRecord {
+  /** The ID that `send` returned, such as `2-1517`. */
   readonly scheduleId: string
+  /** Name of the target topic. */
   readonly topic: string
+  /** Index of the target partition. */
   readonly partition: number
   /** When it is due, in ms since the Unix epoch. */
   readonly deliverAtMs: number
   /** The principal that sent it. */
   readonly principal: string
-  /** The key and value are truncated to 1024 bytes. */
+  /** The serialized key, truncated to 1024 bytes. Undefined if it is null. */
   readonly key: Uint8Array | undefined
+  /** The serialized value, truncated to 1024 bytes. Undefined if it is null. */
   readonly value: Uint8Array | undefined
   /** Size of the untruncated value, in bytes. */
   readonly valueBytes: number
@@ -163,7 +171,7 @@ export class ScheduledCalls {
     this.#timeoutMs = timeoutMs
   }
 
-  /** The answer of each partition; none in a cluster to which nothing was ever sent for later. */
+  /** Returns one response per partition of `__scheduled`, or none if no record was ever scheduled in this cluster. */
   async listAll(
     request: Omit<ListScheduledRequest, 'partition'>,
     options: CallOptions,
@@ -175,7 +183,7 @@ export class ScheduledCalls {
     return (await Promise.all(lists)).map(({ response }) => response)
   }
 
-  /** Partitions of `__scheduled`; asking does not make the topic. */
+  /** The partition count of `__scheduled`. The lookup does not create the topic. */
   async partitionCount(options: CallOptions): Promise<number> {
     const known = this.#cluster.cache.topic(scheduledTopic)?.partitions.length ?? 0
     if (known > 0) return known
@@ -188,7 +196,7 @@ export class ScheduledCalls {
     }
   }
 
-  /** The dead letters of a topic that one partition keeps, oldest first, a page at a time. */
+  /** Pages through a topic's dead-lettered records in one partition of `__scheduled`, oldest first. */
   async *deadPages(
     topic: string,
     keptIn: number,
@@ -206,7 +214,7 @@ export class ScheduledCalls {
     }
   }
 
-  /** Rejects with the first refusal. `isSure`: no try went without an answer. */
+  /** Rejects with the first error. `isCertain` is true if no attempt had an unknown outcome. */
   async change(
     what: Pick<ChangeScheduledRequest, 'action' | 'sparesDoubtful'>,
     scheduleIds: readonly string[],
@@ -251,7 +259,7 @@ export class ScheduledCalls {
       const outcomes = await askLeaders(cluster, [inquiry], {
         onFault: 'UNKNOWN_OUTCOME',
         ask: async (leader) => {
-          const request = { ...call.request, partition: keptIn } as Apis[A]['request'] // the one field that was left out
+          const request = { ...call.request, partition: keptIn } as Apis[A]['request'] // restores the one omitted field
           const timeoutMs = Math.min(attemptMs, leftMs(cluster.ports.clock, deadline))
           const how = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
           return { ok: true, value: [await cluster.request(leader, api, request, how)] }
@@ -267,7 +275,7 @@ export class ScheduledCalls {
         known?.id === undefined ? await awaitTopic(cluster, scheduledTopic, deadline) : known
       if (keptIn >= partitions.length) throw notAnId(`${keptIn}-…`)
       const [response] = (await untilAnswered(cluster, [inquiry], deadline, askOnce)).values()
-      return { response: present(response, 'the answer of a leader'), isSure: tries.isSure }
+      return { response: present(response, 'a response from the leader'), isSure: tries.isSure }
     } catch (cause) {
       const error = sluiceErrorOf(cause, 'querying scheduled records')
       if (api === 'list-scheduled' || (tries.isSure && error.code !== 'CANCELLED')) throw error

@@ -1,4 +1,4 @@
-/** The calls of operators that say who may log in, and who may do what. */
+/** Implements `admin.acls` and `admin.users`, which manage ACLs and SCRAM credentials. */
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type UserDescription } from '../../core/api/security.ts'
 import { type Acl, type AclFilter } from '../../core/security/acl.ts'
@@ -163,7 +163,7 @@ export class UserAdmin {
   }
 }
 
-/** The credential that the cluster keeps of a new password. */
+/** Derives the SCRAM credential that the cluster stores for a password. */
 export async function newCredential(
   passwords: Passwords,
   mechanism: ScramMechanism,

@@ -1,4 +1,7 @@
-/** Hands over the records of one call of `sendMany`, bit by bit, as there is memory. A record that makes no sense costs only itself. */
+/**
+ * Appends the records of one `sendMany` call incrementally, as buffer space allows. An invalid record is skipped and
+ * does not affect the others.
+ */
 import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { type RecordInput } from '../../core/client/partition-queue.ts'
 import { type Delivery } from './deliveries.ts'
@@ -7,7 +10,7 @@ import { type ProducerRecord } from './records.ts'
 import { type TopicHandle } from './topic-handle.ts'
 import { type Progress } from './waiting-calls.ts'
 
-/** The functions of the producer that a call needs. They are made once a producer: V8 inlines a function that is always the same. */
+/** The producer functions that a call needs. They are created once per producer, so that V8 can inline them. */
 export interface PutHost {
   readonly wallMs: () => number
   readonly encode: <K, V>(
@@ -15,31 +18,31 @@ export interface PutHost {
     record: ProducerRecord<K, V>,
     wallMs: number,
   ) => RecordInput
-  /** False when there is no memory. */
+  /** Returns false if the buffer is full. */
   readonly append: (
     queues: TopicQueues<Delivery>,
     input: RecordInput,
     partition: number | undefined,
   ) => boolean
-  /** Counts bytes against the present turn of the event loop. */
+  /** Counts bytes toward the limit of the current event loop turn. */
   readonly spend: (bytes: number) => void
   readonly isTurnOver: () => boolean
 }
 
-/** Stands for the bytes of a record that was refused, so that many of them end the turn too. */
+/** Nominal size of a rejected record, so that a long series of rejections also ends the turn. */
 const refusedBytes = 1024
 
-/** The records of one `sendMany`, and how far they have come. */
+/** The records and progress of one `sendMany` call. */
 export class RecordsOfCall<K, V> {
-  /** Records that were taken. */
+  /** Number of accepted records. */
   count = 0
   refusedCount = 0
-  /** Why the first of the refused ones was refused. */
+  /** The error of the first rejected record. */
   refusal: SluiceError | undefined
   readonly #host: PutHost
   readonly #topic: TopicHandle<K, V>
   readonly #records: Iterator<ProducerRecord<K, V>>
-  /** The record for which there was no memory. */
+  /** An encoded record that did not fit in the buffer. */
   #held: { readonly input: RecordInput; readonly partition: number | undefined } | undefined
 
   constructor(host: PutHost, topic: TopicHandle<K, V>, records: Iterator<ProducerRecord<K, V>>) {
@@ -48,7 +51,7 @@ export class RecordsOfCall<K, V> {
     this.#records = records
   }
 
-  /** Hands over as many as memory and the present turn of the event loop allow. */
+  /** Appends as many records as the buffer and the current event loop turn allow. */
   proceed(queues: TopicQueues<Delivery>): Progress {
     const host = this.#host
     if (this.#held !== undefined) {

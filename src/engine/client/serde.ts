@@ -1,7 +1,7 @@
 /**
- * How a topic's keys and values become bytes and come back. A serde is two synchronous functions;
- * `serde.json` takes any Standard Schema validator (https://standardschema.dev) and then checks
- * what it writes and what it reads.
+ * The serdes that need no schema registry. A serde is a pair of synchronous functions that convert a key or value to
+ * and from bytes. `serde.json` accepts any Standard Schema validator (https://standardschema.dev), and applies it to
+ * both writes and reads.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import {
@@ -20,9 +20,11 @@ import { jsonTextOf } from './json-text.ts'
 
 /** The subset of Standard Schema (v1) that the SDK uses. Asynchronous validators are rejected. */
 export interface StandardSchema<T> {
+  /** The properties that the Standard Schema specification defines. */
   readonly '~standard': {
     /** Validates a value synchronously. Returns `{ value }` on success or `{ issues }` on failure. */
     readonly validate: (value: unknown) => unknown
+    /** Used only to infer the value type. Never read at runtime. */
     readonly types?: { readonly input: unknown; readonly output: T } | undefined
   }
 }
@@ -35,10 +37,10 @@ function present(bytes: Uint8Array | undefined): Uint8Array {
   )
 }
 
-/** The UTF-8 of a user's text. Throws `SERIALIZATION_FAILED`, with `what`, when another text would be read back. */
+/** Encodes a string as UTF-8. Throws `SERIALIZATION_FAILED`, naming `what`, if it contains a lone surrogate. */
 export function bytesOfText(text: string, what: string): Uint8Array {
   const bytes = utf8(text)
-  // Half a character takes three bytes, so ASCII needs no second look.
+  // A lone surrogate encodes to three bytes, so a string with one byte per character needs no further check.
   if (bytes.length === text.length || isWholeText(text)) return bytes
   throw new SluiceError('SERIALIZATION_FAILED', `${what} ${halfCharacter}`)
 }
@@ -47,7 +49,7 @@ const bytesSerde: Serde<Uint8Array> = { serialize: (value) => value, deserialize
 
 const textOnly: Serde<string> = {
   serialize: (value) => {
-    const given: unknown = value // plain JavaScript may hand over anything
+    const given: unknown = value // untyped callers may pass anything
     if (typeof given === 'string') return bytesOfText(given, 'the text')
     throw new SluiceError(
       'SERIALIZATION_FAILED',
@@ -67,10 +69,12 @@ function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
       return schema === undefined ? (value as T) : checked(schema, value, 'DESERIALIZATION_FAILED')
     },
   })
-  return schema === undefined ? readsOnly(made) : made // a schema may change what it looks at
+  return schema === undefined ? readsOnly(made) : made // a validator may modify its input
 }
 
-/** A value as JSON. Throws `SERIALIZATION_FAILED` when JSON cannot hold it, or the validator refuses it. */
+/**
+ * Serializes a value as JSON. Throws `SERIALIZATION_FAILED` if JSON cannot represent it or the validator rejects it.
+ */
 export function checkedJsonText<T>(value: T, schema: StandardSchema<T> | undefined): string {
   const text = encodeJson(value)
   if (schema !== undefined) checkWritten(schema, value, text)
@@ -80,7 +84,7 @@ export function checkedJsonText<T>(value: T, schema: StandardSchema<T> | undefin
 function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
   const made: Serde<T | undefined> = {
     serialize: (value) => {
-      const given: unknown = value // plain JavaScript, and JSON's types, may hand over null
+      const given: unknown = value // untyped callers and JSON types may pass null
       return given === undefined || given === null ? undefined : inner.serialize(value as T)
     },
     deserialize: (bytes) => (bytes === undefined ? undefined : inner.deserialize(bytes)),
@@ -89,7 +93,7 @@ function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
   return isReader(inner) ? readsOnly(made) : made
 }
 
-/** The serdes that need no schema registry. `app/sdk/serde.ts` adds the others, and describes each for users. */
+/** The basic serdes. `app/sdk/serde.ts` adds the schema registry serdes, and has the public documentation of each. */
 export const serde = {
   bytes: bytesSerde,
   string: stringSerde,
@@ -100,7 +104,7 @@ export const serde = {
   nullable: nullableSerde,
 } as const
 
-/** A byte-order mark before the text is no part of JSON (RFC 8259, 8.1): programs of other people write one. */
+/** Skips a leading byte order mark. It is not valid JSON (RFC 8259 §8.1), but some producers write one. */
 function parseJson(bytes: Uint8Array): unknown {
   const text = textOf(bytes)
   return JSON.parse(text.startsWith('\uFEFF') ? text.slice(1) : text)
@@ -123,7 +127,10 @@ function decoding<T>(decode: () => T, what: string): T {
   }
 }
 
-/** A schema may turn text into a date: then it takes what is written, and not the value itself. */
+/**
+ * A validator may transform strings into dates. It then accepts the serialized form rather than the value, so both are
+ * tried.
+ */
 function checkWritten<T>(schema: StandardSchema<T>, value: unknown, text: string): void {
   try {
     checked(schema, value, 'SERIALIZATION_FAILED')
@@ -157,5 +164,5 @@ function checked<T>(
       cause: result.issues,
     })
   }
-  return ('value' in result ? result.value : undefined) as T // decoder: Standard Schema v1 says so
+  return ('value' in result ? result.value : undefined) as T // decoder: guaranteed by Standard Schema v1
 }

@@ -1,18 +1,18 @@
 /**
- * How records look to people: in `console.log`, in a debugger's list, and in errors. Bytes that are
- * text are shown as text, and what cannot be decoded says so instead of throwing.
+ * Formats records for `console.log`, debuggers and error messages. Valid UTF-8 is shown as text, and a field that
+ * cannot be decoded shows its error instead of throwing.
  */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 
-/** Node calls the method of this name when it prints an object; other hosts have no use for it. */
+/** Node.js calls the method with this name to print an object. Other runtimes ignore it. */
 export const inspectSymbol = Symbol.for('nodejs.util.inspect.custom')
 
-/** Node's `util.inspect`, which it hands to that method. */
+/** The type of `util.inspect`, which Node.js passes to that method. */
 export type Inspect = (value: unknown, options: unknown) => string
 
 const textLengthMax = 200
 
-/** The text in quotes, cut when it is long; undefined for bytes that are no text. */
+/** Returns the bytes as a quoted string, truncated if long, or undefined if they are not valid UTF-8. */
 export function shownText(bytes: Uint8Array): string | undefined {
   try {
     const text = textOf(bytes)
@@ -25,7 +25,7 @@ export function shownText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** An object under a name, as Node prints instances of a class; each field is read by its own function. */
+/** Formats fields as Node.js prints an instance of the class `name`. Each field has its own getter, which may throw. */
 export function shownObject(
   name: string,
   fields: Readonly<Record<string, () => unknown>>,
@@ -45,7 +45,7 @@ function readable(read: () => unknown): unknown {
   }
 }
 
-/** Printed without quotes. */
+/** Wraps a string so that it is printed without quotes. */
 function asIs(text: string): unknown {
   return { [inspectSymbol]: () => text }
 }

@@ -1,4 +1,7 @@
-/** A topic by name with the types of its keys and values: what producers and consumers are given. */
+/**
+ * Topic handles, which pair a topic name with its key and value serdes, and the conversion of topic and partition
+ * arguments.
+ */
 import { type PartitionIndex, partitionIndex } from '../../base/id.ts'
 import { type Serde } from '../../base/serde.ts'
 import { SluiceError } from './errors.ts'
@@ -6,17 +9,22 @@ import { bytesOfText, serde } from './serde.ts'
 
 /** A topic name with serdes, created by `topic` or `client.topic`. It is stateless, and the topic need not exist yet. */
 export interface TopicHandle<K, V> {
+  /** Name of the topic. */
   readonly name: string
+  /** Serde of the keys. */
   readonly key: Serde<K>
+  /** Serde of the values. */
   readonly value: Serde<V>
 }
 
-/** A topic whose keys and values are plain bytes; a null value reads as undefined. */
+/** A topic whose keys and values are raw bytes. A null value is read as undefined. */
 export type BytesTopic = TopicHandle<Uint8Array, Uint8Array | undefined>
 
 /** The key and value serdes of a topic. An omitted serde means raw bytes. */
 export interface TopicSerdes<K, V> {
+  /** Serde of the keys. Default: raw bytes. */
   readonly key?: Serde<K>
+  /** Serde of the values. Default: raw bytes, with null read as undefined. */
   readonly value?: Serde<V>
 }
 
@@ -31,34 +39,35 @@ export function topic<K = Uint8Array, V = Uint8Array | undefined>(
   serdes: TopicSerdes<K, V> = {},
 ): TopicHandle<K, V> {
   const plain: unknown = bytesTopic(name)
-  return { ...(plain as TopicHandle<K, V>), ...serdes, name } // `serdes` may be another topic
+  return { ...(plain as TopicHandle<K, V>), ...serdes, name } // `serdes` may be another handle, whose name must not win
 }
 
-/** Writes text as UTF-8 too. */
+/** Raw bytes. Also serializes strings, as UTF-8. */
 const plainBytes: Serde<Uint8Array> = {
   serialize: (value) => {
-    const given: unknown = value // the types of `send` let text through for topics given by name
+    const given: unknown = value // the signature of `send` allows strings for a topic given by name
     return typeof given === 'string' ? bytesOfText(given, 'the text') : value
   },
   deserialize: serde.bytes.deserialize,
 }
 const nullableBytes = serde.nullable(plainBytes)
 
-/** A handle for plain bytes. */
+/** A handle for raw bytes. */
 function bytesTopic(name: string): BytesTopic {
   return { name, key: plainBytes, value: nullableBytes }
 }
 
 /**
- * The handle itself; a bare name stands for plain bytes, which the caller's types then have to say. Throws
- * `INVALID_ARGUMENT` for anything else: a consumer would wait for a topic without a name for ever.
+ * Returns a handle unchanged, and converts a name to a handle for raw bytes, which the caller's type parameters must
+ * match. Throws `INVALID_ARGUMENT` for anything else, because a consumer would wait indefinitely for a topic without a
+ * name.
  */
 export function handleOf<K, V>(topic: TopicHandle<K, V> | string): TopicHandle<K, V> {
   if (typeof topic === 'string') {
     const plain: unknown = bytesTopic(topic)
     return plain as TopicHandle<K, V>
   }
-  const given = topic as Partial<typeof topic> | null | undefined // plain JavaScript may hand over anything
+  const given = topic as Partial<typeof topic> | null | undefined // untyped callers may pass anything
   if (typeof given?.name === 'string') return topic
   const isObject = typeof given === 'object' && given !== null
   const what =
@@ -71,7 +80,7 @@ export function handleOf<K, V>(topic: TopicHandle<K, V> | string): TopicHandle<K
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
-/** A topic by its name or its handle, where its serdes do not matter. */
+/** A topic name or handle, for calls that do not use serdes. */
 export type NamedTopic = string | { readonly name: string }
 
 /** The name of a topic that is given by handle or by name. */
@@ -81,11 +90,13 @@ export function nameOf(topic: NamedTopic): string {
 
 /** A partition of a topic that is given by handle or by name. */
 export interface NamedPlace {
+  /** Name or handle of the topic. */
   readonly topic: NamedTopic
+  /** Index of the partition, starting at 0. */
   readonly partition: number
 }
 
-/** A partition as requests name it. Throws `INVALID_ARGUMENT` for an index that no partition can have. */
+/** Resolves the topic name and validates the partition index. Throws `INVALID_ARGUMENT` for an invalid index. */
 export function placeOf({ topic: given, partition }: NamedPlace): {
   readonly topic: string
   readonly partition: PartitionIndex

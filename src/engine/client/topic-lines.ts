@@ -1,4 +1,7 @@
-/** The topics a producer writes to: each is looked up once, and calls wait in its line until it is known. */
+/**
+ * The per-topic state of a producer. Each topic is looked up once. Calls wait in their topic's FIFO queue until its
+ * metadata, its schema IDs and buffer space are available.
+ */
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -16,9 +19,9 @@ export interface TopicLine {
   readonly name: string
   queues: TopicQueues<Delivery> | undefined
   isResolving: boolean
-  /** Why the topic was given up, and when. */
+  /** The error and time of a failed lookup. */
   failure?: { readonly error: SluiceError; readonly atMs: number }
-  /** In the order of the calls. */
+  /** The wait queue, in call order. */
   readonly waiting: Set<WaitingCall>
 }
 
@@ -26,15 +29,15 @@ interface TopicLinesParts {
   readonly sender: ProduceSender
   readonly waiting: WaitingCalls
   readonly lifecycle: Lifecycle
-  /** For how long a topic is looked for, and a call waits for memory. */
+  /** Time limit for a topic lookup, and for a call's wait for buffer space. */
   readonly timeoutMs: number
-  /** Called when a topic is known or given up. */
+  /** Called when a topic lookup has succeeded or failed. */
   readonly onKnown: () => void
 }
 
-/** The lines of one producer. */
+/** The topics of one producer. */
 export class TopicLines {
-  /** Calls also wait in their line for the ids of their schemas. */
+  /** Calls also wait in their topic's queue for schema IDs. */
   readonly schemas: WritingSchemas
   readonly #cluster: ClusterView
   readonly #parts: TopicLinesParts
@@ -47,12 +50,11 @@ export class TopicLines {
     parts.lifecycle.spawn('follow-metadata', async (signal) => this.#followMetadata(signal))
   }
 
-  /** The lines of all topics. */
   all(): Iterable<TopicLine> {
     return this.#lines.values()
   }
 
-  /** The line of a topic, which is looked up from now on. */
+  /** Returns a topic's state, and starts its lookup if necessary. */
   of(name: string): TopicLine {
     let line = this.#lines.get(name)
     if (line === undefined) {
@@ -64,14 +66,14 @@ export class TopicLines {
     return line
   }
 
-  /** A call waits no longer. */
+  /** Removes a call from its wait queue. */
   leave(line: TopicLine, call: WaitingCall): void {
     const { waiting, sender } = this.#parts
-    // A flush may wait for it.
+    // A flush may be waiting for this call.
     if (waiting.remove(line.waiting, call)) sender.progressed.ring()
   }
 
-  /** Lets a call that waits hand over what it can; one that is done, or fails, leaves its line. */
+  /** Lets a waiting call append as much as it can. A call that finishes or fails is removed from the queue. */
   proceed(line: TopicLine, call: WaitingCall, queues: TopicQueues<Delivery>): Progress {
     try {
       const progress = call.proceed(queues)
@@ -84,7 +86,7 @@ export class TopicLines {
     return 'done'
   }
 
-  /** Fails calls that got no memory for as long as a record may take in all. */
+  /** Fails calls that have made no progress for the whole delivery timeout. */
   failLate(): void {
     const limitMs = this.#parts.timeoutMs
     const lateMs = this.#cluster.ports.clock.nowMs() - limitMs
@@ -100,7 +102,7 @@ export class TopicLines {
     }
   }
 
-  /** All calls that wait fail, and no topic is in use any more. */
+  /** Fails all waiting calls and releases all topics. */
   end(error: SluiceError): void {
     for (const line of this.#lines.values()) {
       this.#fail(line, error)
@@ -140,7 +142,7 @@ export class TopicLines {
   async #whyNotFound({ name }: TopicLine, cause: unknown, signal: AbortSignal): Promise<unknown> {
     if (name !== scheduledTopic)
       return withAllRights(this.#cluster, cause, { sinks: [name] }, signal)
-    // `__scheduled` is made only for a caller that may write to some topic.
+    // `__scheduled` is auto-created only for a caller that has write permission on some topic.
     if (!(cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION')) return cause
     const sinks = [...this.#lines.keys()].filter((each) => each !== scheduledTopic)
     return (await missingRights(this.#cluster, { sinks }, signal)) ?? cause
@@ -157,7 +159,7 @@ export class TopicLines {
     }
   }
 
-  /** Does nothing a second time: other parts of this client may use the topic. */
+  /** Releases the topic at most once, because other users of this client may hold references to it. */
   #forget(line: TopicLine): void {
     if (this.#lines.get(line.name) !== line) return
     this.#lines.delete(line.name)

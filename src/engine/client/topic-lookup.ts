@@ -1,4 +1,4 @@
-/** Waiting until a topic, or the cluster, is known to the client. */
+/** Waits until a topic appears in the client's metadata, or until the client has first reached its cluster. */
 import { isRetriable } from '../../core/api/error-code.ts'
 import { type TopicDescription } from '../../core/api/metadata.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -6,13 +6,13 @@ import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { type Deadline } from './waiting.ts'
 
-/** How long a topic may be unknown: it may have been created a moment ago, and brokers learn of it one by one. */
+/** How long an unknown topic is retried. It may have just been created, and brokers learn of it at different times. */
 const unknownTopicMs = 3000
 const unknownTopicPauseMs = 50
 
 /**
- * The topic as it is now, which the caller `use`s, with at least one partition. Rejects with the code of
- * whoever refused.
+ * Returns fresh metadata for a topic, with at least one partition. The caller must have called `use` for it. Rejects
+ * with the broker's error code.
  */
 export async function awaitTopic(
   cluster: ClusterView,
@@ -35,10 +35,10 @@ export async function awaitTopic(
   }
 }
 
-/** Codes of calls that reached no broker. */
+/** Error codes of calls that reached no broker. */
 const awayCodes: readonly string[] = ['BROKER_UNREACHABLE', 'TIMED_OUT']
 
-/** Waits for a cluster that nobody has reached yet, as for one that is away for a while; the client says so. */
+/** Waits indefinitely for the first connection to the cluster, as during an outage. The client logs the wait. */
 export async function meetCluster(
   cluster: ClusterView,
   signal: AbortSignal | undefined,

@@ -1,4 +1,7 @@
-/** The calls of operators that concern transactions. Each coordinator knows its own, so `list` asks every broker. */
+/**
+ * Implements `admin.transactions`: lists, describes and aborts transactions. Each coordinator knows only its own, so
+ * `list` queries every broker.
+ */
 import { type Apis } from '../../core/api/apis.ts'
 import {
   type DescribedTransaction,
@@ -12,7 +15,7 @@ import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf, type Deadline } from './waiting.ts'
 
-/** A transactional id in a list. */
+/** An entry in the result of `list`. */
 export type ListedTransaction = Apis['list-transactions']['response']['transactions'][number]
 
 /**

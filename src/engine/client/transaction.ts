@@ -1,9 +1,10 @@
 /**
- * Transactions of one producer: each runs a function, and its records become visible together or not
- * at all. Every transaction is written under an epoch of its own, so that nothing late of an earlier
- * one can land in it. Semantics: KIP-98, KIP-890.
+ * Runs the transactions of one producer (KIP-98, KIP-890). Each runs a callback, whose records become visible
+ * atomically or not at all. Every transaction has its own producer epoch, so a delayed request of an earlier
+ * transaction cannot land in it.
  *
- * Invariant: one transaction at a time; the next begins only when the end of the last is final.
+ * Invariant: one transaction is open at a time, and the next begins only after the outcome of the previous one is
+ * final.
  */
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
@@ -27,13 +28,13 @@ import { type WritingProducer } from './writing-producer.ts'
 
 /** A group consumer whose offsets a transaction can commit. */
 export interface OffsetSource {
-  /** The records that were handed over and are not done. */
+  /** Returns the offsets of the records that are delivered but not yet done. */
   readonly forTransaction: () => TransactionalOffsets
   /** Keeps records that are marked as done from being committed, until the returned function is called. */
   readonly deferMarks?: () => () => void
 }
 
-/** Writes the records of transactions: a `Producer` that was made for them. */
+/** Writes the records of transactions. Implemented by a dedicated inner `Producer`. */
 export interface TransactionWriter {
   readonly send: <K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
@@ -124,13 +125,13 @@ export class Transaction {
    * }
    */
   commitOffsets(consumer: OffsetSource): void {
-    const given = consumer as Partial<OffsetSource> | null | undefined // plain JavaScript may hand over anything
+    const given = consumer as Partial<OffsetSource> | null | undefined // untyped callers may pass anything
     if (typeof given?.forTransaction !== 'function') {
       const message =
         "commitOffsets requires a group consumer, created with client.consumer({ group: 'billing' })"
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
-    this.#consumers.add(consumer) // also when that is refused: its records were handed over
+    this.#consumers.add(consumer) // even if `#use` throws, since the consumer's records were delivered
     this.#use()
     if (consumer.deferMarks !== undefined) this.#releases.push(consumer.deferMarks())
   }
@@ -169,7 +170,7 @@ export class Transaction {
   }
 }
 
-/** Writes transactions one after the other. */
+/** The inner producer, which writes one transaction after another. */
 interface Writing {
   readonly writer: TransactionWriter
   /** Records written from now on belong to this transaction. */
@@ -187,7 +188,7 @@ export class Transactions {
   readonly #cluster: ClusterView
   readonly #options: TransactionsOptions
   readonly #identity: TransactionalIdentity
-  /** Kept from one transaction to the next as long as they commit: it knows the topics, and has its memory. */
+  /** Reused while transactions commit, which preserves its topic metadata and its buffers. */
   #writing: Writing | undefined
   #isRunning = false
   #isClosed = false
@@ -198,7 +199,7 @@ export class Transactions {
     this.#identity = new TransactionalIdentity(cluster, options)
   }
 
-  /** Runs `work`, then commits; aborts when it throws or when a record could not be written. */
+  /** Runs `work` and commits. Aborts if `work` throws or a record could not be written. */
   async run<T>(work: (transaction: Transaction) => Promise<T>, call: CallOptions): Promise<T> {
     const { transactionalId, transactionTimeoutMs } = this.#options
     if (typeof (work as unknown) !== 'function') {
@@ -224,7 +225,7 @@ export class Transactions {
     }
   }
 
-  /** Ends what writes, after the transaction under way. */
+  /** Closes the inner producer. If a transaction is running, that happens when it ends. */
   async close(): Promise<void> {
     this.#isClosed = true
     if (this.#isRunning) return
@@ -252,7 +253,7 @@ export class Transactions {
       if (transaction.isUsed) checkDeadline(this.#cluster.ports.clock, deadline, { what })
       offsets = transaction.consumers().map((consumer) => consumer.forTransaction())
       for (const each of offsets) await each.commitIn(writing, deadline)
-      // The coordinator refuses to commit a transaction that no partition has heard of.
+      // The coordinator rejects the commit of a transaction that has no partitions.
       isCommitAsked = hasSent() || offsets.some((each) => !each.isEmpty())
       if (isCommitAsked) await this.#identity.end(writing, true, deadline)
       for (const each of offsets) each.committed()
@@ -276,8 +277,8 @@ export class Transactions {
   }
 
   /**
-   * Tries to abort; undefined when the coordinator says that it did. Otherwise the transaction is aborted when
-   * the producer comes again or its time-out passes, unless it was committed before.
+   * Tries to abort, and returns the error if the coordinator did not confirm it. The transaction is then aborted when
+   * the producer reinitializes or the transaction times out, unless it was already committed.
    */
   async #abort(writing: WritingProducer): Promise<SluiceError | undefined> {
     const { telemetry } = this.#cluster.ports
@@ -293,21 +294,21 @@ export class Transactions {
     }
   }
 
-  /** A deadline for requests after a transaction, whose own time may be over. */
+  /** A fresh deadline for cleanup requests, since the transaction's own deadline may have passed. */
   #soon(): Deadline {
     return deadlineOf(this.#cluster.ports.clock, {}, this.#options.transactionTimeoutMs)
   }
 }
 
-/** Whether an error may only be how the producer noticed that the coordinator has ended its transaction. */
+/** Whether an error may be just a symptom of the coordinator having ended the transaction. */
 function isSymptom(error: unknown): boolean {
   const codes: readonly string[] = ['TIMED_OUT', 'TRANSACTION_ABORTABLE', 'INVALID_PRODUCER_EPOCH']
   return isEpochRejected(error) || (error instanceof SluiceError && codes.includes(error.code))
 }
 
 /**
- * Rejects with the reason why a transaction cannot begin. `work` is called all the same, up to its first use of the
- * transaction: it alone knows the consumers whose records come again.
+ * Rejects with the reason why a transaction cannot begin. `work` still runs, up to its first use of the transaction,
+ * because only it knows which consumers have to redeliver their records.
  */
 async function neverBegan(
   work: (transaction: Transaction) => Promise<unknown>,
@@ -330,7 +331,9 @@ async function neverBegan(
   throw why
 }
 
-/** The coordinator was asked to commit and never said what became of it: an answer may be lost, the commit not. */
+/**
+ * The error for a commit with an unknown outcome: the coordinator may have committed and only its response was lost.
+ */
 function maybeCommitted(cause: unknown, what: string): SluiceError {
   const { code, message, isRetriable } = sluiceErrorOf(cause, 'committing')
   const text = `${message.replace(/\.$/, '')}: ${what} may still be committed`

@@ -1,29 +1,29 @@
 /**
- * Calls of a producer that wait for their turn: for the topic to be known, or for memory. They hold
- * what they bring in memory of their own, so they are bounded in count and in bytes.
+ * Accounts for producer calls that are waiting for topic metadata or buffer space. Such calls hold copies of their
+ * records, so both their number and their size are limited.
  */
 import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { type Delivery } from './deliveries.ts'
 import { SluiceError } from './errors.ts'
 
-/** How far a call came: all handed over, held up by memory, or by having had its share of this turn. */
+/** How far a call got: it appended everything, ran out of buffer space, or used up this event loop turn. */
 export type Progress = 'done' | 'no-memory' | 'turn-over'
 
-/** A call that waits for its turn. */
+/** A call in a topic's wait queue. */
 export interface WaitingCall {
-  /** Hands over what it can. */
+  /** Appends as many of the call's records as possible. */
   readonly proceed: (topic: TopicQueues<Delivery>) => Progress
   readonly done: () => void
   readonly fail: (error: SluiceError) => void
-  /** Bytes that were copied for it. */
+  /** Size of the record data copied for the call. */
   readonly bytes: number
-  /** When it last got on, on the monotonic clock. */
+  /** When the call last made progress, on the monotonic clock. */
   movedAtMs: number
 }
 
-/** Waiting calls may hold 4 times as much as the producer's own memory. */
+/** Waiting calls may hold this multiple of `bufferBytesMax`. */
 const copiedShare = 4
-/** Memory of a call besides its record. */
+/** Estimated memory of a call, excluding its record. */
 const callBytes = 200
 
 export class WaitingCalls {
@@ -35,14 +35,13 @@ export class WaitingCalls {
     this.#bounds = bounds
   }
 
-  /** How many wait. */
   get count(): number {
     return this.#count
   }
 
   /**
-   * Takes one into its line. Throws `BUFFER_FULL` when they hold too many bytes, or are too many. The
-   * count is no bound while the topic is being looked up: memory is free then, and all go on at once.
+   * Adds a call to a wait queue. Throws `BUFFER_FULL` if the byte or count limit is exceeded. The count limit does not
+   * apply during a topic lookup, because the buffer is free then and all calls proceed at once.
    */
   add(line: Set<WaitingCall>, call: WaitingCall, isLookup: boolean): void {
     const { waitingCountMax, bufferBytesMax } = this.#bounds
@@ -63,7 +62,7 @@ export class WaitingCalls {
     this.#bytes += call.bytes + callBytes
   }
 
-  /** False when it had left before. */
+  /** Returns false if the call was already removed. */
   remove(line: Set<WaitingCall>, call: WaitingCall): boolean {
     if (!line.delete(call)) return false
     this.#count -= 1

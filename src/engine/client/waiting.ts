@@ -1,13 +1,15 @@
-/** How calls of the SDK wait: until a deadline, at most as long as their signal lets them. */
+/** Deadlines and cancellation for SDK calls. Every wait ends at its deadline or when its signal aborts. */
 import { type Clock } from '../ports/clock.ts'
 import { offAbort, onAbort } from '../runtime/on-abort.ts'
 import { SluiceError } from './errors.ts'
 import { type CallOptions } from './records.ts'
 
-/** After so much work of a user's functions, in ms, the event loop has a turn: timers and sockets wait no longer. */
+/**
+ * After application code has run for this long, the SDK yields to the event loop so that timers and sockets are served.
+ */
 export const handlerSliceMs = 20
 
-/** When a call ends, whatever has come of it. */
+/** The time and the signal that end a call, whatever its progress. */
 export interface Deadline {
   /** On the monotonic clock. */
   readonly atMs: number
@@ -20,13 +22,13 @@ export function deadlineOf(clock: Clock, options: CallOptions, defaultMs: number
   return options.signal === undefined ? { atMs } : { atMs, signal: options.signal }
 }
 
-/** A signal that aborts with either of two; `release` it when nobody waits any more. */
+/** A signal that aborts when either of two signals does. Call `release` when it is no longer needed. */
 export interface EitherSignal {
   readonly signal: AbortSignal
   readonly release: () => void
 }
 
-/** Joins a signal of the SDK with the caller's, if there is one. */
+/** Combines an internal signal with the caller's optional signal. */
 export function eitherOf(ours: AbortSignal, theirs: AbortSignal | undefined): EitherSignal {
   if (theirs === undefined) return { signal: ours, release: () => undefined }
   const either = new AbortController()
@@ -50,7 +52,7 @@ export function leftMs(clock: Clock, deadline: Deadline, minMs = 0): number {
   return Math.max(minMs, deadline.atMs - clock.nowMs())
 }
 
-/** Throws when the call is over: cancelled, or out of time for the reason that `why` knows. */
+/** Throws `CANCELLED` or `TIMED_OUT` if the call has ended. `why` supplies the cause of a timeout. */
 export function checkDeadline(
   clock: Clock,
   deadline: Deadline,
@@ -61,8 +63,8 @@ export function checkDeadline(
 }
 
 /**
- * The work's outcome, or a rejection at the deadline; the work itself goes on. `outcome`: what its early end
- * means; `why`: the reason for the delay, asked for at the deadline.
+ * Awaits `work`, but rejects at the deadline or on cancellation. The work itself continues. `outcome` is the outcome of
+ * that error, and `why` is called at the deadline for the cause of the delay.
  */
 export async function before<T>(
   work: Promise<T>,
@@ -111,7 +113,7 @@ export function cancelled(what: string, outcome: 'refused' | 'unknown'): SluiceE
   return new SluiceError('CANCELLED', `${what} was cancelled`, { outcome })
 }
 
-/** The error of a call whose time ran out. */
+/** The error of a call that timed out. */
 export function timedOut(
   what: string,
   outcome: 'refused' | 'unknown',

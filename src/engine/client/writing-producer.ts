@@ -1,4 +1,4 @@
-/** The producer and the transaction to which records belong. */
+/** Identifies the transaction to which records are written: its transactional ID, producer ID and epoch. */
 import { type ProducerIdentity } from '../../core/api/producer-ids.ts'
 
 export interface WritingProducer extends ProducerIdentity {

@@ -1,20 +1,21 @@
 /**
- * Checks the arguments of `admin.groups.resetOffsets`, which plain JavaScript may give in any shape. An argument is
- * refused if the reset would skip records or move more than was meant; one that does no harm gets a warning.
+ * Validates the arguments of `admin.groups.resetOffsets`, which untyped callers may pass in any shape. An argument is
+ * rejected if it could make the reset skip records or affect more partitions than intended. A harmless one only logs a
+ * warning.
  */
 import { nearestWord } from '../../../core/config/nearest.ts'
 import { SluiceError } from '../errors.ts'
 import { checkIsObject, unknownName } from '../option-names.ts'
 import { type PassedOver } from '../passed-over.ts'
 
-/** The options that make a reset move less. */
+/** The options that narrow the scope of a reset. */
 const limits = ['topic', 'partitions', 'dryRun']
 const known = [...limits, 'signal', 'timeoutMs']
 const hints = { topics: 'did you mean topic?' }
-/** The fields that name where a group goes on. If a target has several, a reset takes the first in this list. */
+/** The fields that specify a reset target. If a target has several, the first in this list applies. */
 const places = ['timestampMs', 'offset', 'shift']
 
-/** Throws `INVALID_ARGUMENT` for what a reset would misread. */
+/** Throws `INVALID_ARGUMENT` for arguments that a reset would misinterpret. */
 export function checkReset(
   to: unknown,
   options: { readonly topic?: unknown; readonly partitions?: unknown },
@@ -40,13 +41,13 @@ function namesIn(fields: object): readonly string[] {
   return Object.keys(fields).filter((name) => Reflect.get(fields, name) !== undefined)
 }
 
-/** Whether the writer of this name may have meant to move fewer offsets, or none. */
+/** Whether an unknown option was probably meant to narrow the reset or to make it a dry run. */
 function mayLimit(name: string): boolean {
   const words = /topic|partition|dry|valid|execut|preview|simul|only|except|exclu/i
   return words.test(name) || nearestWord(name, limits) !== undefined
 }
 
-/** A reset takes every word that it does not know for the end of the log, so only words that mean the end may pass. */
+/** A reset treats any unknown string as the log end, so only strings that mean the end are accepted. */
 function isWord(to: string, passedOver: PassedOver): boolean {
   if (['earliest', 'beginning', 'latest', 'end'].includes(to)) return true
   if (!/^(latest|end|last|newest|largest|now|tail)$/i.test(to)) return false
@@ -61,7 +62,8 @@ function isPlace(to: unknown, passedOver: PassedOver): boolean {
   const others = namesIn(to).filter((each) => each !== name)
   if (others.some((each) => places.includes(each) || mayLimit(each))) return false
   const given: unknown = Reflect.get(to, name)
-  // Offsets of kafkajs are texts. A shift as a text would be appended to the offset, and not added.
+  // kafkajs passes offsets as strings. A string is not accepted for `shift`, where it would be concatenated instead of
+  // added.
   const isDigits = name !== 'shift' && typeof given === 'string' && /^\d+$/.test(given)
   const count = isDigits ? Number(given) : given
   if (typeof count !== 'number') return false

@@ -1,9 +1,9 @@
 /**
- * Commits what is done: at an interval, and at once for whoever asks. One request is under way at a
- * time; those who ask meanwhile share the next.
+ * Commits a group member's offsets, periodically and on demand. One request is in flight at a time, and callers that
+ * arrive meanwhile share the next one.
  *
- * Invariants: an offset is committed only when all before it is done, and only by the partition's owner. No
- * commit undoes a later one of the member, be that made here or in a transaction.
+ * Invariants: an offset is committed only when all earlier records are done, and only by the partition's owner. No
+ * commit overwrites a later commit of the same member, whether that was made here or in a transaction.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type CommitOffsetsResponse } from '../../../core/api/group-offsets.ts'
@@ -27,18 +27,20 @@ interface DueCommit {
   readonly offset: Offset
 }
 
-/** The partitions whose offsets the coordinator has refused in one round, and why. */
+/** The partitions whose commits the coordinator rejected in one round, with their errors. */
 type Refused = Map<GroupPartition, SluiceError>
 
-/** How long a commit under an old member epoch waits for the heartbeat that brings the new one. */
+/** How long a commit with a stale member epoch waits for a heartbeat to bring the new one. */
 export const epochPatienceMs = 1000
 
-/** The commits of one member. */
+/** Commits the offsets of one member. */
 export class Commits {
   readonly #parts: CommitParts
   readonly #rounds: Coalescer
   #commitCount = 0
-  /** For each open transaction that has the member's offsets: the marks that wait for its end. */
+  /**
+   * For each open transaction that includes this member's offsets, the `done` marks that are deferred until it ends.
+   */
   readonly #deferred = new Set<(() => void)[]>()
 
   constructor(parts: CommitParts) {
@@ -46,12 +48,12 @@ export class Commits {
     this.#rounds = new Coalescer(async () => this.#commitAll())
   }
 
-  /** Resolves when everything that is done now is safe, or belongs to others. */
+  /** Resolves when every record that is done now is committed, or its partition belongs to another member. */
   async flush(): Promise<void> {
     await this.#rounds.run()
   }
 
-  /** As `flush`, for one partition: false when it belongs to another member. */
+  /** Like `flush`, for one partition. Resolves with false if the partition belongs to another member. */
   async commit(partition: GroupPartition): Promise<boolean> {
     const wanted = partition.committable()
     if (wanted !== undefined && !isAt(partition, wanted)) await this.flush()
@@ -59,8 +61,8 @@ export class Commits {
   }
 
   /**
-   * Called before a transaction brings offsets of these partitions. A commit that may take one of them back is made
-   * and answered first: sent or sent again after the transaction, it would have its records handed over twice.
+   * Called before a transaction commits offsets for these partitions. Any commit that could move one of them backward
+   * must be acknowledged first. If it were sent or retried after the transaction, records would be delivered twice.
    */
   async clearWayFor(partitions: readonly GroupPartition[]): Promise<void> {
     const isInTheWay = (due: DueCommit): boolean =>
@@ -81,7 +83,7 @@ export class Commits {
     }
   }
 
-  /** Keeps a mark for the end of the open transaction; false if there is none. */
+  /** Defers a mark until the open transaction ends. Returns false if no transaction is open. */
   defer(mark: () => void): boolean {
     if (this.#deferred.size === 0) return false
     const [marks] = this.#deferred
@@ -89,12 +91,17 @@ export class Commits {
     return true
   }
 
-  /** Numbers a commit of the member, in a transaction or not: the coordinator refuses older ones after it. */
+  /**
+   * Returns the member's next commit number, for transactional and plain commits alike. The coordinator rejects lower
+   * numbers afterwards.
+   */
   nextNumber(): number {
     return ++this.#commitCount
   }
 
-  /** A partition that is refused, as one of a deleted topic is, fails the round only after the others are committed. */
+  /**
+   * A partition error, such as that of a deleted topic, fails the round only after the other partitions are committed.
+   */
   async #commitAll(): Promise<void> {
     const refused: Refused = new Map()
     await this.#commitDue(refused)
@@ -106,7 +113,8 @@ export class Commits {
     const { calls, ports, timeoutMs } = this.#parts
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
-      // After a seek the group does go back. Such partitions have a request of their own, so that the others only go forward.
+      // After a seek, a committed offset may move backward. Such partitions get a separate request, so that the others
+      // can be forward-only.
       const all = this.#due().filter(({ partition }) => !refused.has(partition))
       const goesBack = all.some(isBack)
       const due = goesBack ? all.filter(isBack) : all
@@ -135,7 +143,7 @@ export class Commits {
         continue
       }
       const isBehind = outcome.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < atMs
-      // The group went on without the member, as its next heartbeat will hear.
+      // The member was removed from the group, as its next heartbeat will reveal.
       if (outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_INSTANCE_ID') {
         for (const { partition } of due) partition.lose()
       } else if (!isBehind) throw new SluiceError(outcome.code, outcome.message)
@@ -153,12 +161,12 @@ export class Commits {
   }
 }
 
-/** Whether the group is certainly at this offset. */
+/** Whether the committed offset is known to equal `offset`. */
 function isAt({ committed, unanswered }: GroupPartition, offset: Offset): boolean {
   return offset === committed && unanswered === undefined
 }
 
-/** Whether the group is past this offset, or may be. */
+/** Whether the committed offset is, or may be, beyond the offset to commit. */
 function isBack({ partition, offset }: DueCommit): boolean {
   return offset < Math.max(partition.committed ?? 0, partition.unanswered ?? 0)
 }

@@ -1,10 +1,13 @@
-/** The protocol of consumer groups (KIP-848), as their members speak it. */
+/**
+ * The member side of the consumer group protocol (KIP-848): builds ConsumerGroupHeartbeat requests and applies their
+ * assignments.
+ */
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Outcome, type Refusal } from '../../../core/api/error-code.ts'
 import { type Asking, type CoordinatorCalls } from '../coordinator-calls.ts'
 import { type MemberAnswer, type MemberReport, type MemberTalk } from './membership.ts'
 
-/** How a consumer introduces itself. */
+/** The subscription that a consumer sends to its coordinator. */
 export interface ConsumerTalkOptions {
   readonly topicNames: readonly string[]
   readonly assignor: string | undefined
@@ -12,13 +15,13 @@ export interface ConsumerTalkOptions {
   readonly rebalanceTimeoutMs: number
 }
 
-/** Holds the partitions of a member. */
+/** How long the member may take to release revoked partitions. */
 export interface MemberHost {
-  /** All that is worked on, may be at any moment, or is not let go of yet. */
+  /** Owns the partitions of a member. */
   readonly owned: () => readonly TopicPartitionList[]
-  /** These partitions are the member's, and no others: the rest is to be let go of, which `reportSoon` tells. */
+  /** The partitions that are assigned, are being processed, or are not yet released. */
   readonly assign: (partitions: readonly TopicPartitionList[]) => void
-  /** The group went on without the member: nothing can be committed any more. */
+  /** Sets the member's complete assignment. The host releases all other partitions, and then calls `heartbeatSoon`. */
   readonly lost: (why: Refusal) => void
 }
 
@@ -33,7 +36,7 @@ export class ConsumerTalk implements MemberTalk {
     this.#options = options
   }
 
-  /** Subscribes to other topics, once the membership has reported them (`reportAll`). */
+  /** Called when the member was removed from the group. It can no longer commit. */
   subscribe(topicNames: readonly string[]): void {
     this.#options = { ...this.#options, topicNames }
   }

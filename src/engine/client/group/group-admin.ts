@@ -1,4 +1,4 @@
-/** Administration of groups: who is in them, how far they are, and where they go on. */
+/** Implements `admin.groups`: lists, describes and deletes groups, and resets their offsets. */
 import { offset, type Offset, partitionIndex, type TopicId } from '../../../base/id.ts'
 import { type Apis } from '../../../core/api/apis.ts'
 import {
@@ -56,6 +56,7 @@ export interface GroupMember extends Pick<
   DescribedMember,
   'memberId' | 'instanceId' | 'clientId' | 'host'
 > {
+  /** The partitions assigned to the member. */
   readonly assignment: readonly TopicPartition[]
   /** Set for groups of stream-processing applications. */
   readonly tasks?: readonly GroupTask[]
@@ -71,12 +72,17 @@ export interface GroupTask {
 
 /** The description of a group. */
 export interface GroupDetail {
+  /** The group ID. */
   readonly group: string
+  /** The protocol type of the group. */
   readonly type: GroupType
+  /** The current state of the group. */
   readonly state: GroupState
   /** The assignment strategy. */
   readonly protocol: string
+  /** The current members. */
   readonly members: readonly GroupMember[]
+  /** Progress in each partition that is assigned or has a committed offset, sorted by topic and partition. */
   readonly partitions: readonly GroupProgress[]
 }
 
@@ -96,13 +102,15 @@ export interface ResetOffsetsOptions extends CallOptions {
   readonly topic?: NamedTopic
   /** The partitions to reset. Requires `topic`. Default: all. */
   readonly partitions?: readonly number[]
-  /** Returns the planned changes without applying them. */
+  /** Returns the planned changes without applying them. Default false. */
   readonly dryRun?: boolean
 }
 
 /** The offset change in one partition. */
 export interface ResetOffset extends TopicPartition {
+  /** The committed offset before the reset. Absent if there was none. */
   readonly from?: Offset
+  /** The committed offset after the reset. */
   readonly to: Offset
 }
 
@@ -124,7 +132,7 @@ interface Topic {
 export interface GroupAdminParts {
   readonly cluster: ClusterView
   readonly timeoutMs: number
-  /** Offsets of some partitions of a topic (`admin.listOffsets`). */
+  /** Looks up offsets in some partitions of a topic (`admin.listOffsets`). */
   readonly listOffsets: (
     topic: string,
     question: OffsetQuestion,
@@ -228,7 +236,7 @@ export class GroupAdmin {
     const deadline = this.#deadline(options)
     const topics = await this.#topics(deadline)
     for (const [topic, partitions] of byTopic(resets))
-      this.#placesOf([...topics.values()], [], { topic, partitions }) // throws for an unknown one
+      this.#placesOf([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
     const wrong = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
     if (wrong !== undefined) throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${wrong.to}`)
     if (resets.length === 0) return
@@ -246,7 +254,7 @@ export class GroupAdmin {
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
     const outcome = await calls.ask('delete-groups', { groupIds: [group] }, this.#deadline(options))
     const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
-    // A try whose answer was lost has deleted it.
+    // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
     if (error?.code !== 'GROUP_ID_NOT_FOUND' || !calls.mayHaveHappened()) throwItem(error)
   }
 
@@ -382,7 +390,7 @@ export class GroupAdmin {
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 
-  /** The offset that `to` means in each partition, never outside of its log. */
+  /** Resolves `to` to an offset in each partition, clamped to the partition's log. */
   async #targets(
     topic: string,
     from: ReadonlyMap<number, Offset | undefined>,
@@ -431,7 +439,7 @@ export class GroupAdmin {
       for (const { error } of outcome.value.partitions) throwItem(error)
       return
     }
-    // A caller that is no member may commit only while the group has none.
+    // A non-member may commit only while the group is empty.
     const code = outcome.code === 'UNKNOWN_MEMBER_ID' ? 'NON_EMPTY_GROUP' : outcome.code
     throw new SluiceError(code, outcome.message)
   }

@@ -1,4 +1,7 @@
-/** A consumer that shares topics with the other members of its group, as users see it. */
+/**
+ * The public API of a group consumer. `GroupSession` manages its partitions, and `HandlerRun` or `TransactionalRun`
+ * implements `run`.
+ */
 import { type Offset } from '../../../base/id.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
@@ -72,7 +75,7 @@ export class GroupConsumer {
     options: Required<GroupConsumerOptions>,
     newProducer: () => Producer,
   ) {
-    questionOf(options.from) // an option that makes no sense is refused here
+    questionOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
     this.#newProducer = newProducer
@@ -189,15 +192,15 @@ export class GroupConsumer {
       if ('transaction' in options) await this.#runInTransactions(topics, handler, options)
       else await this.#runFreely(topics, handler, options)
     } catch (cause) {
-      // The signal aborted before the first record: that is an end like any other.
+      // The signal aborted before the first record, which is a normal stop.
       const isAsked = cause instanceof SluiceError && cause.code === 'CANCELLED'
       if (!isAsked || signal?.aborted !== true) throw cause
     } finally {
-      if (this.isClosed) await this.#session.close() // a handler that closed the consumer did not wait
+      if (this.isClosed) await this.#session.close() // a `close` from inside a handler did not wait
     }
   }
 
-  /** Waits for the cluster, and makes sure of the rights and the dead letters. A `close` meanwhile is no failure. */
+  /** Waits for the cluster, then checks permissions and the dead-letter topic. A concurrent `close` is not an error. */
   async #prepare(used: UsedResources, signal: AbortSignal | undefined): Promise<void> {
     this.#checkOpen()
     try {
@@ -390,7 +393,7 @@ export class GroupConsumer {
       await this.#session.subscribe([...handles.keys()], signal)
     } catch (cause) {
       this.#isIterating = false
-      // A `close` ends the loop before its first record as it does later.
+      // `close` ends the loop without an error, even before the first record.
       if (!this.isClosed || !isCutOff(cause)) await this.#fail(cause, handles)
     }
   }
@@ -424,7 +427,7 @@ export class GroupConsumer {
   }
 }
 
-/** Refuses the options of other clients, and warns of those that only a consumer without a group has. */
+/** Rejects the options of other Kafka clients, and warns about options that apply only to standalone consumers. */
 function checkLoop(options: object, passedOver: PassedOver): void {
   refuseForeign(options)
   for (const name of ['from', 'until', 'partitions']) {

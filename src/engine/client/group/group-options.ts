@@ -1,8 +1,9 @@
-/** How a consumer of a group works, and what it tells about the group. */
+/** The public options and events of a group consumer. */
 import { type ConsumerOptions, type TopicPartition } from '../consumer.ts'
 
 /** A rebalance or progress event of a group consumer. */
 export type GroupEvent = {
+  /** The affected partitions. */
   readonly partitions: readonly TopicPartition[]
   /** The likely cause, as a human-readable sentence. */
   readonly cause: string

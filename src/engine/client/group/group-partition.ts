@@ -1,4 +1,6 @@
-/** A partition while it belongs to a member of a group: what is read of it, what is done, and what is committed. */
+/**
+ * The state of one partition while it is assigned to a group member: which records are delivered, done and committed.
+ */
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
@@ -7,16 +9,18 @@ import { type RecordOwner } from '../consumed-record.ts'
 import { type StartQuestion } from '../fetcher.ts'
 
 /**
- * `starting`: where it goes on is being asked. `reading`: records are handed over. `leaving`: no more
- * are, and those under way are waited for. `lost`: others may read it, nothing can be committed.
+ * - `starting`: the committed offset is being fetched.
+ * - `reading`: records are being delivered.
+ * - `leaving`: the partition is being revoked. Delivery has stopped, and in-flight records are awaited.
+ * - `lost`: another member may own the partition, so nothing can be committed.
  */
 export type PartitionPhase = 'starting' | 'reading' | 'leaving' | 'lost'
 
 /** The member that owns the partition. */
 export interface PartitionHolder {
-  /** Commits what is done; false when the partition belongs to another member. */
+  /** Commits the records that are done. Resolves with false if the partition belongs to another member. */
   readonly commit: (partition: GroupPartition) => Promise<boolean>
-  /** Keeps a mark for the end of the open transaction; false if there is none. */
+  /** Defers a mark until the open transaction ends. Returns false if no transaction is open. */
   readonly defer?: (mark: () => void) => boolean
   /** Called when a handler has marked a record as done. */
   readonly marked: () => void
@@ -24,13 +28,13 @@ export interface PartitionHolder {
   readonly metadata?: () => string
 }
 
-/** The owner of records until reading goes on elsewhere. */
+/** Tracks delivered records until the next seek. */
 export interface PartitionOwner extends RecordOwner {
-  /** False once these records were given up: they are handed over again, or others are. */
+  /** False after a seek or rewind, when the records that it tracks no longer count. */
   readonly isCurrent: () => boolean
 }
 
-/** A record that was tried in vain. */
+/** A record whose handler has failed. */
 export interface FailedRecord {
   readonly offset: Offset
   readonly attemptCount: number
@@ -42,23 +46,26 @@ export class GroupPartition {
   readonly reader: PartitionReader
   readonly topicId: TopicId
   phase: PartitionPhase = 'starting'
-  /** The offset that the group would go on at. */
+  /** The group's committed offset. */
   committed: Offset | undefined
-  /** The highest offset of the commits that were not answered since the last that was: the group may be there. */
+  /** The highest offset of the commits sent since the last acknowledged one. The coordinator may have applied it. */
   unanswered: Offset | undefined
-  /** How many partitions the topic had when the group first read it: those that came later begin at their beginning. */
+  /**
+   * The topic's partition count when the group first consumed it. Partitions added later are consumed from the
+   * beginning.
+   */
   firstPartitionCount = 0
-  /** The user sent the consumer there while it was being asked where the group is. */
+  /** The target of a `seek` that was called while the committed offset was being fetched. */
   soughtTo: StartQuestion | undefined
   /** The record whose handler failed last, if any. */
   failed: FailedRecord | undefined
-  /** Rung when nobody works on its records any more. */
+  /** Notified when no record is in progress any more. */
   readonly #settled = new Bell()
   readonly #abort = new AbortController()
   readonly #leaving = new AbortController()
   readonly #holder: PartitionHolder
   #work = new CommitTracker()
-  /** The record at which a loop was left, while it was the only one that was not done. */
+  /** The record at which the application exited its loop, if it was the only unfinished one. */
   #leftAt: number | undefined
 
   constructor(reader: PartitionReader, topicId: TopicId, holder: PartitionHolder) {
@@ -67,23 +74,26 @@ export class GroupPartition {
     this.#holder = holder
   }
 
-  /** Aborted when whoever works on its records should stop at once. */
+  /** Aborts when handlers of this partition should stop immediately. */
   get signal(): AbortSignal {
     return this.#abort.signal
   }
 
-  /** Aborted when no more of its records are to be begun; those that are worked on may end. */
+  /** Aborts when no more records may be started. Records in progress may finish. */
   get leaving(): AbortSignal {
     return this.#leaving.signal
   }
 
-  /** The first record that was handed over and is not done. */
+  /** The first delivered record that is not done. */
   get unfinished(): Offset | undefined {
     const first = this.#work.firstUnfinished
     return first === undefined ? undefined : offset(first)
   }
 
-  /** Offset before which everything is done; undefined before the start is known, and when nothing can be committed. */
+  /**
+   * The offset below which all records are done. Undefined before the start offset is resolved, and after the partition
+   * is lost.
+   */
   committable(): Offset | undefined {
     if (this.phase === 'lost') return undefined
     return this.unfinished ?? this.reader.position
@@ -94,7 +104,7 @@ export class GroupPartition {
     return this.#holder.metadata?.() ?? `first ${this.firstPartitionCount}`
   }
 
-  /** The owner of the records that are handed over from now until the next seek. */
+  /** Returns the tracker for records delivered from now until the next seek. */
   owner(): PartitionOwner {
     const work = this.#work
     const finish = (from: number, to: number): void => {
@@ -124,20 +134,20 @@ export class GroupPartition {
     }
   }
 
-  /** Everything handed over before an offset is done. */
+  /** Marks all delivered records below `to` as done. */
   finishedBefore(to: Offset): void {
     this.#work.done(0, to)
     if (this.isSettled()) this.#settled.ring()
   }
 
-  /** Reading goes on elsewhere: what was handed over before does not count any more. */
+  /** Forgets all delivered records, because the position is changing. */
   forgetWork(): void {
     this.#work = new CommitTracker()
     this.#leftAt = undefined
     this.#settled.ring()
   }
 
-  /** The record at this offset and all after it were not begun: they are handed over again. */
+  /** Redelivers the records from this offset on. None of them may have been started. */
   takeBack(from: Offset): void {
     this.#work.takeBack(from)
     this.#leftAt = undefined
@@ -145,51 +155,54 @@ export class GroupPartition {
     if (this.isSettled()) this.#settled.ring()
   }
 
-  /** Goes back to the first record that is not done: from there on records are handed over again. */
+  /** Seeks back to the first unfinished record, so that it and all later records are redelivered. */
   rewind(): void {
     const first = this.#work.firstUnfinished
     this.forgetWork()
     if (first !== undefined) this.reader.seek(offset(first))
   }
 
-  /** True when nobody works on its records. */
+  /** True if no record is in progress. */
   isSettled(): boolean {
     return this.#work.unfinishedCount === 0
   }
 
-  /** Waits until nobody works on its records; false when the wait ended first. */
+  /** Waits until no record is in progress. Resolves with false if the wait times out or is aborted first. */
   async settled(wait: BellWait): Promise<boolean> {
     return this.#settled.until(() => this.isSettled(), wait)
   }
 
-  /** A loop was left. If a single record is not done, its body has ended with it, so most likely nobody works on it. */
+  /**
+   * Called when the application exits its loop. If exactly one record is unfinished, the loop most likely exited at
+   * that record, and nothing is processing it.
+   */
   loopLeft(): void {
     if (this.#work.unfinishedCount !== 1) return
     this.#leftAt = this.#work.firstUnfinished
     this.#settled.ring()
   }
 
-  /** As `settled`, but does not wait for the record at which a loop was left. */
+  /** Like `waitIdle`, but does not wait for the record at which the loop exited. */
   async settledOrLeft(wait: BellWait): Promise<boolean> {
     const isLeft = (): boolean =>
       this.#work.unfinishedCount === 1 && this.#work.firstUnfinished === this.#leftAt
     return this.#settled.until(() => this.isSettled() || isLeft(), wait)
   }
 
-  /** Hands over no more records, and lets those that are worked on end. */
+  /** Stops delivery, and lets records in progress finish. */
   leave(): void {
     this.phase = 'leaving'
     this.#leaving.abort()
   }
 
-  /** Nothing of it can be committed any more, and who works on its records should stop. */
+  /** Marks the partition as lost: nothing more can be committed, and its handlers should stop. */
   lose(): void {
     this.phase = 'lost'
     this.#leaving.abort()
     this.stop()
   }
 
-  /** Tells who works on its records to stop. */
+  /** Signals the partition's handlers to stop. */
   stop(): void {
     this.#abort.abort()
   }

@@ -1,9 +1,9 @@
 /**
- * Holds the partitions of one member of a group: takes those that the coordinator assigns, finds out where
- * each goes on, and lets go of them in order. `group-consumer.ts` is its face to users.
+ * Manages the partitions of one group member. It takes the partitions that the coordinator assigns, fetches their
+ * committed offsets, and releases them cleanly when they are revoked. `GroupConsumer` is its public API.
  *
- * Invariants: a partition is let go of only when nobody works on its records any more and what was done is
- * committed, or when the time for that is over; everything assigned counts as owned until then.
+ * Invariants: a partition is released only when no record is in progress and its offset is committed, or after the
+ * rebalance timeout. Until then, the member reports it as owned.
  */
 import { partitionIndex, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
@@ -32,10 +32,10 @@ import { Membership } from './membership.ts'
 import { readStableOffsets } from './stable-offsets.ts'
 import { causeOfStall, learnEnds, Stalls } from './stalls.ts'
 
-/** After their signal aborted, handlers get so long to end before the partition goes without them. */
+/** After their signal aborts, handlers get this long to finish before the partition is released anyway. */
 const stopGraceMs = 1000
 
-/** Longest pause between two looks whether the group gets on. */
+/** Maximum interval between stall checks. */
 const stallLookMsMax = 10_000
 
 interface AssignedPartition {
@@ -47,13 +47,13 @@ interface AssignedPartition {
 export class GroupSession implements MemberHost {
   readonly reading: Reading
   readonly commits: Commits
-  /** Rung when partitions were taken or are being let go of. */
+  /** Notified when partitions are added or start being released. */
   readonly changed = new Bell()
-  /** True once anybody says which records are done: only then a partition waits for its records before it goes. */
+  /** True once the application marks records as done. Only then does a revocation wait for unfinished records. */
   marksWork = false
-  /** Partitions that come to this member are paused from the first. */
+  /** If true, newly assigned partitions start paused. */
   isPaused = false
-  /** Whether partitions went to others while their records were being worked on, since a transaction last asked. */
+  /** Whether any partition was taken away with records in progress since the last `forTransaction`. */
   #isRobbed = false
   #isKeptOut = false
   #commitFailsSinceMs: number | undefined
@@ -102,25 +102,25 @@ export class GroupSession implements MemberHost {
     return this.#closing !== undefined
   }
 
-  /** The partitions whose records are handed over. */
+  /** The partitions whose records are being delivered. */
   reads(): readonly GroupPartition[] {
     return [...this.#partitions.values()].filter(({ phase }) => phase === 'reading')
   }
 
-  /** The partitions that are this member's to read: those as well of which it is being asked where they go on. */
+  /** The assigned partitions, including those whose committed offsets are still being fetched. */
   assigned(): readonly GroupPartition[] {
     const phases = ['starting', 'reading']
     return [...this.#partitions.values()].filter(({ phase }) => phases.includes(phase))
   }
 
-  /** The partition at this place as long as the member holds it, also while it lets go of it. */
+  /** Returns the partition if the member still holds it, even while it is being revoked. */
   held(place: TopicPartition): GroupPartition | undefined {
     return [...this.#partitions.values()].find(({ reader: { topic, partition } }) => {
       return topic === place.topic && partition === place.partition
     })
   }
 
-  /** Joins the group, or changes the topics of the member; rejects when a topic does not exist. */
+  /** Joins the group, or changes the subscription. Rejects if a topic does not exist. */
   async subscribe(topicNames: readonly string[], signal: AbortSignal | undefined): Promise<void> {
     const ending = eitherOf(this.#lifecycle.signal, signal)
     const before = this.#topicNames
@@ -142,8 +142,8 @@ export class GroupSession implements MemberHost {
     else if (!isSame) {
       this.#member.talk.subscribe(topicNames)
       this.#member.membership.reportAll()
-      this.#reconcile() // no loop could take the fetched records of a topic that is given up,
-      this.#arrange() // nor those of its partitions that a commit has lost
+      this.#reconcile() // no loop could consume the fetched records of an unsubscribed topic,
+      this.#arrange() // including those of partitions that a rejected commit has marked as lost
     }
   }
 
@@ -176,22 +176,22 @@ export class GroupSession implements MemberHost {
   }
 
   /**
-   * The caller has left a loop over records. If a single record is not done, the loop works on one after the other, and
-   * was left at that one; several are worked on side by side, and may still get done.
+   * Called when the application exits its loop. One unfinished record means that the loop is sequential and exited at
+   * that record. Several mean that they are processed concurrently and may still finish.
    */
   loopLeft(): void {
     const [first, ...others] = [...this.#partitions.values()].filter((one) => !one.isSettled())
     if (others.length === 0) first?.loopLeft()
   }
 
-  /** The records that were handed over and are not done, for a transaction to commit. */
+  /** Returns the offsets of delivered, unfinished records, for a transaction to commit. */
   forTransaction(): TransactionalOffsets {
-    this.marksWork = true // partitions that go to others wait for the transaction
+    this.marksWork = true // revocations now wait for the transaction
     let isRobbed = this.#isRobbed
     this.#isRobbed = false
     for (const partition of this.#partitions.values()) {
       if (partition.phase !== 'lost' || partition.isSettled()) continue
-      isRobbed = true // a commit was refused, and this member has not heard yet that it is out of the group
+      isRobbed = true // a commit was rejected, but no heartbeat has reported the member's removal yet
       partition.forgetWork()
     }
     return new TransactionalOffsets({
@@ -208,15 +208,15 @@ export class GroupSession implements MemberHost {
   }
 
   /**
-   * Lets go of everything, commits, and leaves the group. A second call waits as well; one that comes from a
-   * handler of this member does not, since the handler is waited for.
+   * Releases all partitions, commits and leaves the group. A second call also waits. A call from one of this member's
+   * handlers does not, because closing waits for that handler.
    */
   async close(): Promise<void> {
     this.#closing ??= this.#close()
     if (!this.isCalledByHandler()) await this.#closing
   }
 
-  /** Whether the call that is being made comes from a handler of this member. */
+  /** Whether the current call comes from one of this member's handlers. */
   isCalledByHandler(): boolean {
     return this.#cluster.ports.origins?.current().has(this) === true
   }
@@ -247,7 +247,7 @@ export class GroupSession implements MemberHost {
     const talk = new ConsumerTalk(this.#calls, this, {
       topicNames: this.#topicNames,
       assignor: assignor === 'uniform' ? undefined : assignor,
-      // The coordinator waits a little longer than handlers are given, for the last commit.
+      // The coordinator waits a little longer than the handlers, to leave time for the final commit.
       rebalanceTimeoutMs: rebalanceTimeoutMs + 2 * stopGraceMs + 10_000,
     })
     const membership = new Membership(this.#cluster, [talk], {
@@ -315,7 +315,7 @@ export class GroupSession implements MemberHost {
     }
   }
 
-  /** Commits; what fails is tried again at the next interval. */
+  /** Commits. A failure is logged, and retried at the next interval. */
   async #flush(): Promise<void> {
     try {
       await this.commits.flush()
@@ -329,7 +329,7 @@ export class GroupSession implements MemberHost {
     }
   }
 
-  /** Takes what is assigned and not held, and lets go of what is held and not assigned. */
+  /** Reconciles the held partitions with the assignment: adds the new ones and releases the revoked ones. */
   #reconcile(): void {
     const wanted = new Set(this.#assigned.map(keyOf))
     for (const [key, partition] of this.#partitions) {
@@ -343,7 +343,7 @@ export class GroupSession implements MemberHost {
         (topic) => this.#cluster.cache.topic(topic)?.id === place.topicId,
       )
       if (this.#partitions.has(keyOf(place))) return []
-      // A topic that was made a moment ago: the metadata will tell its name.
+      // The topic may have just been created. A metadata refresh resolves its ID to a name.
       if (name === undefined) this.#cluster.refreshSoon()
       return name === undefined ? [] : [this.#take(name, place)]
     })
@@ -351,14 +351,14 @@ export class GroupSession implements MemberHost {
     this.#lifecycle.spawn('start-partitions', async (signal) => {
       const started = await this.#start(taken, signal)
       this.#tell('assigned', started, 'The coordinator assigned the partitions to this member.')
-      // From now on a new member of the group knows where it began.
+      // Commits the start offsets, so that a later owner resumes from where this member began.
       const isKnown = (): boolean => started.every(({ reader }) => reader.position !== undefined)
       await this.reading.fetcher.arrived.until(isKnown, { signal })
       await this.#flush()
     })
   }
 
-  /** Records that were handed over and not committed come again, as soon as it is known which those are. */
+  /** Redelivers uncommitted records, after fetching the committed offsets again to find out which those are. */
   #startAgain(partitions: readonly GroupPartition[]): void {
     for (const partition of partitions) if (partition.phase === 'leaving') partition.rewind()
     const again = partitions.filter(({ phase }) => phase === 'reading')
@@ -392,9 +392,8 @@ export class GroupSession implements MemberHost {
   }
 
   /**
-   * Finds out where the group goes on and begins to read there; gives the partitions that are still this
-   * member's. The owner before has committed by now or cannot any more, except in a transaction, which is
-   * waited for (KIP-447).
+   * Fetches the committed offsets and starts reading there. Returns the partitions that are still assigned. The
+   * previous owner has committed by now or no longer can, except in an open transaction, which is awaited (KIP-447).
    */
   async #start(
     partitions: readonly GroupPartition[],
@@ -434,7 +433,7 @@ export class GroupSession implements MemberHost {
       partition.committed = own.committed.offset
       return { type: 'offset', offset: own.committed.offset }
     }
-    // A partition that was added since then: nothing of it may be passed over.
+    // The partition was added after the group first consumed the topic, so none of its records may be skipped.
     if (reader.partition >= partition.firstPartitionCount) return { type: 'earliest' }
     return questionOf(this.#options.from)
   }
@@ -477,7 +476,7 @@ export class GroupSession implements MemberHost {
     this.reading.fetcher.arrived.ring()
   }
 
-  /** Another member has the instance id: this one waits, and says so once. */
+  /** Reports, once, that this member is waiting because another member has its instance ID. */
   #keptOut(why: string): void {
     if (this.#isKeptOut) return
     this.#isKeptOut = true

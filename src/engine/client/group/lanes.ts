@@ -1,12 +1,12 @@
 /**
- * The order in which `run` works on the records of one partition. Works of one lane follow each other, lanes go
- * side by side. A work that waits for the one before it in its lane holds up no other lane.
+ * Orders the processing of one partition's records in `run`. Tasks in the same lane run sequentially, and lanes run
+ * concurrently. A task that waits in its lane does not block other lanes.
  */
 import { Bell } from '../../runtime/bell.ts'
 
 interface WaitingRecord {
   readonly work: () => Promise<void>
-  /** The fetched memory in which the record lies: all of it stays as long as the record waits. */
+  /** The fetch buffer that contains the record. All of it is retained while the record waits. */
   readonly memory: Uint8Array
 }
 
@@ -14,31 +14,33 @@ export class Lanes {
   readonly #busyCountMax: number
   readonly #failed: (cause: unknown) => void
   readonly #queues = new Map<string, WaitingRecord[]>()
-  /** How many waiting works keep each piece of memory. */
+  /** Number of waiting tasks that retain each buffer. */
   readonly #held = new Map<Uint8Array, number>()
   readonly #ended = new Bell()
   #heldBytes = 0
   #busyCount = 0
 
-  /** At most `busyCountMax` works go side by side. `failed` hears of a work that rejects, which none should. */
+  /**
+   * At most `busyCountMax` tasks run concurrently. `onError` is called if a task rejects, which should never happen.
+   */
   constructor(busyCountMax: number, failed: (cause: unknown) => void) {
     this.#busyCountMax = busyCountMax
     this.#failed = failed
   }
 
-  /** Waits until another work may begin at once, and those that wait hold less than `bytesMax()`. */
+  /** Waits until another task could start immediately, and waiting tasks retain less than `bytesMax()`. */
   async hasRoom(bytesMax: () => number): Promise<void> {
     await this.#ended.until(
       () => this.#busyCount < this.#busyCountMax && this.#heldBytes < bytesMax(),
     )
   }
 
-  /** Waits until no work is left. */
+  /** Waits until all tasks have finished. */
   async idle(): Promise<void> {
     await this.#ended.until(() => this.#busyCount === 0)
   }
 
-  /** Begins a work, or puts it behind the last one of its lane. Without a lane it waits for none. */
+  /** Starts a task, or queues it in its lane if that is busy. A task without a lane starts immediately. */
   add(lane: string | undefined, work: WaitingRecord): void {
     const queue = lane === undefined ? undefined : this.#queues.get(lane)
     if (queue === undefined) {
@@ -51,7 +53,7 @@ export class Lanes {
     this.#held.set(work.memory, count + 1)
   }
 
-  /** Ends when nothing is left in the lane. */
+  /** Runs tasks until the lane is empty. */
   async #workOff(lane: string | undefined, first: () => Promise<void>): Promise<void> {
     const queue: WaitingRecord[] = []
     if (lane !== undefined) this.#queues.set(lane, queue)

@@ -1,7 +1,7 @@
 /**
- * A member of a group whose coordinator assigns: of consumers (KIP-848) or of processes that share out tasks
- * (KIP-1071). It tells the coordinator what it owns, and hears what it may own. Heartbeats never wait for
- * whoever works on records: a slow handler does not cost its member the partitions.
+ * The heartbeat loop of a group member with server-side assignment: a consumer (KIP-848) or a Streams instance
+ * (KIP-1071). It reports what the member owns and receives its assignment. Heartbeats never wait for record processing,
+ * so a slow handler does not cost the member its partitions.
  */
 import { present } from '../../../base/assert.ts'
 import {
@@ -19,7 +19,7 @@ import { type ClientPorts, type ClusterView } from '../cluster-view.ts'
 import { type Asking } from '../coordinator-calls.ts'
 import { SluiceError } from '../errors.ts'
 
-/** The fields of a heartbeat that all protocols have. */
+/** The heartbeat fields that all protocols share. */
 export type MemberReport = Pick<
   ConsumerGroupHeartbeatRequest,
   | 'groupId'
@@ -31,7 +31,7 @@ export type MemberReport = Pick<
   | 'coordinatorEpoch'
 >
 
-/** The answer to a heartbeat; `take` hands over what it brought, and says false if that is not all there will be. */
+/** A heartbeat response. `apply` passes on its assignment, and returns false if that is still incomplete. */
 export interface MemberAnswer extends Pick<
   ConsumerGroupHeartbeatResponse,
   'memberEpoch' | 'heartbeatIntervalMs' | 'sessionTimeoutMs' | 'repeatFor'
@@ -39,75 +39,77 @@ export interface MemberAnswer extends Pick<
   readonly take: () => boolean
 }
 
-/** A protocol in which a member talks to its coordinator, and the things that it owns. */
+/** A group protocol, together with what the member owns under it. */
 export interface MemberTalk {
-  /** All that the member owns, as a text: it is told when it has changed. */
+  /** Everything that the member owns, serialized for comparison. It is sent to the coordinator when it changes. */
   readonly ownedText: () => string
-  /** Sends a heartbeat with what is owned now, if `isOwnedNew`, and with all other fields, if `isFull`. */
+  /** Sends a heartbeat. It includes what the member owns if `isOwnedNew`, and all other optional fields if `isFull`. */
   readonly report: (
     report: MemberReport,
     what: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: Asking,
   ) => Promise<Outcome<MemberAnswer>>
-  /** The group went on without the member: nothing can be committed any more. */
+  /** Called when the member was removed from the group. It can no longer commit. */
   readonly lost: (why: Refusal) => void
 }
 
 export interface MemberOptions {
   readonly groupId: string
   readonly instanceId: string | undefined
-  /** Hears why the group does not take the member yet, each time that it asks. */
+  /** Called after each join that is rejected because another member still has the instance ID. */
   readonly kept?: (why: Refusal) => void
 }
 
 /**
- * Heartbeats wait so long for news, so that changes, and the end of a process, are known at once. That is shorter
- * than the client waits for an answer.
+ * Heartbeats long-poll for this long, so that the member learns of changes, and the coordinator of a dead process,
+ * immediately. It is shorter than the client's request timeout.
  */
 const newsWaitMs = 4000
 
-/** How long a heartbeat looks for a coordinator before it is made anew. */
+/** How long a heartbeat tries to reach a coordinator before a new one is built. */
 const heartbeatPatienceMs = 30_000
-/** Pause before a static member asks again for a place that another one still has. */
+/** Delay before a static member retries while another member still has its instance ID. */
 const takenPlaceMs = 1000
-/** Pause after a join that was answered as if its member were out already. */
+/** Delay before a retry after a join was rejected as if the member had already been removed. */
 const refusedJoinMs = 100
 
-/** One member. */
+/** One group member. */
 export class Membership {
-  /** Rung after each answer, and when there is something to report before the next heartbeat is due. */
+  /** Notified after each response, and when a heartbeat is needed ahead of schedule. */
   readonly changed = new Bell()
   readonly #ports: ClientPorts
   readonly #waits: ClusterView['waits']
   readonly #talks: readonly MemberTalk[]
-  /** The id by which the group knows this member. */
+  /** The member ID. */
   readonly id: string
   readonly #options: MemberOptions
   #talkIndex = 0
-  /** Protocols that the group has refused since it last took one. */
+  /** Number of protocol rejections since the last successful heartbeat. */
   #refusedCount = 0
-  /** Since when its joins are refused. */
+  /** Since when joins have been rejected. */
   #refusedSinceMs: number | undefined
   #epoch = joiningEpoch
-  /** The partitions of the last report that was answered; undefined: the next report has to be complete. */
+  /** The `ownedText` of the last acknowledged heartbeat. If undefined, the next heartbeat must be a full one. */
   #answered: string | undefined
   #isReportDue = false
-  /** When the session ends that the last answered heartbeat began: a process may have stood still since. */
+  /**
+   * When the session that the last acknowledged heartbeat renewed expires. The process may have been paused since then.
+   */
   #sureUntilMs = Infinity
-  /** The last heartbeat failed. The coordinator ends a session early when its connection breaks. */
+  /** True if the last heartbeat failed. The coordinator ends a session early when its connection breaks. */
   #isCutOff = false
   readonly #cutOff = (): void => {
     this.#isCutOff = true
   }
   #reportCount = 0
-  /** The last coordinator that has asked for a heartbeat again. */
+  /** Epoch of the last coordinator that requested a repeated heartbeat. */
   #coordinatorEpoch = 0
-  /** The number of the newest report that was answered, counted from 1. */
+  /** Number of the newest acknowledged heartbeat, counted from 1. */
   #answeredReport = 0
-  /** Ends a heartbeat that waits for news. */
+  /** Aborts the heartbeat that is long-polling. */
   #waiting: AbortController | undefined
 
-  /** A member that speaks several protocols tries them in this order. */
+  /** A member that supports several protocols tries them in the given order. */
   constructor(
     { ports, waits }: Pick<ClusterView, 'ports' | 'waits'>,
     talks: readonly [MemberTalk, ...MemberTalk[]],
@@ -120,19 +122,19 @@ export class Membership {
     this.id = ports.entropy.uuid()
   }
 
-  /** The identity under which it commits; undefined while the group does not know it. */
+  /** The member ID and epoch for commits. Undefined while the member is not in the group. */
   claim(): GroupMemberClaim | undefined {
     if (this.#epoch === joiningEpoch) return undefined
     return { ...this.#identity(), memberEpoch: this.#epoch }
   }
 
-  /** False when the group may have given the member up: its session may be over, or its line is cut. */
+  /** False if the member may have been removed: its session may have expired, or its connection has failed. */
   isSure(): boolean {
     if (this.#epoch === joiningEpoch || this.#isCutOff) return false
     return this.#ports.clock.nowMs() < this.#sureUntilMs
   }
 
-  /** Resolves once the group certainly has not given the member up, or has and the member has heard so. */
+  /** Resolves once the session is known to be valid, or the member has learned of its removal. */
   async confirmed(signal: AbortSignal): Promise<void> {
     const { clock } = this.#ports
     const isSure = (): boolean => clock.nowMs() < this.#sureUntilMs
@@ -141,13 +143,13 @@ export class Membership {
     await this.#heard(isSure, signal)
   }
 
-  /** Tells everything with the next heartbeat, which comes at once. */
+  /** Sends a full heartbeat immediately. */
   reportAll(): void {
     this.#answered = undefined
     this.reportSoon()
   }
 
-  /** Makes the next heartbeat come at once. */
+  /** Sends the next heartbeat immediately. */
   reportSoon(): void {
     this.#isReportDue = true
     this.#waiting?.abort()
@@ -155,8 +157,8 @@ export class Membership {
   }
 
   /**
-   * Resolves when the group has answered a report that is made after this call, or when `signal` aborts. An answer to
-   * an earlier one says nothing about a member that was cut off since.
+   * Resolves when a heartbeat sent after this call is acknowledged, or when `signal` aborts. The response to an earlier
+   * heartbeat proves nothing, since the member may have been partitioned after it.
    */
   async confirm(signal: AbortSignal): Promise<void> {
     const before = this.#reportCount
@@ -164,7 +166,7 @@ export class Membership {
     await this.#heard(() => this.#answeredReport > before, signal)
   }
 
-  /** Waits for an answer of the group. Heartbeats hold no program, whoever waits for one does. */
+  /** Waits for a heartbeat response. Heartbeats do not keep the process alive, but this wait does. */
   async #heard(isHeard: () => boolean, signal: AbortSignal): Promise<void> {
     const staying = keepAlive(this.#ports.clock)
     try {
@@ -174,7 +176,7 @@ export class Membership {
     }
   }
 
-  /** Reports until `signal` aborts. Rejects when the group will not have the member. */
+  /** Sends heartbeats until `signal` aborts. Rejects if the coordinator rejects the member permanently. */
   async run(signal: AbortSignal): Promise<void> {
     const clock = backgroundOf(this.#ports.clock)
     while (!signal.aborted) {
@@ -185,7 +187,10 @@ export class Membership {
     }
   }
 
-  /** Leaves, after everything was let go of. The place of a static member is kept for its session. */
+  /**
+   * Leaves the group. All partitions must have been released. A static member keeps its assignment until its session
+   * expires.
+   */
   async leave(timeoutMs: number): Promise<void> {
     if (this.#epoch === joiningEpoch) return
     this.#epoch = joiningEpoch
@@ -209,10 +214,10 @@ export class Membership {
     return { memberId: this.id, ...(instanceId !== undefined && { instanceId }) }
   }
 
-  /** One heartbeat; gives the pause until the next. */
+  /** Sends one heartbeat and returns the delay until the next. */
   async #report(signal: AbortSignal): Promise<number> {
     const { groupId, instanceId } = this.#options
-    // The place of a static member is kept when its process ends: its connection is no sign of life.
+    // A static member outlives its process, so its connection is not used to detect failure.
     const waitMsMax = instanceId === undefined ? newsWaitMs : 0
     const talk = this.#talk()
     const number = ++this.#reportCount
@@ -233,11 +238,11 @@ export class Membership {
       coordinatorEpoch: this.#coordinatorEpoch,
       ...waits,
     }
-    this.#answered = undefined // an answer that gets lost leaves open what the coordinator knows
+    this.#answered = undefined // if the response is lost, the coordinator's view is unknown
     const sentAtMs = this.#ports.clock.nowMs()
     const atMs = sentAtMs + heartbeatPatienceMs
     try {
-      // The same heartbeat again would be answered without the news that the lost answer had.
+      // A plain retry would get a response without the changes that the lost response carried.
       const until = { atMs, signal: waiting.signal, endsWhenUnsure: true, tryFailed: this.#cutOff }
       const outcome = await talk.report(report, what, until)
       if (!outcome.ok) return this.#refused(outcome)
@@ -252,7 +257,7 @@ export class Membership {
       this.#refusedSinceMs = undefined
       this.#answeredReport = number
       this.#epoch = memberEpoch
-      // After a full report the answer is complete as well.
+      // The response to a full heartbeat is complete too.
       this.#answered = take() ? ownedText : undefined
       this.changed.ring()
       return heartbeatIntervalMs
@@ -278,18 +283,18 @@ export class Membership {
     const isOut = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
     const isForeign = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'
     if (isForeign) this.#refusedCount += 1
-    // The first protocol is tried again after the others: the group may have changed its own meanwhile.
+    // The first protocol is tried again after the others, since the group may have changed its protocol meanwhile.
     const isLeft = isForeign && this.#refusedCount <= 2 * (this.#talks.length - 1)
     if (!isOut && !isLeft) throw new SluiceError(code, message)
     const pauseMs = isOut && this.#epoch === joiningEpoch ? this.#joinRefused(why) : 0
     if (isOut || this.#epoch !== joiningEpoch) this.#talk().lost(why)
-    this.#sureUntilMs = Infinity // nothing is left that others could have
+    this.#sureUntilMs = Infinity // the member now owns nothing that it could lose
     this.#epoch = joiningEpoch
     if (isForeign) this.#talkIndex = (this.#talkIndex + 1) % this.#talks.length
     return pauseMs
   }
 
-  /** Says after a while why the group does not take the member; gives the pause until it asks again. */
+  /** Reports a rejected join, which is logged if it persists. Returns the delay before the retry. */
   #joinRefused({ code, message }: Refusal): number {
     const sinceMs = (this.#refusedSinceMs ??= this.#ports.clock.nowMs())
     const what = `joining group ${this.#options.groupId}`

@@ -16,32 +16,32 @@ export interface RecordWorkParts<K, V> {
   readonly producer: () => RecordWriter
 }
 
-/** When the work on a record ends before the record is dealt with. It is read again then, here or elsewhere. */
+/** Signals that end the processing of a record early. The record is then redelivered, to this member or another. */
 export interface WorkSignals {
-  /** Aborted when no record is tried again: a handler that is under way may still end. */
+  /** Aborts when no more attempts may start. A running handler may still finish. */
   readonly ending: AbortSignal
-  /** Aborted when handlers are to stop; they get it as their `signal`. */
+  /** Aborts when handlers must stop. They receive it as their `signal`. */
   readonly stopping: AbortSignal
 }
 
-/** The place in which records are worked on: a partition of a run. */
+/** The context in which records are processed: one partition of a run. */
 export interface WorkHost<K, V> {
   readonly signals: WorkSignals
-  /** The record as it was read, whatever its handler has done to the bytes that it got. */
+  /** Returns the record as it was fetched, even if a handler has modified its bytes. */
   readonly again: (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
-  /** Begins a handler when it may begin, and waits for it, unless the end comes first. */
+  /** Runs a handler as soon as it may start, and awaits it. Resolves with `ended` if processing ends first. */
   readonly inTurn: <T>(work: () => Promise<T>) => Promise<T | 'ended'>
-  /** Hears of each try that failed. */
+  /** Called after each failed attempt. */
   readonly failed: (record: ConsumedRecord<K, V>, failure: FailedTry) => void
 }
 
-/** A failed try, for people. */
+/** Describes a failed attempt for stall reports. */
 export interface FailedTry {
   readonly attemptCount: number
   readonly reason: string
 }
 
-/** The way of a record through its handler. */
+/** Takes a record through its handler, its retries and the failure policy. */
 export class RecordWork<K, V> {
   readonly #parts: RecordWorkParts<K, V>
 
@@ -50,8 +50,8 @@ export class RecordWork<K, V> {
   }
 
   /**
-   * True when the record is dealt with; false when the work ended first. Rejects when it finally failed and that
-   * ends the run.
+   * Resolves with true once the record is processed, skipped or dead-lettered, and with false if processing ended
+   * first. Rejects if its last failure stops the run.
    */
   async deal(record: ConsumedRecord<K, V>, host: WorkHost<K, V>): Promise<boolean> {
     const failure = await this.#try(record, host)

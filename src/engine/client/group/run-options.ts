@@ -1,4 +1,4 @@
-/** How `run` works on records. */
+/** The public handler types and options of `consumer.run`, and their validation. */
 import {
   checkCount,
   checkFailureOptions,
@@ -86,8 +86,8 @@ const knownNames: readonly (keyof RunOptions | keyof TransactionalRunOptions)[] 
 ]
 
 /**
- * Throws `INVALID_ARGUMENT` for a handler that is none, and for options that make no sense, before a record is read.
- * Unknown fields of `retry` and `concurrency` get a warning.
+ * Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. Unknown fields of
+ * `retry` and `concurrency` only log a warning.
  */
 export function checkRun<K, V>(
   handler: unknown,
@@ -102,7 +102,7 @@ export function checkRun<K, V>(
     passedOver.tellUnknown('retry', retry, retryNames, {
       retries: 'use retry: { attempts }',
     })
-  // `isWanted && { attempts }` gives false, which means what it does.
+  // `false` is accepted as "no retries", because `isWanted && { attempts }` evaluates to it.
   else if (retry !== false)
     passedOver.tell(
       'retry is ignored, and a record is tried once: it must be an object, such as retry: { attempts: 5 }',

@@ -1,10 +1,11 @@
 /**
- * `consumer.run`: each partition of the member has a loop of its own, so that a slow one holds up no
- * other. Records wait in memory only as far as handlers are free to take them, or as others of their key are
- * worked on.
+ * Implements `consumer.run` without transactions. Each partition has its own loop, so a slow partition does not delay
+ * the others. A record is taken from the fetch buffer only when a handler is free, or to wait behind another record
+ * with the same key.
  *
- * Invariants: records of a partition (or of a key) are dealt with in their order; no handler begins after the end of
- * the run or of its partition, or while it is paused; a record that is not done is read again, here or elsewhere.
+ * Invariants: the records of a partition (or of a key) are processed in order. No handler starts after the run or its
+ * partition has ended, or while the partition is paused. A record that is not done is redelivered, to this member or
+ * another.
  */
 import { offset } from '../../../base/id.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
@@ -22,16 +23,19 @@ import { type RunOptions } from './run-options.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
 
 const handlerCountMax = 64
-/** Records that wait for others of their key may hold so much of a partition's memory, whatever the consumer has in all. */
+/**
+ * The minimum per-partition memory for records that wait behind others with the same key, whatever the consumer's
+ * total.
+ */
 const waitingBytesMin = 1_048_576
 
 export interface RunParts<K, V> {
   readonly handles: Handles<K, V>
   readonly work: RecordWork<K, V>
   readonly clock: Clock
-  /** How long handlers may go on when the run ends, in ms. */
+  /** How long handlers may keep running after the run ends. */
   readonly handlerMsMax: number
-  /** Memory for records that wait for others of their key. */
+  /** Memory limit for records that wait behind others with the same key. */
   readonly waitingBytesMax: number
 }
 
@@ -43,9 +47,9 @@ export class HandlerRun<K, V> {
   readonly #handlerCountMax: number
   readonly #gate: Gate
   readonly #loops = new Map<GroupPartition, Promise<void>>()
-  /** Aborted when no more handlers begin. */
+  /** Aborts when no more handlers may start. */
   readonly #ending = new AbortController()
-  /** Aborted when the handlers that are still under way have to stop. */
+  /** Aborts when running handlers must stop. */
   readonly #stopping = new AbortController()
   #failure: SluiceError | undefined
 
@@ -58,8 +62,8 @@ export class HandlerRun<K, V> {
   }
 
   /**
-   * Resolves after `signal` or the consumer's end, when all handlers have ended. What is done is committed
-   * then, or by the end of the consumer.
+   * Resolves after `signal` aborts or the consumer closes, once all handlers have finished. Processed offsets are
+   * committed by then, or by the consumer's `close`.
    */
   async toEnd(signal: AbortSignal | undefined): Promise<void> {
     const { changed, reading } = this.#session
@@ -148,7 +152,7 @@ export class HandlerRun<K, V> {
     const records = new BatchIterator(source, [opened], range)
     const host: WorkHost<K, V> = {
       signals,
-      // A handler may change the bytes that it gets: another try, and the dead letters, have them from a copy.
+      // A handler may modify the record's bytes, so retries and dead-letter records use a copy.
       again: spareOf(source, [opened]),
       inTurn: async (work) => this.#inTurn(partition, owner, work),
       failed: (record, failure) => {
@@ -182,8 +186,8 @@ export class HandlerRun<K, V> {
   }
 
   /**
-   * Begins a handler once there is room for it and its partition is not paused, unless the end comes first: the
-   * record may be another member's by then, or this one reads anew from an earlier offset on.
+   * Starts a handler once a concurrency slot is free and its partition is not paused. Gives up if processing ends
+   * first, because the record may belong to another member by then, or this member has rewound to an earlier offset.
    */
   async #inTurn<T>(
     partition: GroupPartition,
@@ -199,7 +203,7 @@ export class HandlerRun<K, V> {
         await arrived.until(() => !reader.isPaused || isGivenUp(), { signal: this.#ending.signal })
       if (isGivenUp()) return 'ended'
       const begun = await this.#gate.run(async () => {
-        // Those that rested together begin one after the other: each looks whether the one before it took long.
+        // Handlers that yielded together resume one by one, so each checks again whether the previous one ran for long.
         while (reading.isRestDue() && !isGivenUp()) await reading.rest(this.#ending.signal)
         return reader.isPaused || isGivenUp() ? undefined : { outcome: await work() }
       })
@@ -212,7 +216,7 @@ function advanceOver(reader: PartitionReader, next: number): void {
   if ((reader.position ?? next) < next) reader.advance(offset(next))
 }
 
-/** Records without a key have no order among each other. */
+/** Returns the record's lane. Keyless records have none, and are not ordered relative to each other. */
 function keyOf<K, V>(record: ConsumedRecord<K, V>): string | undefined {
   const { key } = record.raw()
   return key === undefined ? undefined : String.fromCharCode(...key.subarray(0, 1000))

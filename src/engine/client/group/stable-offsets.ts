@@ -1,4 +1,4 @@
-/** Reads where a group is, after the transactions that are about to change that (KIP-447). */
+/** Fetches a group's committed offsets, after any open transactions that would change them have ended (KIP-447). */
 import { isRetriable, type Refusal } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { type Clock } from '../../ports/clock.ts'
@@ -7,13 +7,13 @@ import { type CoordinatorCalls } from '../coordinator-calls.ts'
 import { errorOfRefusal, type SluiceError } from '../errors.ts'
 
 const pauseMs = 50
-/** Pause before the group is asked again after a refusal: the missing right may be granted. */
+/** Delay before a retry after a non-retriable error, since a missing ACL may be added. */
 const refusedPauseMs = 1000
 
 /**
- * The offsets of the group in all partitions. It waits for open transactions that commit offsets of the
- * partitions that `isAwaited` names: their records may be dealt with or not. Without the offset of such a partition its
- * records would be read from elsewhere, so a refusal for one is a refusal for all.
+ * Returns the group's offsets in all partitions. Waits for open transactions that commit offsets of the partitions
+ * selected by `isAwaited`, because their records may or may not count as processed. An error for one of those
+ * partitions fails the whole fetch, since that partition would otherwise start at the wrong offset.
  */
 export async function readStableOffsets(
   calls: CoordinatorCalls,
@@ -21,7 +21,7 @@ export async function readStableOffsets(
     readonly clock: Clock
     readonly signal: AbortSignal
     readonly isAwaited: (of: FetchedOffset) => boolean
-    /** Hears each refusal that will not pass by itself, after which the group is asked again. Absent: it is thrown. */
+    /** Called for each non-retriable error, after which the fetch is retried. If absent, the error is thrown. */
     readonly refused?: (why: SluiceError) => void
   },
 ): Promise<readonly FetchedOffset[]> {

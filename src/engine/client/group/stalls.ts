@@ -1,6 +1,6 @@
 /**
- * Notices partitions in which records wait while the group does not get on, and finds the likely cause. The
- * session looks regularly, and tells the user once for each stall.
+ * Detects partitions that have pending records but make no progress, and diagnoses the likely cause. `GroupSession`
+ * checks periodically, and reports each stall once.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type ClusterView } from '../cluster-view.ts'
@@ -13,17 +13,17 @@ interface Mark {
   isTold: boolean
 }
 
-/** Where the group was in each partition when it last got on. */
+/** Tracks when each partition last made progress. */
 export class Stalls {
   readonly #marks = new WeakMap<GroupPartition, Mark>()
   readonly #stuckAfterMs: number
 
-  /** A group that has been at one offset for `stuckAfterMs` while records wait is stuck there. */
+  /** A partition is stuck if it has pending records and stays at one offset for `stuckAfterMs`. */
   constructor(stuckAfterMs: number) {
     this.#stuckAfterMs = stuckAfterMs
   }
 
-  /** True when the partition has not got on for `stuckAfterMs`, unless that was told. */
+  /** True if the partition has made no progress for `stuckAfterMs` and that has not been reported yet. */
   isDue(partition: GroupPartition, nowMs: number): boolean {
     const at = partition.committable()
     const mark = this.#marks.get(partition)
@@ -31,12 +31,15 @@ export class Stalls {
       this.#marks.set(partition, { offset: at, sinceMs: nowMs, isTold: false })
       return false
     }
-    // Nothing is fetched of a paused partition, so nobody knows whether records wait.
+    // A paused partition is not fetched, so it is unknown whether it has pending records.
     if (!partition.reader.isPaused && !hasWaiting(partition)) mark.sinceMs = nowMs
     return !mark.isTold && nowMs - mark.sinceMs >= this.#stuckAfterMs
   }
 
-  /** Called for a partition that is due, when its end is known: true when records wait in it. */
+  /**
+   * Called for a due partition once its end offset is known. Returns true, and counts the stall as reported, if it has
+   * pending records.
+   */
   tell(partition: GroupPartition, nowMs: number): boolean {
     const mark = this.#marks.get(partition)
     if (mark === undefined) return false
@@ -46,14 +49,14 @@ export class Stalls {
   }
 }
 
-/** Before its start is known, all records of a partition wait. */
+/** A partition whose start offset is unresolved counts as having pending records. */
 function hasWaiting(partition: GroupPartition): boolean {
   const { highWatermark } = partition.reader
   const at = partition.committable()
   return at === undefined || (highWatermark !== undefined && highWatermark > at)
 }
 
-/** Why the group does not get on in a partition, in a sentence that says what to do where that is known. */
+/** Explains why a partition is making no progress and, where possible, what to do about it. */
 export function causeOfStall({ reader, unfinished, failed }: GroupPartition): string {
   const { failure, fetchOffset, highWatermark = 0, lastStableOffset, position } = reader
   const at = unfinished ?? position
@@ -78,7 +81,7 @@ export function causeOfStall({ reader, unfinished, failed }: GroupPartition): st
   return `The leader has returned no records after offset ${position} for a while.`
 }
 
-/** Asks for the ends of partitions that are not fetched. */
+/** Looks up the end offsets of partitions that are not being fetched. */
 export async function learnEnds(
   cluster: ClusterView,
   partitions: readonly GroupPartition[],

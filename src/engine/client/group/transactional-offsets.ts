@@ -1,6 +1,6 @@
 /**
- * Commits what a consumer of a group has handed over with a transaction: those records are done when the
- * transaction commits, and handed over again when it does not.
+ * Commits a group consumer's offsets as part of a transaction (KIP-447). The delivered records count as done if the
+ * transaction commits, and are redelivered if it does not.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type TransactionOf } from '../../../core/api/transactions.ts'
@@ -10,26 +10,29 @@ import { type CommitParts, type Commits, epochPatienceMs } from './commits.ts'
 import { type GroupPartition } from './group-partition.ts'
 
 export interface TransactionalParts extends Omit<CommitParts, 'timeoutMs'> {
-  /** The member's commits outside transactions; absent if it makes none. */
+  /** The member's non-transactional committer, if it has one. */
   readonly commits?: Commits
-  /** True when partitions went to other members while their records were being worked on. */
+  /** True if a partition was reassigned to another member while its records were in progress. */
   readonly isRobbed: boolean
-  /** Reads partitions again from where the group is. */
+  /** Restarts partitions from their committed offsets. */
   readonly startAgain: (partitions: readonly GroupPartition[]) => void
 }
 
 interface HandedOver {
   readonly partition: GroupPartition
-  /** The first offset that is not done, and the one after the last handed over. */
+  /** The first offset that is not done, and the offset after the last delivered record. */
   readonly from: Offset
   readonly to: Offset
 }
 
-/** The work of one transaction, as it is when this is made. */
+/** The offsets for one transaction, captured at construction. */
 export class TransactionalOffsets {
   readonly #parts: TransactionalParts
   #work: readonly HandedOver[]
-  /** A try opens the transaction at its coordinator even when the group refuses it: that has to be ended. */
+  /**
+   * An attempt opens the transaction at its coordinator even if the group rejects the commit, so the transaction must
+   * be ended.
+   */
   #isTried = false
 
   constructor(parts: TransactionalParts) {
@@ -42,12 +45,12 @@ export class TransactionalOffsets {
     })
   }
 
-  /** True when nothing was handed over that is not committed, and no offsets were sent. */
+  /** True if there are no uncommitted delivered records and no offsets were sent. */
   isEmpty(): boolean {
     return this.#work.length === 0 && !this.#parts.isRobbed && !this.#isTried
   }
 
-  /** Puts the offsets into the transaction: they count once it commits. */
+  /** Adds the offsets to the transaction. They take effect when it commits. */
   async commitIn(transaction: TransactionOf, deadline: Deadline): Promise<void> {
     const { calls, ports, membership, isRobbed, commits } = this.#parts
     if (this.isEmpty()) return
@@ -57,7 +60,8 @@ export class TransactionalOffsets {
       await before(cleared, deadline, { clock: ports.clock, what, outcome: 'refused' })
     }
     for (;;) {
-      // A partition that was given away may be the member's again by the next try, and the group far ahead in it.
+      // A released partition may be assigned to this member again before the next attempt, with a much higher committed
+      // offset.
       const held = new Set(this.#parts.partitions())
       this.#work = this.#work.filter((each) => held.has(each.partition) || !leftClean(each))
       if (this.#work.length === 0 && !isRobbed) return
@@ -88,7 +92,7 @@ export class TransactionalOffsets {
     }
   }
 
-  /** The transaction is committed. */
+  /** Called when the transaction has committed. */
   committed(): void {
     for (const { partition, to } of this.#work) {
       partition.finishedBefore(to)
@@ -96,13 +100,15 @@ export class TransactionalOffsets {
     }
   }
 
-  /** The transaction ended otherwise, or nobody knows how: the consumer goes on where the group is. */
+  /**
+   * Called when the transaction has aborted or its outcome is unknown. The consumer resumes from the committed offsets.
+   */
   goBack(): void {
     this.#parts.startAgain(this.#work.map(({ partition }) => partition))
   }
 }
 
-/** Whether the transaction has no record of a partition that was given away, and the group got its offset before. */
+/** Whether a released partition has no record in the transaction and its offset is already committed. */
 function leftClean({ partition, from, to }: HandedOver): boolean {
   return partition.phase === 'leaving' && from === to && (partition.committed ?? -1) >= to
 }

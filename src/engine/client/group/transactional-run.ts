@@ -1,9 +1,9 @@
 /**
- * `consumer.run` with a transaction: what handlers write and the offsets of their records are committed
- * together, some records after the others. A handler that fails undoes its transaction, whose records come again;
- * the record that failed then has a transaction of its own, so that it undoes no others again.
+ * Implements `consumer.run` with transactions. The handlers' writes and their records' offsets are committed
+ * atomically, one batch at a time. A failing handler aborts the transaction, whose records are redelivered. The failed
+ * record then gets a transaction to itself, so that it cannot abort other records again.
  *
- * Invariant: an error counts against a record only when that record is certainly to blame.
+ * Invariant: an error counts against a record only if that record certainly caused it.
  */
 import { type Offset } from '../../../base/id.ts'
 import { Backoff } from '../../runtime/retry.ts'
@@ -33,36 +33,39 @@ export interface TransactionalRunParts<K, V> {
   readonly waits: LongWaits
   readonly consumer: OffsetSource
   readonly batches: AsyncIterable<RecordBatch<K, V>>
-  /** How `batches` are cut, from the next one on. */
+  /** The size limit for `batches`. A change applies from the next batch on. */
   readonly cut: { recordCountMax: number }
   readonly handler: TransactionalHandler<K, V>
   readonly failures: FailureHandler<K, V>
-  /** The partition that a batch was just read from; undefined when it was lost at that moment. */
+  /** The partition from which a batch was just read. Undefined if it was lost at that moment. */
   readonly partitionOf: (batch: RecordBatch<K, V>) => GroupPartition | undefined
   readonly reading: Reading
 }
 
 /**
- * The most records of the first transaction. Later ones take as many as are worked on in about
- * `transactionMs`. No handler begins later than that in a transaction, so that none outlives its time-out.
+ * Maximum records in the first transaction. Later transactions take as many as can be processed in about
+ * `transactionMs`. No handler starts later than that within a transaction, which keeps transactions within their
+ * timeout.
  */
 export const firstRecordCountMax = 100
 const transactionMs = 1000
 
-/** Thrown to undo a transaction whose record failed. */
+/** Thrown to abort a transaction whose handler failed. */
 class HandlerError extends Error {}
 /** Thrown to end the run. */
 class FinalError extends Error {}
 
-/** The first record of a partition that is not dealt with since it failed. */
+/** The first record of a partition that has failed and is not yet resolved. */
 interface Failing extends FinalFailure {
   readonly offset: Offset
 }
 
-/** One transaction: how many of its records were begun, and the last of them. */
+/** The progress of one transaction: how many of its records were started, and the last of them. */
 interface TransactionProgress<K, V> {
   readonly startedAtMs: number
-  /** The partition as it was when the batch was handed over. Lost and assigned anew, it is another object. */
+  /**
+   * The partition at the time when the batch was delivered. If it is lost and assigned again, it is a different object.
+   */
   readonly partition: GroupPartition | undefined
   count: number
   last: ConsumedRecord<K, V> | undefined
@@ -74,9 +77,9 @@ export class TransactionalRun<K, V> {
   readonly #parts: TransactionalRunParts<K, V>
   readonly #options: TransactionalRunOptions<K, V>
   readonly #pauses: Backoff
-  /** By partition. */
+  /** Keyed by partition name. */
   readonly #failing = new Map<string, Failing>()
-  /** By partition: up to this offset each record has a transaction of its own, to find the one that is to blame. */
+  /** For each partition, the offset up to which every record gets its own transaction, to find the one at fault. */
   readonly #aloneTo = new Map<string, Offset>()
   #waitsSinceMs: number | undefined
 
@@ -87,8 +90,8 @@ export class TransactionalRun<K, V> {
   }
 
   /**
-   * Resolves when there are no more batches; rejects with `CANCELLED` after `signal` and the transaction that was under
-   * way.
+   * Resolves when there are no more batches. After `signal` aborts, finishes the current transaction and rejects with
+   * `CANCELLED`.
    */
   async toEnd(producer: Producer, signal: AbortSignal | undefined): Promise<void> {
     const { batches, consumer, partitionOf, ports } = this.#parts
@@ -107,7 +110,8 @@ export class TransactionalRun<K, V> {
         })
         this.#committed(progress)
       } catch (cause) {
-        // A producer that has another transaction under way refuses this one, and knows nothing of the batch.
+        // A producer that has another transaction open rejects this one without ever seeing the batch, so it is rewound
+        // here.
         consumer.forTransaction().goBack()
         // Whatever a handler threw may follow from the abort, so it does not count against the record.
         const failure = progress.transaction?.interruption ?? cause
@@ -134,16 +138,16 @@ export class TransactionalRun<K, V> {
     const { transaction, progress, producer, signal } = how
     const { reading } = this.#parts
     const { partition } = progress
-    if (partition === undefined) return // the transaction fails, since its records may be others'
+    if (partition === undefined) return // the transaction will fail, since its records may belong to another member
     const owner = partition.owner()
     const again = RecordBatch.spareOf(batch)
     for (const record of batch) {
       if (reading.isRestDue()) await reading.rest(signal)
-      if (!owner.isCurrent()) return // the handler has sent the consumer elsewhere
+      if (!owner.isCurrent()) return // the handler has called `seek`
       const isStopped =
         signal?.aborted === true || partition.phase !== 'reading' || partition.reader.isPaused
       if (isStopped || this.#isFull(record, progress, producer.transactionTimeoutMs)) {
-        // Also when the partition is being let go of: the transaction commits where the next member goes on.
+        // This also applies during a revocation: the transaction commits the offset at which the next owner resumes.
         partition.takeBack(record.offset)
         return
       }
@@ -153,7 +157,7 @@ export class TransactionalRun<K, V> {
     }
   }
 
-  /** Whether the transaction takes no more records, beginning with this one. */
+  /** Whether this record and all later ones must be left for the next transaction. */
   #isFull(
     record: ConsumedRecord<K, V>,
     { count, startedAtMs }: TransactionProgress<K, V>,
@@ -180,7 +184,7 @@ export class TransactionalRun<K, V> {
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
     const isFinal = known !== undefined && nextStep(known, failures.policy).type === 'give-up'
-    // Before the serdes get the bytes, which they may change: the dead letter has them too.
+    // This check precedes deserialization, which may modify the bytes that the dead-letter record needs.
     if (isFinal) return this.#giveUp(record, known, transaction)
     const decoded = decode(record)
     if ('error' in decoded)
@@ -205,7 +209,7 @@ export class TransactionalRun<K, V> {
     } catch (error) {
       if (!(error instanceof DeadLetterTooLarge))
         throw new FinalError('the run is stopping', { cause: error })
-      // A transaction that was refused a record cannot be committed.
+      // A transaction with a rejected write cannot be committed.
       const { offset } = record
       this.#failing.set(partitionText(record), { ...failure, offset, isLocationOnly: true })
       throw error
@@ -221,7 +225,10 @@ export class TransactionalRun<K, V> {
     if ((this.#aloneTo.get(place) ?? Infinity) <= last.offset) this.#aloneTo.delete(place)
   }
 
-  /** Decides who is to blame for a transaction that failed, and gives the pause before the next one. Throws when the run has to end. */
+  /**
+   * Attributes the failure of a transaction to a record or to the cluster, and returns the delay before the next one.
+   * Throws if the run must stop.
+   */
   #judge(cause: unknown, progress: TransactionProgress<K, V>, timeoutMs: number): number {
     const { ports, waits } = this.#parts
     const { count, last, startedAtMs, partition } = progress
@@ -240,7 +247,8 @@ export class TransactionalRun<K, V> {
       return this.#pauses.nextMs()
     }
     if (!isHandlers && errorClass === 'fatal') throw error
-    // A send that nobody awaited, or the time of all together: alone, each record shows whether it was to blame.
+    // A send that no handler awaited has failed, or the batch as a whole timed out. Isolating each record shows which
+    // is at fault.
     if (count > 1 && (isLate || !isHandlers)) this.#aloneTo.set(partitionText(last), last.offset)
     else this.#countFailure(last, { error, errorClass, partition })
     return 0

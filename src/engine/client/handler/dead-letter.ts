@@ -8,7 +8,7 @@ interface RecordLocation {
   readonly offset: number
 }
 
-/** Each further field, such as `attempts`, becomes a header. */
+/** Each additional field, such as `attempts`, becomes a header. */
 type Cause = { readonly error: unknown; readonly group: string } & Readonly<Record<string, unknown>>
 
 /** Some errors contain their whole input, which would make the dead-letter record too large to write. */
@@ -53,10 +53,11 @@ function causeOf(error: unknown): Error | undefined {
   }
 }
 
-/** Handlers may throw anything, also what has no text. */
+/** Handlers may throw anything, including values that cannot be converted to a string. */
 function textOf(error: unknown): string {
   try {
-    // Node fails a connection to a name with several addresses by an AggregateError that has no message.
+    // When a host name has several addresses, Node.js reports a failed connection as an AggregateError without a
+    // message.
     if (error instanceof AggregateError && error.message === '')
       return error.errors.map(textOf).join('; ')
     const hasMessage = typeof error === 'object' && error !== null && 'message' in error

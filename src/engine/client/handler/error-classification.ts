@@ -30,7 +30,7 @@ const known: Readonly<Partial<Record<SluiceErrorCode, ErrorClass>>> = {
   CORRUPT_MESSAGE: 'record',
 }
 
-/** Also recognizes a `SluiceError` that the handler has wrapped as the `cause` of its own error. */
+/** Also recognizes a `SluiceError` that the handler has wrapped as the `cause` of another error. */
 export function classifyError(error: unknown): ErrorClass {
   for (let cause = error, depth = 0; cause instanceof Error && depth < 10; depth++) {
     if (cause instanceof SluiceError) {

@@ -10,13 +10,19 @@ import { type NamedTopic } from '../topic-handle.ts'
  * fields.
  */
 export interface HandledRecord<K, V> {
+  /** Name of the topic. */
   readonly topic: string
+  /** Index of the partition. */
   readonly partition: PartitionIndex
+  /** Offset of the record in its partition. */
   readonly offset: Offset
-  /** Milliseconds since the Unix epoch. */
+  /** Timestamp in ms since the Unix epoch. */
   readonly timestampMs: number
+  /** The deserialized key, or undefined if it is null. */
   readonly key: K | undefined
+  /** The deserialized value. */
   readonly value: V
+  /** The headers, in the producer's order; names may repeat. */
   readonly headers: readonly RecordHeader[]
 }
 

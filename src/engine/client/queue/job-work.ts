@@ -1,6 +1,6 @@
 /**
- * Makes one try of a record of a queue, and decides what the worker says about it. The broker counts deliveries, so the
- * next try may be any worker's. `handler/` decides what follows a failure.
+ * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
+ * make the next attempt. `handler/` decides what follows a failure.
  */
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Bell } from '../../runtime/bell.ts'
@@ -23,7 +23,7 @@ import { type Job, JobContext } from './job.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type Original, originalOf, retryOf } from './retry-topic.ts'
 
-/** The worker's word about a record. */
+/** The acknowledgement that the worker sends for a record. */
 export type Verdict = Pick<Acknowledgement, 'type' | 'waitMs'>
 
 export interface JobWorkParts<K, V> {
@@ -33,20 +33,23 @@ export interface JobWorkParts<K, V> {
   readonly retryTopic: string
   readonly handler: QueueHandler<K, V>
   readonly options: QueueRunOptions<K, V>
-  /** Writes dead letters and retries. */
+  /** Writes dead-letter and retry records. */
   readonly producer: () => RecordWriter
-  /** Aborted when no more handlers begin. */
+  /** Aborts when no more handlers may start. */
   readonly ending: AbortSignal
 }
 
-/** A record is given so many deliveries that end without a word, even with fewer `attempts`: a worker may die of anything. */
+/**
+ * A record gets at least this many unacknowledged deliveries, even if `attempts` is lower, since a worker can crash for
+ * unrelated reasons.
+ */
 const deathCountMin = 3
 
 const accept: Verdict = { type: 'accept' }
-/** The delivery does not count. */
+/** Returns a record to the broker without counting the delivery. */
 export const handBack: Verdict = { type: 'return' }
 
-/** Whether a wait between two tries may be too long to keep the record's place. */
+/** Whether a backoff may be too long for the record to stay in flight in its partition. */
 export function needsRetryTopic(options: FailureOptions): boolean {
   const { attempts, backoff } = queuePolicy(options)
   const longestMs = Math.min(backoff.maxMs, backoff.initialMs * 2 ** Math.min(attempts - 2, 20))
@@ -55,10 +58,10 @@ export function needsRetryTopic(options: FailureOptions): boolean {
 
 export class JobWork<K, V> {
   readonly #parts: JobWorkParts<K, V>
-  /** The try that a record gets by itself, after those before it ended with the deaths of workers. */
+  /** The attempt in which a record is processed in isolation, after workers crashed during the earlier ones. */
   readonly #loneAttempt: number
   readonly #failures: FailureHandler<K, V>
-  /** Rings when `ending` aborts. With a listener there for each record that waits, Node 20 would warn of a leak. */
+  /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
   readonly #ended = new Bell()
 
   constructor(parts: JobWorkParts<K, V>) {
@@ -73,8 +76,8 @@ export class JobWork<K, V> {
   }
 
   /**
-   * Whether the record may be the one that kills its workers. Then nothing else is in the worker's hands while it is
-   * tried: the records that were beside it each time have the same count, and only one of them is to blame.
+   * Whether the record may be crashing its workers. If so, the worker holds no other record during the attempt. Records
+   * that were always delivered together have the same delivery count, but only one of them is at fault.
    */
   mustBeAlone(job: Job<K, V>): boolean {
     const triedCount = this.#isRetry(job) ? this.#originalOf(job, job.record).triedCount : 0
@@ -82,8 +85,8 @@ export class JobWork<K, V> {
   }
 
   /**
-   * Rejects when the record finally failed and that ends the run. Errors that pass by themselves are waited out here, under
-   * the same lock and as the same attempt.
+   * Processes a record. Rejects if its last failure stops the run. Transient errors are retried here, under the same
+   * lock and as the same attempt.
    */
   async deal(job: Job<K, V>): Promise<Verdict> {
     const { cluster, handler, ending } = this.#parts
@@ -99,7 +102,7 @@ export class JobWork<K, V> {
       const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
       const failure = await runAttempt(handler, queued, new JobContext(job, attempt))
       if (failure === undefined) return accept
-      // A handler that was told to stop has not failed.
+      // A handler that was aborted has not failed.
       if (job.isAborted()) return handBack
       const step = nextStep(failure, this.#failures.policy)
       if (step.type === 'give-up') return this.#reject(job, failure)
@@ -148,7 +151,10 @@ export class JobWork<K, V> {
   }
 }
 
-/** An error of the program may be one record's after all, and then that record ends the run of one worker after the other. */
+/**
+ * An error classified as fatal may be specific to one record after all. That record would then stop one worker after
+ * another.
+ */
 function withWayOut(cause: unknown, { error, errorClass }: Failure): unknown {
   const isStop = cause instanceof SluiceError && cause.code === 'HANDLER_FAILED'
   if (!isStop || errorClass !== 'fatal') return cause
@@ -156,7 +162,9 @@ function withWayOut(cause: unknown, { error, errorClass }: Failure): unknown {
   return new SluiceError('HANDLER_FAILED', message, { cause: error })
 }
 
-/** The broker counts deliveries and not how they ended, so the reason names both ways to get beyond the last try. */
+/**
+ * The broker counts deliveries but not how they ended, so the message names both ways of exceeding the last attempt.
+ */
 function deadly(attemptCount: number): Failure {
   const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, even with no other record in progress, or attempts was lowered`
   return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, errorClass: 'record' }

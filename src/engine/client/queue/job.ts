@@ -1,4 +1,7 @@
-/** A record that a worker of a queue holds, from the answer that brought it until the worker has said what became of it. */
+/**
+ * A job is a record that a queue worker has acquired, from the ShareFetch response until its acknowledgement. This file
+ * also decodes responses into jobs.
+ */
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { type AcquiredRange } from '../../../core/api/share-groups.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
@@ -17,14 +20,14 @@ import { ReadingSchemas } from '../schemas/reading.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
 
 /**
- * The records of a larger batch are copied out of it one by one. Else each job would keep the batch and a copy of it in
- * memory, up to twice 128 MiB, and a worker may get the same batch anew with each of its records.
+ * Records of a batch larger than this are copied out individually. Otherwise each job would retain the batch and its
+ * backup, up to 2 × 128 MiB, and a worker may receive the same batch again with each of its records.
  */
 const sharedBytesMax = 1_048_576
 
 /** The partition that a record was read from. */
 export interface JobSource<K, V> extends RecordSource<K, V> {
-  /** Names it in maps. */
+  /** The partition's key in maps. */
   readonly key: string
   readonly topicId: TopicId
 }
@@ -32,16 +35,16 @@ export interface JobSource<K, V> extends RecordSource<K, V> {
 export class Job<K, V> {
   readonly source: JobSource<K, V>
   readonly record: ConsumedRecord<K, V>
-  /** Grows when the record is handed to this worker again while it still has it. */
+  /** Increases if the record is redelivered to this worker while it still holds it. */
   deliveryCount: number
   takenAtMs = 0
-  /** Its lock has ended, and another worker may have it. */
+  /** True once the lock has expired. Another worker may have the record. */
   isLost = false
-  /** A warning has said that its handler does not end. */
+  /** True once a warning has reported that the handler is stuck. */
   isToldStuck = false
-  /** Has the record in memory that no handler sees. */
+  /** Restores the record from a backup that no handler sees. */
   readonly #spare: RecordAgain<K, V>
-  /** Made when the handler looks at its signal: most never do. */
+  /** Created lazily, because most handlers never read their signal. */
   #abort: AbortController | undefined
   #isAborted = false
 
@@ -66,13 +69,13 @@ export class Job<K, V> {
     return this.#isAborted
   }
 
-  /** Tells its handler to stop. */
+  /** Signals the handler to stop. */
   abort(): void {
     this.#isAborted = true
     this.#abort?.abort()
   }
 
-  /** The record as it was read, whatever a handler has done to the bytes that it got. */
+  /** Returns the record as it was fetched, even if a handler has modified its bytes. */
   again(): ConsumedRecord<K, V> {
     return this.#spare(this.record)
   }
@@ -80,7 +83,10 @@ export class Job<K, V> {
 
 /** The second argument of a handler. */
 export class JobContext<K, V> {
-  /** `signal` is a field, so it survives `{ ...context }`. All share one getter: one in each literal is slower to make. */
+  /**
+   * `signal` is an own property, so it survives `{ ...context }`. All contexts share one getter, which is faster than
+   * creating one per object.
+   */
   static readonly #signal = {
     enumerable: true,
     get(this: JobContext<unknown, unknown>): AbortSignal {
@@ -98,24 +104,24 @@ export class JobContext<K, V> {
   }
 }
 
-/** The records of an answer, and the offsets that came without one. */
+/** The jobs of a response, and the acquired offsets that have no record. */
 export interface Delivery<K, V> {
   readonly jobs: readonly Job<K, V>[]
   readonly gaps: readonly AcquiredRange[]
-  /** Offsets whose batches found no room: they go back to the leader. */
+  /** Offsets whose batches exceeded the decompression budget. They are returned to the leader. */
   readonly unopened: readonly AcquiredRange[]
   readonly inflatedBytes: number
 }
 
 interface Opening {
   readonly signal: AbortSignal
-  /** Called each time that the schema registry has not answered. */
+  /** Called each time a schema registry lookup fails to get a response. */
   readonly stalled: () => void
-  /** No further batch is opened once so many bytes are inflated. */
+  /** No further batch is opened once this many bytes are decompressed. */
   readonly roomBytes: number
 }
 
-/** Finds the acquired records in their batches. Rejects when those cannot be read. */
+/** Extracts the acquired records from their batches. Rejects if a batch cannot be read. */
 export async function openDelivery<K, V>(
   cluster: ClusterView,
   source: JobSource<K, V>,
@@ -185,7 +191,7 @@ function jobMaker<K, V>(
   return (record, deliveryCount) => new Job(source, record, { deliveryCount, spare })
 }
 
-/** A job that keeps nothing of its batch in memory but its own record. */
+/** Creates a job that retains only its own record, not the batch. */
 function jobApart<K, V>(
   source: JobSource<K, V>,
   record: ConsumedRecord<K, V>,

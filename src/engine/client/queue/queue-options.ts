@@ -1,4 +1,4 @@
-/** How a queue is read, and how its `run` works on records. */
+/** The public options and handler types of queues, and their validation. */
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RunOptions } from '../group/run-options.ts'
 import {
@@ -55,7 +55,7 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
   readonly concurrency?: number
   /** Retry policy, as in `consumer.run`, but the default is 5 attempts and any worker may make the next attempt. */
   readonly retry?: Partial<NonNullable<RunOptions['retry']>> & {
-    /** Keeps records that wait for longer than a minute; made when needed. Default: `TOPIC.GROUP.retry`. */
+    /** Topic for records whose backoff exceeds a minute. It is created when needed. Default: `TOPIC.GROUP.retry`. */
     readonly topic?: NamedTopic
   }
   /** Dead-letter topic for records whose last attempt failed, as in `consumer.run`. It must exist. */
@@ -69,7 +69,7 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
 
 const runNames = ['signal', 'concurrency', 'retry', 'deadLetter', 'onFailure']
 
-/** Names that BullMQ and SQS have for these options. */
+/** Hints for the option names of BullMQ and SQS. */
 const hints: Readonly<Record<string, string>> = {
   attempts: 'use retry: { attempts }',
   backoff: 'use retry: { backoff: { initialMs, maxMs } }',
@@ -78,7 +78,7 @@ const hints: Readonly<Record<string, string>> = {
   group: 'use client.queue(topic, { group })',
 }
 
-/** Throws `INVALID_ARGUMENT` for what the bounds and choices of options do not cover. */
+/** Validates the queue options that the generic range and choice checks do not cover. Throws `INVALID_ARGUMENT`. */
 export function checkQueue(options: QueueOptions): void {
   checkIsObject(options, "{ group: 'resize' }")
   const { group, from = 'earliest' }: { group?: unknown; from?: unknown } = options
@@ -88,7 +88,7 @@ export function checkQueue(options: QueueOptions): void {
     rejectOption(`from is ${JSON.stringify(from)}, it must be 'earliest' or 'latest'`)
 }
 
-/** Throws `INVALID_ARGUMENT` for a handler that is none, and for options that make no sense, before a record is read. */
+/** Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. */
 export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K, V>): void {
   if (typeof handler !== 'function')
     rejectOption('run requires a handler function: queue.run(async (record) => …)')

@@ -1,11 +1,11 @@
 /**
- * One worker of a queue: takes as many records as its handlers will soon get to, keeps their locks, and hands back what
- * it does not begin.
+ * The main loop of a queue worker. It acquires as many records as its handlers will soon process, renews their locks,
+ * and returns those that it does not start in time.
  *
  * Invariants:
- * - No handler begins after the end of the run, or for a record that the worker knows it has lost.
- * - A record is accepted only after its handler has ended well or its retry is written, and rejected only after its dead
- *   letter is written or the program has said to skip it.
+ * - No handler starts after the run has ended, or for a record whose lock the worker knows it has lost.
+ * - A record is accepted only after its handler has succeeded or its retry record is written.
+ * - A record is rejected only after its dead-letter record is written or the failure policy has chosen to skip it.
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type Clock } from '../../ports/clock.ts'
@@ -30,24 +30,27 @@ export interface QueueRunParts<K, V> {
   readonly member: ShareMember
   readonly work: JobWork<K, V>
   readonly concurrency: number
-  /** Aborted when no more handlers begin: by the caller, or here after a failure. */
+  /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
   readonly ending: AbortController
 }
 
-/** Locks are renewed so often: well within the time for which a leader waits after a connection has broken. */
+/** Lock renewal interval. It is well below the time that a leader waits after a connection breaks. */
 const tickMs = 500
-/** A record that no handler has begun for so long goes back: another worker may be idle. */
+/** A record that no handler has started within this time is returned, since another worker may be idle. */
 const unbegunMsMax = 1000
 /**
- * The worker takes ahead what it has lately done in about so long a time of work, so that handlers do not wait for the
- * network. More would keep places of the partitions from other workers.
+ * The worker prefetches as many records as it recently processed in about this much working time, so that handlers do
+ * not wait for the network. Prefetching more would take the partitions' in-flight slots away from other workers.
  */
 const aheadMs = 100
-/** Enough for all places of a few partitions. Each answer costs the brokers a replicated write, however small it is. */
+/**
+ * Enough for all in-flight slots of a few partitions. Every response costs the brokers a replicated write, however
+ * small it is.
+ */
 const aheadCountMax = 16_384
-/** A handler that goes on for so long after its signal was aborted is named in a warning. */
+/** A handler that is still running this long after its signal aborted is reported in a warning. */
 const abortedMsMax = 2000
-/** So long the last words may take at the end. */
+/** Time limit for the final acknowledgements. */
 const flushMs = 10_000
 
 export class QueueRun<K, V> {
@@ -57,15 +60,15 @@ export class QueueRun<K, V> {
   readonly #turns: Turns
   readonly #background: Lifecycle
   readonly #running = new Set<Job<K, V>>()
-  /** Rings when a lane has run out of records. */
+  /** Notified when a lane runs out of records. */
   readonly #idle = new Bell()
   /** Records that wait for a handler, from index `#head` on. */
   #waiting: Job<K, V>[] = []
   #head = 0
   #laneCount = 0
-  /** The record that is to be tried by itself. Meanwhile all others are handed back. */
+  /** The record that is being processed in isolation. All others are returned meanwhile. */
   #alone: Job<K, V> | undefined
-  /** Records done lately: each counts less the longer the worker has worked since. */
+  /** Count of recently processed records, which decays exponentially with working time. */
   readonly #recent = { count: 0, atMs: 0 }
   #resting: Promise<void> | undefined
   #failure: SluiceError | undefined
@@ -95,7 +98,7 @@ export class QueueRun<K, V> {
     })
   }
 
-  /** Resolves after `ending`, when all handlers have ended and the leaders know what became of each record. */
+  /** Resolves after `ending` aborts, once all handlers have finished and all records are acknowledged. */
   async toEnd(): Promise<void> {
     const { ending, member, options } = this.#parts
     const clock = this.#clock
@@ -113,7 +116,7 @@ export class QueueRun<K, V> {
       this.#tellStuck([...this.#running], why)
     }
     await this.#idle.until(isIdle)
-    // Not earlier: the records of an answer that is dropped stay locked until the worker leaves.
+    // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
     await fetcher.stopFetching()
     const isTold = await fetcher.changed.until(() => fetcher.isQuiet(), {
       timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
@@ -162,15 +165,15 @@ export class QueueRun<K, V> {
     const aheadCount = Math.floor(this.#recent.count)
     const heldCount = this.#running.size + this.#waiting.length - this.#head
     const count = this.#parts.concurrency + aheadCount - heldCount
-    // A busy worker asks for many at a time.
+    // A busy worker waits until it can fetch many records at once.
     return count >= aheadCount / 2 ? count : 0
   }
 
-  /** Brings `#recent` up to now. To be called before the number of lanes changes. */
+  /** Decays `#recent` up to the current time. Call this before the number of lanes changes. */
   #age(): void {
     const nowMs = this.#clock.nowMs()
     const recent = this.#recent
-    // Time without a record does not count: else a worker with a slow network would never take ahead.
+    // Idle time does not count, or a worker on a slow network would never prefetch.
     const workedMs = this.#laneCount === 0 ? 0 : nowMs - recent.atMs
     recent.count = Math.min(aheadCountMax, recent.count * Math.exp(-workedMs / aheadMs))
     recent.atMs = nowMs
@@ -192,7 +195,7 @@ export class QueueRun<K, V> {
       this.#lane(async () => this.#workOff())
   }
 
-  /** A lane begins its first handler at once, and that may end the run. */
+  /** A lane starts its first handler synchronously, and that handler may end the run. */
   #usefulLaneCount(): number {
     const waitingCount = this.#waiting.length - this.#head
     return waitingCount === 0 || this.#parts.ending.signal.aborted
@@ -213,15 +216,15 @@ export class QueueRun<K, V> {
       this.#laneCount -= 1
       this.#idle.ring()
       this.#fetcher.lookSoon()
-      // Records that came while this lane was ending were left to it.
+      // Records that arrived while this lane was finishing did not get a new lane.
       if (this.#usefulLaneCount() > 0) this.#take([])
     })
   }
 
-  /** One lane: works on waiting records, one after the other, until there is none. */
+  /** Runs one lane, which processes waiting records sequentially until none is left. */
   async #workOff(): Promise<void> {
     for (;;) {
-      // Those that rested together begin one after the other: each looks whether the one before it took long.
+      // Lanes that yielded together resume one by one, so each checks again whether the previous one ran for long.
       while (this.#resting !== undefined || this.#turns.isPauseDue())
         await (this.#resting ??= this.#rest())
       const job = this.#parts.ending.signal.aborted ? undefined : this.#waiting[this.#head]
@@ -234,7 +237,7 @@ export class QueueRun<K, V> {
   async #workAlone(job: Job<K, V>): Promise<void> {
     const { signal } = this.#parts.ending
     await this.#idle.until(() => this.#laneCount === 1, { signal })
-    await sleep(this.#clock, 0) // the answer that brought the record may bring others, too
+    await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#fetcher.changed.until(() => this.#fetcher.isQuiet(), { signal })
     if (signal.aborted) this.#fetcher.settle(job, handBack)
     else if (!job.isLost) await this.#work(job)
@@ -243,7 +246,7 @@ export class QueueRun<K, V> {
 
   async #rest(): Promise<void> {
     await sleep(this.#clock, 0)
-    // After a handler that blocked the event loop, the locks of those that waited may have ended unnoticed.
+    // If a handler blocked the event loop, the locks of waiting records may have expired unnoticed.
     this.#handBackUntil(this.#clock.nowMs() - unbegunMsMax)
     this.#turns.restart()
     this.#resting = undefined
@@ -270,13 +273,13 @@ export class QueueRun<K, V> {
     } finally {
       this.#running.delete(job)
       this.#recent.count += 1
-      // Work that is done counts even without the lock. Of a lost record there is nothing else to say.
+      // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
       if (!job.isLost || verdict.type === 'accept' || verdict.type === 'reject')
         this.#fetcher.settle(job, verdict)
     }
   }
 
-  /** Hands back the waiting records that were taken until `takenAtMs`. */
+  /** Returns the waiting records that were acquired at or before `acquiredAtMs`. */
   #handBackUntil(takenAtMs: number): void {
     for (
       let job = this.#waiting[this.#head];

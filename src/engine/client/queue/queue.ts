@@ -1,4 +1,4 @@
-/** A topic as a queue of jobs, as users see it. */
+/** The public API of a queue, which is a topic consumed by a share group. `QueueRun` implements its worker loop. */
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { keepAlive } from '../../runtime/background.ts'
 import { type ClusterView } from '../cluster-view.ts'
@@ -33,7 +33,7 @@ export class Queue<K, V> {
   readonly #topic: TopicHandle<K, V>
   readonly #options: Required<QueueOptions>
   readonly #newProducer: () => Producer
-  /** The runs under way, each with what ends it. */
+  /** The runs in progress, keyed by the controller that stops each. */
   readonly #runs = new Map<AbortController, Promise<void>>()
   #isClosed = false
 
@@ -71,7 +71,7 @@ export class Queue<K, V> {
     signal?.addEventListener('abort', end, { once: true })
     const running = this.#run(handler, options, ending)
     this.#runs.set(ending, running)
-    // Requests over a stream keep no program alive, and the last words of a worker are such.
+    // Requests over a stream do not keep the process alive, and a worker's final acknowledgements are such requests.
     const staying = keepAlive(this.#cluster.ports.clock)
     try {
       await running
@@ -144,7 +144,7 @@ export class Queue<K, V> {
       const parts = { cluster, options: this.#options, topics, member, work, concurrency, ending }
       await new QueueRun(parts).toEnd()
     } catch (cause) {
-      // The end came before the first record: that is an end like any other.
+      // The run was stopped before the first record, which is a normal stop.
       const isAsked = cause instanceof SluiceError && cause.code === 'CANCELLED'
       if (!isAsked || !signal.aborted) throw cause
     } finally {
@@ -153,7 +153,7 @@ export class Queue<K, V> {
     }
   }
 
-  /** Waits for the cluster, and makes sure of all topics and rights. Returns the topics to read. */
+  /** Waits for the cluster, then checks permissions and topics. Returns the topics to consume. */
   async #prepare(
     options: QueueRunOptions<K, V>,
     how: {

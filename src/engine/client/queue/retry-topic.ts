@@ -1,7 +1,7 @@
 /**
- * The retry topic of a queue. A record that has to wait for longer than a minute is sent there for later, and then accepted,
- * so it keeps no place in its partition. One header says which record it is and how often it was tried; the worker takes
- * it off again, so handlers and dead letters see the record as it was first read.
+ * The retry topic of a queue. A record whose backoff exceeds a minute is sent there as a scheduled record and then
+ * accepted, which frees its in-flight slot. One header holds the record's identity and attempt count. The worker strips
+ * it again, so handlers and dead-letter records see the original record.
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../base/id.ts'
@@ -17,16 +17,16 @@ import { type ProducerRecord } from '../records.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Deadline } from '../waiting.ts'
 
-/** A record as it was first read, wherever it was read now. */
+/** A record in its original form, whether it came from the queue's topic or from the retry topic. */
 export interface Original<K, V> {
   readonly id: string
   readonly record: ConsumedRecord<K, V>
-  /** Tries before it came to the retry topic. */
+  /** Number of attempts before the record was written to the retry topic. */
   readonly triedCount: number
 }
 
 const headerName = 'sluice-retry'
-/** `TOPIC-ID:PARTITION:OFFSET TRIES TIMESTAMP`; the first word is the record's id. */
+/** `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
 const headerForm = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
 
 /** The record to send to the retry topic. */
@@ -38,13 +38,13 @@ export function retryOf<K, V>(
   return { ...record.raw(), headers: [...record.headers, header], delayMs: next.delayMs }
 }
 
-/** The record for which one of the retry topic stands; undefined for one that no worker has written. */
+/** Reconstructs the original record from a retry record. Returns undefined if no worker wrote the retry record. */
 export function originalOf<K, V>(
   retried: ConsumedRecord<K, V>,
   topic: TopicHandle<K, V>,
 ): Original<K, V> | undefined {
   const { headers } = retried
-  // Headers behind it were added by a tracer when the retry was sent.
+  // Any later headers were added by a tracer when the retry record was sent.
   const index = headers.findLastIndex(({ name }) => name === headerName)
   const header = headers[index]
   if (header?.value?.every((byte) => byte < 128) !== true) return undefined
@@ -64,8 +64,8 @@ export function originalOf<K, V>(
 }
 
 /**
- * Whether the retry topic exists, after it was made if it `isNeeded`. One that is not needed any more is still read: it
- * may have records from the time when the waits were longer.
+ * Creates the retry topic if it `isNeeded`, and returns whether it exists. A retry topic that is no longer needed is
+ * still consumed, because it may hold records from when the backoff was longer.
  */
 export async function prepareRetryTopic(
   cluster: ClusterView,
@@ -94,8 +94,9 @@ export async function prepareRetryTopic(
 }
 
 /**
- * Plans a topic that keeps a record as safely and as long as `source` does: a job is accepted in `source` once its retry
- * is written, so the defaults of the cluster must not lose it. Without `configs` of the source, nothing is ever deleted.
+ * Plans a topic with the durability and retention of `source`. A job is accepted in `source` once its retry record is
+ * written, so the cluster's defaults must not lose that record. If the source's `configs` are unknown, retention is
+ * unlimited.
  */
 function asSafeAs(
   { partitions }: TopicDescription,
@@ -103,7 +104,7 @@ function asSafeAs(
 ): Omit<NewTopic, 'name'> {
   const deletes = configs.get('cleanup.policy')?.includes('delete') === true
   const bound = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
-  // The limit counts for each partition, and all retries may go to one.
+  // The limit applies per partition, and all retry records may go to one partition.
   const bytes = Math.min(bound('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
   const copied = ['min.insync.replicas', 'unclean.leader.election.enable']
   return {

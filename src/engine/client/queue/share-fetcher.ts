@@ -1,7 +1,7 @@
 /**
- * A worker's requests to the leaders of its partitions. Each leader has at most one request that waits for records, and
- * one that acknowledges, so an acknowledgement never waits behind an empty partition. What is said while one is on its
- * way goes with the next.
+ * Sends a queue worker's ShareFetch requests to the partition leaders (KIP-932). Each leader has at most one request
+ * that waits for records and one that acknowledges, so an acknowledgement never waits behind an empty partition.
+ * Acknowledgements that accumulate while a request is in flight go with the next one.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { isRetriable, type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
@@ -23,7 +23,7 @@ import { type Job, openDelivery } from './job.ts'
 import { type Verdict } from './job-work.ts'
 import { SharedPartition } from './shared-partition.ts'
 
-/** A topic that the worker reads, and where a new group begins in it. */
+/** A topic that the worker consumes, and the start position of a new group. */
 export interface SharedTopic<K, V> {
   readonly topic: TopicHandle<K, V>
   readonly from: 'earliest' | 'latest'
@@ -33,11 +33,11 @@ export interface ShareFetcherParts<K, V> {
   readonly cluster: ClusterView
   readonly topics: readonly SharedTopic<K, V>[]
   readonly member: Pick<ShareFetchRequest, 'groupId' | 'memberId' | 'worker'>
-  /** How many more records the worker would take now. */
+  /** How many more records the worker can take now. */
   readonly wantedCount: () => number
   readonly arrived: (jobs: readonly Job<K, V>[]) => void
   readonly lost: (jobs: readonly Job<K, V>[]) => void
-  /** Hears of an error that no other try would mend. */
+  /** Called for a non-retriable error. */
   readonly fail: (cause: unknown) => void
 }
 
@@ -48,19 +48,23 @@ type FetchWish = Pick<
 
 const waitMsMax = 1000
 const bytesMax = 1_048_576
-/** Compressed, the 1 MiB of an answer may be gigabytes. Its batches are opened up to so much, and the others handed back. */
+/**
+ * A compressed 1 MiB response can expand to gigabytes. Batches are decompressed up to this size, and the rest are
+ * returned.
+ */
 const inflatedBytesMax = 16 * bytesMax
-/** Time for the leader to claim and save, beyond its wait for records. */
+/** Time for the leader to take ownership of the share state and persist it, in addition to its wait for records. */
 const answerMs = 9000
 const leaveMs = 2000
 /**
- * A worker with room for one record asks every leader for one, begins the first that comes and hands the others back. So
- * partitions that were passed over are asked this much earlier the next time: else the nearest leader would always win.
+ * A worker with capacity for one record requests one from every leader, starts the first to arrive and returns the
+ * others. Partitions skipped in this way are fetched this much earlier next time, or the nearest leader would always
+ * win.
  */
 const headStartMs = 100
 
 export class ShareFetcher<K, V> {
-  /** Rings when a request has ended. */
+  /** Notified when a request has ended. */
   readonly changed = new Bell()
   readonly #parts: ShareFetcherParts<K, V>
   readonly #fetches: Lifecycle
@@ -80,13 +84,13 @@ export class ShareFetcher<K, V> {
     this.#tellings = lifecycleOf(parts.fail)
   }
 
-  /** True while no request is on its way and nothing is left to say. */
+  /** True if no request is in flight and no acknowledgement is pending. */
   isQuiet(): boolean {
     if (this.#fetching.size + this.#telling.size > 0) return false
     return [...this.#partitions.values()].every(({ hasWords }) => !hasWords)
   }
 
-  /** Says what became of a record, which the worker does not hold from now on. */
+  /** Queues the acknowledgement of a record. The worker no longer holds the record afterwards. */
   settle(job: Job<K, V>, { type, waitMs }: Verdict): void {
     const partition = this.#partitions.get(job.source.key)
     const { offset } = job.record
@@ -98,13 +102,13 @@ export class ShareFetcher<K, V> {
     this.lookSoon()
   }
 
-  /** Renews the locks of the records that were taken until `takenAtMs`. */
+  /** Renews the locks of the records that were acquired at or before `acquiredAtMs`. */
   renew(takenAtMs: number): void {
     for (const partition of this.#partitions.values()) partition.renew(takenAtMs)
     this.lookSoon()
   }
 
-  /** Sends the requests that are due, after this turn of the event loop or after `ms`. */
+  /** Sends the requests that are due, after this event loop turn or after `ms`. */
   lookSoon(ms = 0): void {
     if (this.#next?.atMs === 0 || this.#tellings.isClosing) return
     const { clock } = this.#parts.cluster.ports
@@ -118,12 +122,12 @@ export class ShareFetcher<K, V> {
     this.#next = { atMs, timer }
   }
 
-  /** Gives up the requests that wait for records. */
+  /** Aborts the requests that are waiting for records. */
   async stopFetching(): Promise<void> {
     await this.#fetches.close()
   }
 
-  /** Ends all requests, and has the leaders take back what they handed out and the worker never saw. */
+  /** Aborts all requests, and makes the leaders release any acquired records that the worker never received. */
   async leave(): Promise<void> {
     this.#next?.timer.cancel()
     await Promise.all([this.#fetches.close(), this.#tellings.close()])
@@ -151,7 +155,7 @@ export class ShareFetcher<K, V> {
     this.changed.ring()
   }
 
-  /** Asks leaders for records: first, and without a wait, for those of partitions that were passed over. */
+  /** Fetches records from the leaders. Skipped partitions are fetched first, without waiting. */
   #fetchFrom(
     leaders: ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]>,
     { recordCountMax, nowMs }: { readonly recordCountMax: number; readonly nowMs: number },
@@ -172,7 +176,7 @@ export class ShareFetcher<K, V> {
     else for (const [leader, ready] of leaders) ask(leader, ready, waitMsMax)
   }
 
-  /** The partitions of the topics as the client knows them now. Those of a deleted topic are forgotten. */
+  /** Groups the topics' current partitions by leader. Partitions of a deleted topic are dropped. */
   #byLeader(): ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]> {
     const { cluster, topics } = this.#parts
     const byLeader = new Map<NodeId, SharedPartition<K, V>[]>()
@@ -181,7 +185,7 @@ export class ShareFetcher<K, V> {
       const { id: topicId, partitions = [], error } = cluster.cache.topic(topic.name) ?? {}
       missing ??= error
       if (topicId === undefined) continue
-      // All records of a topic that is made anew, or of an added partition, were sent after the worker began.
+      // All records of a recreated topic or an added partition were sent after the worker started.
       const start = this.#met.has(topic) ? 'earliest' : from
       this.#met.add(topic)
       for (const { partition, leader } of partitions) {
@@ -210,7 +214,7 @@ export class ShareFetcher<K, V> {
     if (error !== undefined) this.#wait(error, this.#missingSinceMs ?? 0)
   }
 
-  /** Says why the worker waits, or ends it where waiting would not help. */
+  /** Reports why the worker is waiting, or stops it if the error is not retriable. */
   #wait({ code, message }: ItemError, sinceMs: number): void {
     const { cluster, member, fail } = this.#parts
     const why = new SluiceError(code, message)
@@ -248,8 +252,8 @@ export class ShareFetcher<K, V> {
   }
 
   /**
-   * Passes the records of an answer on. Their locks are not renewed before that, so all go back when the schema registry
-   * keeps the worker waiting: else it would begin, minutes later, records that others have done.
+   * Passes the records of a response to the worker. Their locks are not renewed until then, so all are returned if the
+   * schema registry stalls. Otherwise the worker could start, minutes later, records that other workers have finished.
    */
   async #open(
     unopened: Map<SharedPartition<K, V>, PartitionShared>,
@@ -267,7 +271,7 @@ export class ShareFetcher<K, V> {
       const opening = { signal, stalled, roomBytes }
       const delivery = await openDelivery(cluster, partition.source, answer, opening)
       if (!unopened.delete(partition)) return
-      // Else a partition before it in the answers could take all room each time.
+      // Otherwise an earlier partition in the response could use up the budget every time.
       if (roomBytes <= 0) partition.isPassedOver = true
       roomBytes -= delivery.inflatedBytes
       for (const range of delivery.unopened) partition.say({ ...range, type: 'return' })
@@ -276,7 +280,7 @@ export class ShareFetcher<K, V> {
     }
   }
 
-  /** Returns the records that are new to the worker. One that it has already goes on under its new lock. */
+  /** Returns the records that are new to the worker. A record that it already holds continues under its new lock. */
   #hold({ held }: SharedPartition<K, V>, jobs: readonly Job<K, V>[]): readonly Job<K, V>[] {
     const nowMs = this.#parts.cluster.ports.clock.nowMs()
     return jobs.filter((job) => {
@@ -330,7 +334,7 @@ export class ShareFetcher<K, V> {
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ShareFetchResponse>> {
     const { cluster, member } = this.#parts
-    // The broker sets so much memory aside for the answer.
+    // The broker reserves this much memory for the response.
     const request = { ...member, ...wish, bytesMax: wish.recordCountMax > 0 ? bytesMax : 0 }
     try {
       return await cluster.request(leader, 'share-fetch', request, options)

@@ -1,6 +1,6 @@
 /**
- * A worker's place in its share group. Records come from the leaders of partitions, whatever the coordinator says: being a
- * member only shows the worker to operators, and keeps them from setting the group's offsets under it.
+ * A worker's membership in its share group. Records come from the partition leaders regardless of the coordinator.
+ * Membership only makes the worker visible to operators, and prevents offset resets while it runs.
  */
 import { joiningEpoch, leavingEpoch } from '../../../core/api/consumer-groups.ts'
 import { type ClusterView } from '../cluster-view.ts'
@@ -8,7 +8,7 @@ import { CoordinatorCalls } from '../coordinator-calls.ts'
 import { errorOfRefusal, SluiceError } from '../errors.ts'
 import { sleep } from '../../runtime/sleep.ts'
 
-/** A heartbeat waits so long at the coordinator, which meanwhile sees at once when the process dies. */
+/** A heartbeat long-polls for this long, so that the coordinator notices immediately if the process dies. */
 const waitMsMax = 3000
 const leaveMs = 2000
 
@@ -26,7 +26,10 @@ export class ShareMember {
     this.#topicNames = topicNames
   }
 
-  /** Sends one heartbeat, and returns the pause before the next. Rejects when the group refuses the worker for good. */
+  /**
+   * Sends one heartbeat and returns the delay until the next. Rejects if the coordinator rejects the worker
+   * permanently.
+   */
   async report(signal: AbortSignal): Promise<number> {
     const isJoining = this.#epoch === joiningEpoch
     const request = {
@@ -48,13 +51,13 @@ export class ShareMember {
     return 0
   }
 
-  /** Reports until `signal` aborts. */
+  /** Sends heartbeats until `signal` aborts. */
   async stay(signal: AbortSignal): Promise<void> {
     while (!signal.aborted)
       await sleep(this.#cluster.ports.clock, await this.report(signal), signal)
   }
 
-  /** Leaves if the coordinator can be reached. Else the session ends by itself. */
+  /** Leaves the group if the coordinator is reachable. Otherwise the session expires. */
   async leave(): Promise<void> {
     const atMs = this.#cluster.ports.clock.nowMs() + leaveMs
     try {

@@ -1,4 +1,7 @@
-/** The records that a worker holds of one partition, and what it has still to tell the partition's leader about them. */
+/**
+ * A queue worker's state for one partition: the records that it holds, and the acknowledgements that it has yet to send
+ * to the leader.
+ */
 import { type Offset } from '../../../base/id.ts'
 import { type Acknowledgement, type OffsetRange } from '../../../core/api/share-groups.ts'
 import { retryPauseMs } from '../../../core/client/retry-policy.ts'
@@ -10,17 +13,20 @@ export class SharedPartition<K, V> {
   readonly source: JobSource<K, V>
   readonly from: 'earliest' | 'latest'
   readonly held = new Map<Offset, Job<K, V>>()
-  /** A request with its words is on its way. One at a time, so that they arrive in order. */
+  /**
+   * True while an acknowledgement request is in flight. There is only one at a time, so acknowledgements arrive in
+   * order.
+   */
   isTelling = false
-  /** The worker has handed a record of it back unbegun, and not asked for it since. */
+  /** True if the worker has returned an unstarted record of this partition and has not fetched from it since. */
   isPassedOver = false
-  /** After a failure the partition is left out of requests until then. */
+  /** After a failure, the partition is omitted from requests until this time. */
   retryAtMs = 0
-  /** When the failures in a row began. */
+  /** Time of the first of the consecutive failures. */
   failingSinceMs = 0
   #failureCount = 0
   #words: OpenAcknowledgement[] = []
-  /** The locks of records that were taken until then are renewed with the next words. */
+  /** The next request renews the locks of the records that were acquired at or before this time. */
   #renewsUntilMs: number | undefined
 
   constructor(source: JobSource<K, V>, from: 'earliest' | 'latest') {
@@ -32,12 +38,12 @@ export class SharedPartition<K, V> {
     return this.#words.length > 0 || this.#renewsUntilMs !== undefined
   }
 
-  /** Notes a word for the leader. Neighbours with the same word share one. */
+  /** Queues an acknowledgement. Identical acknowledgements of adjacent offsets are merged into one range. */
   say(word: Acknowledgement): void {
     append(this.#words, word)
   }
 
-  /** Has the locks renewed of the records that were taken until `takenAtMs`. */
+  /** Schedules a lock renewal for the records that were acquired at or before `acquiredAtMs`. */
   renew(takenAtMs: number): void {
     for (const job of this.held.values()) {
       if (job.takenAtMs > takenAtMs) continue
@@ -46,7 +52,7 @@ export class SharedPartition<K, V> {
     }
   }
 
-  /** The words for a request. `answered` or `failed` follows. */
+  /** Takes the acknowledgements for a request. The caller must then call `onAcknowledged` or `failed`. */
   takeWords(): readonly Acknowledgement[] {
     const words = this.#words
     const untilMs = this.#renewsUntilMs
@@ -58,14 +64,17 @@ export class SharedPartition<K, V> {
     return words
   }
 
-  /** The leader has taken the words. Returns the records whose locks it could not renew; they are not held any more. */
+  /**
+   * Called when the leader has accepted the acknowledgements. Drops and returns the records whose locks it could not
+   * renew.
+   */
   answered(words: readonly Acknowledgement[], lost: readonly OffsetRange[]): readonly Job<K, V>[] {
     this.reached()
     if (lost.length === 0) return []
     const gone = [...this.held.values()].filter(({ record: { offset }, deliveryCount }) => {
       const covers = ({ first, last }: OffsetRange): boolean => first <= offset && offset <= last
       const about = lost.some(covers) ? words.filter(covers) : []
-      // A word about an earlier delivery of the same record says nothing about this one.
+      // An acknowledgement of an earlier delivery of the same record says nothing about this delivery.
       return (
         about.length === 1 && about[0]?.type === 'renew' && about[0].deliveryCount === deliveryCount
       )
@@ -74,12 +83,14 @@ export class SharedPartition<K, V> {
     return gone
   }
 
-  /** The leader has answered for the partition. */
+  /** Called when the leader has responded for this partition. */
   reached(): void {
     this.#failureCount = 0
   }
 
-  /** A request has failed. Its words are said again, which does no harm if they were taken. */
+  /**
+   * Called when a request has failed. Its acknowledgements are resent, which is harmless if they were already applied.
+   */
   failed(
     words: readonly Acknowledgement[],
     at: { readonly nowMs: number; readonly chance: number },

@@ -1,6 +1,6 @@
 /**
- * A client's cache of the schema registry: the schemas behind the ids in records, and the ids of the schemas
- * that it writes by. An id never gets a second meaning, so each is asked for once and kept.
+ * A client's cache of the schema registry. It resolves the schema IDs in consumed records, and looks up the IDs of the
+ * schemas that the client writes. An ID never changes its meaning, so each schema is fetched only once.
  */
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type SchemaReference, type SubjectVersion } from '../../../core/api/schemas.ts'
@@ -10,7 +10,10 @@ import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { type Deadline } from '../waiting.ts'
 
-/** An id without a schema is asked for again after this time: a copied `_schemas` may lag behind copied records. */
+/**
+ * An unknown ID is looked up again after this time, because a mirrored `_schemas` topic may lag behind mirrored
+ * records.
+ */
 const missingMs = 30_000
 const missingCountMax = 10_000
 
@@ -34,12 +37,12 @@ export class KnownSchemas {
     this.#cluster = cluster
   }
 
-  /** The schema with an id, or why there is none; undefined when it was not asked for. */
+  /** Returns the schema with this ID, or the reason why there is none. Undefined if it was never looked up. */
   get(id: number): WriterSchema | string | undefined {
     return this.#found.get(id) ?? this.#missing.get(id)?.why
   }
 
-  /** Whether `learn` would ask. */
+  /** Whether `load` would query the registry. */
   lacks(id: number): boolean {
     if (this.#found.has(id)) return false
     return (
@@ -47,7 +50,7 @@ export class KnownSchemas {
     )
   }
 
-  /** Asks for an id that is not known. Rejects when the registry gives no answer about it. */
+  /** Fetches a schema unless it is cached. Rejects if the registry does not respond. */
   async learn(id: number, deadline: Deadline): Promise<void> {
     if (!this.lacks(id)) return
     const asking =
@@ -56,14 +59,14 @@ export class KnownSchemas {
     await asking
   }
 
-  /** Learns every version that a subject ever had. */
+  /** Loads every version that a subject has ever had. */
   async learnSubject(subject: string, deadline: Deadline): Promise<void> {
     const request = { subject, withDeleted: true } as const
     const { versions } = await askAnyBroker(this.#cluster, 'list-schemas', request, { deadline })
     for (const { id } of versions) await this.learn(id, deadline)
   }
 
-  /** Registers a schema and the files that it imports, or only looks them up; gives its id. */
+  /** Registers or looks up a schema and the files that it imports, and returns its ID. */
   async idOf(
     { type, file }: Pick<SchemaCodec<unknown>, 'type' | 'file'>,
     how: { readonly subject: string; readonly registers: boolean; readonly deadline: Deadline },
@@ -98,7 +101,7 @@ export class KnownSchemas {
 
   async #ask(id: number, { atMs }: Deadline): Promise<void> {
     try {
-      // Without the caller's signal: others may wait for the same answer.
+      // The caller's signal is not used, because other callers may be waiting for the same response.
       const request = { id, asDescriptors: true }
       this.#found.set(
         id,

@@ -1,6 +1,6 @@
 /**
- * Learns the schemas of a batch's records before any of them is handed over, so that keys and values are decoded without
- * waiting. A registry that does not answer is nobody's record's fault: the batch stays where it is, and is looked at again.
+ * Loads the schemas of a batch before any of its records is delivered, so that keys and values can be deserialized
+ * synchronously. An unresponsive registry is not the fault of a record, so the batch stays buffered and is tried again.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -14,11 +14,11 @@ import { type TopicHandle } from '../topic-handle.ts'
 import { knownSchemas } from './known-schemas.ts'
 import { boundSerde, hasSchemas, noId, useIn } from './schema-serde.ts'
 
-/** How long the registry is asked before the reader looks whether it was stopped meanwhile. */
+/** How long a lookup may take before the consumer checks whether it was stopped. */
 const askMs = 3000
 const pauseMs = 100
 
-/** The serdes of keys and values, as far as their schemas matter. */
+/** The key and value serdes of a topic, of any type. */
 export interface SchemaSides {
   readonly key: object
   readonly value: object
@@ -32,7 +32,7 @@ export class ReadingSchemas {
     this.#cluster = cluster
   }
 
-  /** The topic with serdes that read these batches; undefined when the registry has not answered yet. */
+  /** Returns the topic with serdes that can read these batches, or undefined if the registry has not responded yet. */
   async topicFor<K, V>(
     topic: TopicHandle<K, V>,
     batches: readonly OpenedBatch[],
@@ -40,7 +40,7 @@ export class ReadingSchemas {
     return (await this.learn(topic, batches)) ? this.bound(topic) : undefined
   }
 
-  /** The topic with serdes that read by the schemas which `learn` has asked for. */
+  /** Returns the topic with serdes that use the schemas which `load` has fetched. */
   bound<K, V>(topic: TopicHandle<K, V>): TopicHandle<K, V> {
     if (!hasSchemas(topic)) return topic
     const known = [knownSchemas(this.#cluster)]
@@ -52,10 +52,13 @@ export class ReadingSchemas {
       value: bind(topic.value),
     }
     this.#bound.set(topic, bound)
-    return bound as TopicHandle<K, V> // it was made from this one
+    return bound as TopicHandle<K, V> // derived from this topic
   }
 
-  /** False when the registry has not answered yet. Rejects when waiting would not help: it is off, or a right is missing. */
+  /**
+   * Returns false if the registry has not responded yet. Rejects on a non-retriable error, such as a disabled registry
+   * or a missing ACL.
+   */
   async learn(sides: SchemaSides, batches: readonly OpenedBatch[]): Promise<boolean> {
     const { clock } = this.#cluster.ports
     const known = knownSchemas(this.#cluster)

@@ -1,4 +1,4 @@
-/** The calls of programs and operators to the cluster's schema registry. */
+/** Implements `admin.schemas`, the client of the cluster's schema registry. */
 import { type Apis } from '../../../core/api/apis.ts'
 import {
   compatibilityLevels,
@@ -23,10 +23,11 @@ import { deadlineOf } from '../waiting.ts'
 
 /** A schema to register, find or check. */
 export interface NewSchema {
-  /** Default `AVRO`. */
+  /** Format of the schema. Default `AVRO`. */
   readonly type?: SchemaType
+  /** Source of the schema: Avro or JSON Schema as JSON, or the content of a .proto file. */
   readonly text: string
-  /** Referenced schemas. Version -1 means the latest. */
+  /** Referenced schemas. Version -1 means the latest. Default: none. */
   readonly references?: readonly SchemaReference[]
 }
 
@@ -38,7 +39,9 @@ export interface SchemaRegistryDescription {
   readonly inForce: SchemaSettings
   /** Problems found in records written by another registry, such as one ID with two schemas. */
   readonly findings: readonly string[]
+  /** Number of subjects that have a version which is not deleted. */
   readonly subjectCount: number
+  /** Number of distinct schema IDs. */
   readonly schemaCount: number
 }
 
@@ -77,7 +80,10 @@ export class SchemaAdmin {
     return this.#ask('describe-schema-registry', subject === undefined ? {} : { subject }, options)
   }
 
-  /** Updates the global settings or those of one subject. Omitted settings are unchanged. */
+  /**
+   * Updates the global settings or those of one subject. Omitted settings are unchanged. `force` (default false) allows
+   * switching to `IMPORT` mode while schemas exist.
+   */
   async configure(
     settings: SchemaSettings,
     options: CallOptions & { readonly subject?: string; readonly force?: boolean } = {},
@@ -89,7 +95,10 @@ export class SchemaAdmin {
     await this.#ask('configure-schemas', request, options)
   }
 
-  /** Lists the latest version of each subject, or all versions of one, without schema text. `SUBJECT_NOT_FOUND`. */
+  /**
+   * Lists the latest version of each subject, or all versions of one, without schema text. `withDeleted` (default
+   * false) includes soft-deleted versions. `SUBJECT_NOT_FOUND`.
+   */
   async list(
     options: CallOptions & { readonly subject?: string; readonly withDeleted?: boolean } = {},
   ): Promise<readonly SubjectVersion[]> {
@@ -126,8 +135,8 @@ export class SchemaAdmin {
   }
 
   /**
-   * Registers a new version unless the subject already has this schema. `INCOMPATIBLE_SCHEMA` (names the fields),
-   * `INVALID_SCHEMA`.
+   * Registers a new version unless the subject already has this schema. With `normalize` (default false), the order of
+   * keys, fields and imports is ignored. `INCOMPATIBLE_SCHEMA` (names the fields), `INVALID_SCHEMA`.
    */
   async register(
     subject: string,
@@ -138,7 +147,10 @@ export class SchemaAdmin {
     return (await this.#ask('register-schema', request, options)).registered
   }
 
-  /** Looks up the version of a schema in a subject. `SUBJECT_NOT_FOUND`, `SCHEMA_NOT_FOUND`. */
+  /**
+   * Looks up the version of a schema in a subject. `normalize` is as in `register`. `SUBJECT_NOT_FOUND`,
+   * `SCHEMA_NOT_FOUND`.
+   */
   async lookUp(
     subject: string,
     schema: NewSchema,

@@ -1,7 +1,8 @@
 /**
- * Serdes that write by a registered schema. Such a serde is a description: ids belong to a cluster, so a producer or consumer
- * works with a copy that is bound to its client (`writing.ts`, `reading.ts`). The operators of a topology keep the serde
- * itself, so a streams application holds it for as long as it runs. Unbound it refuses to work, except in the test driver.
+ * Serdes that use a registered schema. Such a serde is only a description: schema IDs are specific to a cluster, so
+ * each producer or consumer uses a copy bound to its client (`producer-schemas.ts`, `consumer-schemas.ts`). A
+ * topology's operators keep the original serde, so a Streams application binds that serde itself for as long as it
+ * runs. An unbound serde throws, except in the test driver.
  */
 import { isRehearsed, leafOf, named, rebuilt, type Serde } from '../../../base/serde.ts'
 import { schemaIdAt, subjectOf } from '../../../core/schema/framing.ts'
@@ -17,11 +18,14 @@ export interface RegistryOptions {
   readonly subject?: string | ((topic: string) => string)
 }
 
-/** Stands in records that no cluster gets: those of the test driver, and those that wait for their id. */
+/**
+ * The placeholder schema ID in records of the test driver, and in records that are waiting for their ID. It never
+ * reaches a cluster.
+ */
 export const noId = 0
 
 const uses = new WeakMap<object, SchemaUse<unknown>>()
-/** Programs without schemas pay for none: one look at this for each send and each batch. */
+/** Keeps programs without schemas fast: they only check this flag, once per send and per batch. */
 let isAnyMade = false
 
 export function schemaSerde<T>(codec: SchemaCodec<T>, options: RegistryOptions): Serde<T> {
@@ -31,7 +35,7 @@ export function schemaSerde<T>(codec: SchemaCodec<T>, options: RegistryOptions):
   return named(`${codec.type} of the registry`, use.serde)
 }
 
-/** The schema within a serde, if it has one. */
+/** Returns the schema binding inside a serde, if it has one. */
 export function useIn(serde: object): SchemaUse<unknown> | undefined {
   return uses.get(leafOf(serde))
 }
@@ -50,7 +54,7 @@ export function hasSchemas({
   return isAnyMade && (useIn(key) ?? useIn(value)) !== undefined
 }
 
-/** The serde with `bind`'s in the place of the one that has a schema. */
+/** Returns a copy of the serde in which the inner schema serde is replaced by the result of `bind`. */
 export function boundSerde<T>(
   serde: Serde<T>,
   bind: (use: SchemaUse<unknown>) => Serde<unknown>,
@@ -62,12 +66,12 @@ export function boundSerde<T>(
   return rebuilt(serde, bound)
 }
 
-/** The applications of one cluster that hold a serde. */
+/** The Streams applications, all of one cluster, that hold a serde. */
 interface Holders<T> {
   readonly clusterId: string | undefined
   readonly known: KnownSchemas[]
   readonly bound: Serde<T>
-  /** Undefined while none of them writes by it. */
+  /** Undefined while none of them writes with the serde. */
   id: number | undefined
 }
 
@@ -94,7 +98,9 @@ export class SchemaUse<T> {
     return typeof subject === 'string' ? subject : subject(topic)
   }
 
-  /** A serde that writes with the id that `idOf` gives at the time, and reads by the schemas that `known` has. */
+  /**
+   * Returns a serde that writes the current result of `idOf` as its schema ID, and reads with the schemas in `known`.
+   */
   bound(idOf: () => number, known: readonly KnownSchemas[]): Serde<T> {
     const { codec } = this
     const readers = new Map<number, (bytes: Uint8Array) => T>()

@@ -1,7 +1,7 @@
 /**
- * Gives a producer the ids of the schemas that it writes by. They are asked for at the first send to a topic. A record that is
- * sent meanwhile is encoded at once with `noId`, since its caller may change the value, and waits in its topic's line; the
- * id is filled in before its key chooses a partition.
+ * Resolves the schema IDs that a producer writes. They are looked up at the first send to a topic. A record sent
+ * meanwhile is serialized immediately with `noId`, since the caller may modify its value, and waits in its topic's
+ * queue. The ID is filled in before the key is hashed to a partition.
  */
 import { setInt32 } from '../../../base/fields.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -23,31 +23,31 @@ import {
 
 type Side = 'key' | 'value'
 
-/** The ids that the records of a topic wait for. */
+/** The schema IDs for which a topic's records are waiting. */
 export interface AwaitedIds {
   key?: number
   value?: number
-  /** Undefined while they are asked for. */
+  /** Undefined while the lookup is in flight. */
   end?: 'known' | SluiceError
 }
 
-/** A topic whose serdes write with the ids of one cluster. */
+/** A topic whose serdes write the schema IDs of one cluster. */
 export interface WrittenTopic<K, V> extends TopicHandle<K, V> {
-  /** Absent once they are known. */
+  /** Absent once the IDs are known. */
   readonly awaited?: AwaitedIds
 }
 
 interface WritingParts {
   readonly lifecycle: Lifecycle
   readonly timeoutMs: number
-  /** Called when ids are known or given up. */
+  /** Called when a lookup has succeeded or failed. */
   readonly onKnown: () => void
 }
 
 export class WritingSchemas {
   readonly #cluster: ClusterView
   readonly #parts: WritingParts
-  /** By the serdes and then the topic's name: a program may make its handle anew for each send. */
+  /** Keyed by the serdes and then by topic name, because a program may create a new handle for each send. */
   readonly #topics = new WeakMap<
     object,
     WeakMap<object, Map<string, WrittenTopic<unknown, unknown>>>
@@ -59,10 +59,10 @@ export class WritingSchemas {
     this.#parts = parts
   }
 
-  /** The topic itself when it has no schemas. */
+  /** Binds a topic's serdes to this cluster. Returns the topic unchanged if it has no schemas. */
   bound<K, V>(topic: TopicHandle<K, V>): WrittenTopic<K, V> {
     if (!isAnySchemaMade()) return topic
-    const known = this.#byHandle.get(topic) as WrittenTopic<K, V> | undefined // it was made from this one
+    const known = this.#byHandle.get(topic) as WrittenTopic<K, V> | undefined // derived from this topic
     if (known !== undefined) return known
     if (!hasSchemas(topic)) return topic
     const byValue =
@@ -107,7 +107,7 @@ export class WritingSchemas {
         byName.set(name, bound)
       } catch (cause) {
         awaited.end = sluiceErrorOf(cause, `the schemas of ${name}`)
-        byName.delete(name) // the next send asks again
+        byName.delete(name) // the next send retries the lookup
       }
       onKnown()
     })
@@ -115,7 +115,7 @@ export class WritingSchemas {
   }
 }
 
-/** Lets a waiting call go on only when the ids are known, and fills them into its record if it has one. */
+/** Holds a waiting call until the IDs are known, and then writes them into its record, if it has one. */
 export function afterIds(
   awaited: AwaitedIds | undefined,
   proceed: WaitingCall['proceed'],
