@@ -230,8 +230,8 @@ export const groupMutants: readonly Mutant[] = [
     name: 'a member that changes its topics asks for ever for the records of lost partitions',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/group-session.ts',
-    find: 'this.#arrange() // nor those',
-    replacement: '// nor those',
+    find: 'this.#arrange() // including those',
+    replacement: '// including those',
   },
   {
     ...found,
